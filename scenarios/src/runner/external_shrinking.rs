@@ -7,6 +7,9 @@
 //! If the shrunk plan fails in fewer than half of its runs, a second attempt starts from the original plan
 //! and accepts only candidates that fail several times in a row. The attempt whose result fails more often
 //! wins.
+//!
+//! The shrinker proposes *candidates*, which are simpler variants of the plan, and a [`Runner`] runs them. In
+//! a [`CandidateResult`], `broken` is the violation, and `cut` is the reason why the run ended early.
 
 use crate::runner::campaign::signals;
 use crate::support::simulate::{RunSettings, gather};
@@ -82,8 +85,8 @@ pub fn shrink(
     if !reproduction.is_rare() || ran_out_of_time {
         return Ok((first, reproduction));
     }
-    let mut second =
-        shrink_observed(plan, invariant, &mut RetryingRunner(runner), observed).ok_or_else(not_violated)?;
+    let mut second = shrink_observed(plan, invariant, &mut RetryingRunner { inner: runner }, observed)
+        .ok_or_else(not_violated)?;
     second.runs += first.runs;
     let second_reproduction = measure_reproduction(&mut second, run_settings)?;
     Ok(if second_reproduction.failures > reproduction.failures {
@@ -112,12 +115,15 @@ fn observe_failure(
 /// `shrunk`.
 fn measure_reproduction(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Result<Reproduction, RunError> {
     let mut reproduction = Reproduction::default();
-    // The time ran out before the first step, so there is no result.
-    if shrunk.from == shrunk.to && !shrunk.one_minimal {
+    // If the time ran out before the plan got any smaller, there is no result to measure.
+    let is_same_size = shrunk.from == shrunk.to;
+    let ran_out_of_time = !shrunk.one_minimal;
+    if is_same_size && ran_out_of_time {
         return Ok(reproduction);
     }
     let mut first_run: Option<([u8; 32], OperationLog)> = None;
     while reproduction.runs < SAMPLE_RUNS {
+        // Log the run's file operations, to locate where two runs differ.
         let (outcome, log) =
             gather(&shrunk.plan, run_settings, OperationLog::default(), OperationLog::follow)?;
         reproduction.runs += 1;
@@ -142,12 +148,15 @@ fn measure_reproduction(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Resu
 }
 
 /// Accepts a candidate only if it fails [`REQUIRED_FAILURES`] times in a row.
-struct RetryingRunner<'r>(&'r mut dyn Runner);
+struct RetryingRunner<'r> {
+    inner: &'r mut dyn Runner,
+}
 
 impl RetryingRunner<'_> {
+    /// Whether a plan that has failed once also fails in all the remaining runs.
     fn keeps_failing(&mut self, invariant: &str, plan: &Plan) -> Result<bool, OutOfTime> {
         for _ in 1..REQUIRED_FAILURES {
-            if self.0.first_broken(invariant, &mut std::iter::once(plan.clone()))?.is_none() {
+            if self.inner.first_broken(invariant, &mut std::iter::once(plan.clone()))?.is_none() {
                 return Ok(false);
             }
         }
@@ -156,6 +165,7 @@ impl RetryingRunner<'_> {
 }
 
 impl Runner for RetryingRunner<'_> {
+    /// The index and result of the first plan that keeps violating `invariant`.
     fn first_broken(
         &mut self,
         invariant: &str,
@@ -165,7 +175,8 @@ impl Runner for RetryingRunner<'_> {
         let mut start = 0;
         loop {
             let remaining = Vec::from(&plans[start..]);
-            let Some((offset, result)) = self.0.first_broken(invariant, &mut remaining.into_iter())? else {
+            let Some((offset, result)) = self.inner.first_broken(invariant, &mut remaining.into_iter())?
+            else {
                 return Ok(None);
             };
             if self.keeps_failing(invariant, &plans[start + offset])? {
@@ -176,11 +187,12 @@ impl Runner for RetryingRunner<'_> {
     }
 
     fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
-        self.0.run(invariant, plan)
+        self.inner.run(invariant, plan)
     }
 
-    fn at(&mut self, now: Size, runs: u64) {
-        self.0.at(now, runs);
+    /// Reports progress.
+    fn at(&mut self, smallest: Size, runs: u64) {
+        self.inner.at(smallest, runs);
     }
 }
 
@@ -231,7 +243,7 @@ mod tests {
         let plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         let mut plans = (0..5).map(move |schedule_seed| Plan { schedule_seed, ..plan.clone() });
         let mut runner = FlakyRunner { runs_by_seed: [0; 5] };
-        let found = RetryingRunner(&mut runner).first_broken("any", &mut plans).unwrap();
+        let found = RetryingRunner { inner: &mut runner }.first_broken("any", &mut plans).unwrap();
         // Plans 0 to 2 are each run until they pass. Plan 3 is the first to fail three times, so plan 4 never
         // runs.
         assert_eq!(found.map(|(index, _)| index), Some(3));

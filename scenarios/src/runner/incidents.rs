@@ -68,7 +68,7 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Formats the published and the simulated number.
+    /// Formats the published and the simulated number. A time of 0 means that the event never happened.
     pub fn formatted(&self) -> [String; 2] {
         [self.published, Some(self.simulated)].map(|number| match (number, self.is_time) {
             (None, _) => "-".to_owned(),
@@ -109,15 +109,19 @@ impl Incident {
         let run = |bugs: &[_]| run(&target.plan(self.seed, bugs), RunOptions::default());
         let with_bug = run(&[bug])?;
         let without_bug = run(&[])?;
-        let compared = |figure: &PublishedMetric, outcome: &Outcome, published: Option<u64>| Comparison {
-            published: published.map(|number| number * figure.unit.map_or(1, |unit| unit as u64)),
-            simulated: outcome.counted_in(&figure.figure, figure.row, &figure.name),
-            is_time: figure.unit.is_some(),
+        let compared = |metric: &PublishedMetric, outcome: &Outcome, published: Option<u64>| {
+            // Times are scaled to nanoseconds.
+            let scale = metric.unit.map_or(1, |unit| unit as u64);
+            Comparison {
+                published: published.map(|number| number * scale),
+                simulated: outcome.counted_in(&metric.figure, metric.row, &metric.name),
+                is_time: metric.unit.is_some(),
+            }
         };
-        let with_and_without = |figure: &PublishedMetric| {
-            [compared(figure, &with_bug, figure.with), compared(figure, &without_bug, figure.without)]
+        let with_and_without = |metric: &PublishedMetric| {
+            [compared(metric, &with_bug, metric.with), compared(metric, &without_bug, metric.without)]
         };
-        Ok(self.figures.iter().map(|figure| (figure.about.as_str(), with_and_without(figure))).collect())
+        Ok(self.figures.iter().map(|metric| (metric.about.as_str(), with_and_without(metric))).collect())
     }
 }
 

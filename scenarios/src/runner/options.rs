@@ -129,7 +129,8 @@ impl PlanOptions {
     /// Rejects an invalid plan, naming the responsible setting if there is one. For an unmodified catalogue
     /// scenario, the run reports an internal error instead.
     pub fn check(&self, target: &Target, seed: u64) -> Result<()> {
-        if target.pristine && !target.swarm {
+        let is_unmodified = target.pristine && !target.swarm;
+        if is_unmodified {
             return Ok(());
         }
         let Err(why) = target.plan(seed, &self.bug).check() else { return Ok(()) };

@@ -68,7 +68,7 @@ pub fn weighted_by_history(
     nights: &[history::NightlyRun],
 ) -> Vec<(String, u64)> {
     let recent = &nights[nights.len().saturating_sub(RECENT_RUNS)..];
-    // Seeds per million events, multiplied for a scenario that failed. `None` if it has no recent results.
+    // Seeds per million events, times `FAILURE_WEIGHT` if one failed. `None` if it has no recent results.
     let weight = |name: &str| {
         let recent_results = || recent.iter().filter_map(|night| night.scenarios.get(name));
         let seeds = recent_results().map(|results| results.seeds).fold(0, u64::saturating_add);
@@ -95,6 +95,7 @@ pub fn by_cost(mut shares: Vec<(String, u64)>, events_per_seed: &[Option<u64>]) 
     known_costs.sort_unstable();
     let Some(median) = known_costs.get(known_costs.len() / 2) else { return shares };
     for ((_, share), events) in shares.iter_mut().zip(events_per_seed) {
+        // At this share, 1,000 seeds have as many events as those of the median scenario.
         if let Some(fair_share) = events.and_then(|events| median.saturating_mul(1_000).checked_div(events)) {
             *share = fair_share.max(MIN_SHARE).min(*share);
         }
@@ -160,13 +161,16 @@ impl NightlySpec {
     pub fn targets(&self) -> Result<Vec<Target>, String> {
         let found = self.shares.iter().map(|(name, _)| target::find(name, &[]));
         let mut targets = found.collect::<Result<Vec<_>, _>>()?.concat();
-        // A user's scenario or program runs with the signatures that it asks for.
-        if REGISTERED.get().is_none() {
+        // Only unmodified (`pristine`) built-in scenarios switch to the keyed hash. A user's scenario or
+        // program runs with the signatures that it asks for.
+        let is_third_party = REGISTERED.get().is_some();
+        if !is_third_party {
             for target in targets.iter_mut().filter(|target| target.pristine) {
                 target.ed25519_one_in = self.ed25519_one_in;
             }
         }
-        target::with_swarm(targets, true)
+        let swarm = true;
+        target::with_swarm(targets, swarm)
     }
 
     /// The runs of one shard, each as a seed and a scenario index.
@@ -276,6 +280,7 @@ mod tests {
 
     const ONLY_SHARD: Shard = Shard { number: 1, count: 1 };
 
+    /// Starts at seed 5. Scenario 0 runs every seed, scenario 1 a tenth, and scenario 2 nearly all.
     fn spec(seeds: Option<u64>) -> NightlySpec {
         let shares = [("a", 1_000), ("b", 100), ("c", 999)];
         let shares = shares.map(|(name, share)| (name.to_owned(), share)).into();
@@ -362,6 +367,7 @@ mod tests {
     #[test]
     fn a_run_starts_with_every_scenario_and_its_shards_partition_it() {
         let whole: Vec<_> = spec(Some(40)).runs(ONLY_SHARD).collect();
+        // Each run is a seed and a scenario. Scenario 1 runs the first seed, and a tenth of the 40.
         assert_eq!(whole[..6], [(5, 0), (5, 1), (5, 2), (6, 0), (6, 2), (7, 0)]);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 0).count(), 40);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 1).count(), 5);
@@ -371,7 +377,7 @@ mod tests {
             shards.sort_unstable();
             let mut sorted = whole.clone();
             sorted.sort_unstable();
-            assert_eq!(shards, sorted, "{of} shards");
+            assert_eq!(shards, sorted, "{count} shards");
         }
         let endless: Vec<_> = spec(None).runs(ONLY_SHARD).take(whole.len()).collect();
         assert_eq!(endless, whole, "a time-limited run starts with the same seeds");

@@ -137,12 +137,14 @@ impl SelfTestConfig<'_> {
 /// Whether each scenario and seed passes without an injected bug. Bugs that share a scenario share these
 /// runs.
 #[derive(Default)]
-pub struct Controls(Mutex<BTreeMap<(&'static str, u64), bool>>);
+pub struct Controls {
+    passes_by_run: Mutex<BTreeMap<(&'static str, u64), bool>>,
+}
 
 impl Controls {
     /// Whether the seed passes. `run` is called only if that is not known yet, and without holding the lock.
     fn passes(&self, scenario: &'static str, seed: u64, run: impl FnOnce() -> Result<bool>) -> Result<bool> {
-        let verdicts = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let verdicts = || self.passes_by_run.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(passes) = verdicts().get(&(scenario, seed)) {
             return Ok(*passes);
         }
@@ -160,7 +162,7 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
     let started = Instant::now();
     let scenario = scenario_of(bug)?;
     let target = target::with_swarm(target::find(scenario, &[])?, config.swarm)?.remove(0);
-    let run = |seed, bugs: &[Bug], needs_fingerprint: bool| -> Result<(Plan, Outcome), RunError> {
+    let run_seed = |seed, bugs: &[Bug], needs_fingerprint: bool| -> Result<(Plan, Outcome), RunError> {
         // The keyed hash is faster than signatures, and skipping the fingerprint saves more time.
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, bugs) };
         let ledger = LedgerOptions { unhashed: !needs_fingerprint, ..LedgerOptions::default() };
@@ -180,9 +182,10 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
     // The first plan that violated the outcome invariant, and its fingerprint.
     let mut first_failing = None;
     for first_seed in (0..config.searches).map(|search| config.from.saturating_add(search * SEARCH_SPACING)) {
+        // Each trial gets an entry for this search, which is filled in when it detects the bug.
         case.trials_mut().for_each(|trial| trial.seeds.push(None));
         let mut last_seed = first_seed;
-        // Run seeds until every expected invariant is violated, then repeat them without the bug.
+        // Run seeds until every expected invariant is violated.
         for seed in first_seed..first_seed.saturating_add(config.seeds) {
             if config.is_stopped() {
                 return Ok(None);
@@ -190,7 +193,7 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
             last_seed = seed;
             // Only the run that will be shrunk needs a fingerprint.
             let needs_fingerprint = config.shrinks && first_failing.is_none();
-            let (plan, outcome) = run(seed, &[bug], needs_fingerprint)?;
+            let (plan, outcome) = run_seed(seed, &[bug], needs_fingerprint)?;
             let violated: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
             case.broken.extend(&violated);
             if violated.contains(&case.outcome.invariant) {
@@ -202,14 +205,16 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
                     *detected_after = Some(seed - first_seed + 1);
                 }
             }
-            if case.trials().all(|trial| trial.seeds.last().is_some_and(Option::is_some)) {
+            let all_have_detected = case.trials().all(|trial| matches!(trial.seeds.last(), Some(Some(_))));
+            if all_have_detected {
                 break;
             }
         }
+        // The control: in the same seeds without the bug, every invariant must hold.
         for seed in first_seed..=last_seed {
             let control = || {
                 let needs_fingerprint = false;
-                let (_, outcome) = run(seed, &[], needs_fingerprint)?;
+                let (_, outcome) = run_seed(seed, &[], needs_fingerprint)?;
                 Ok(outcome.held())
             };
             if case.broken_without.is_none() && !controls.passes(scenario, seed, control)? {
@@ -220,33 +225,39 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
     if config.shrinks
         && let Some((plan, fingerprint)) = &first_failing
     {
-        let budget =
-            Budget { time: shrinking::time_limit(), jobs: 1, max_polls: POLL_BUDGET, shows_progress: false };
-        match shrinking::shrink(
-            plan,
-            case.outcome.invariant,
-            Some(*fingerprint),
-            &budget,
-            config.on_forced_exit,
-        ) {
-            Ok(minimal) => {
-                if let Some(folder) = config.out {
-                    let file = folder.join(format!("{}.json", groundhog_reports::file_stem(bug.id())));
-                    minimal.write(&file, minimal.explain().as_ref())?;
-                }
-                case.shrunk = Some(Shrunk {
-                    seed: plan.seed,
-                    size: minimal.shrunk.to,
-                    one_minimal: minimal.shrunk.one_minimal,
-                    words: minimal.summary(),
-                });
-            }
-            Err(ShrinkError::Run(error)) => return Err(error.into()),
-            Err(error) => case.not_shrunk = Some(error.to_string()),
-        }
+        add_minimal_case(&mut case, plan, *fingerprint, config)?;
     }
     case.real_time_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
     Ok(if config.is_stopped() { None } else { Some(case) })
+}
+
+/// Shrinks a plan that violated the outcome invariant, and stores the result or the reason for failure in
+/// `case`. Writes the minimal case if there is an output folder.
+fn add_minimal_case(
+    case: &mut Case,
+    plan: &Plan,
+    fingerprint: [u8; 32],
+    config: &SelfTestConfig<'_>,
+) -> Result<()> {
+    let budget =
+        Budget { time: shrinking::time_limit(), jobs: 1, max_polls: POLL_BUDGET, shows_progress: false };
+    match shrinking::shrink(plan, case.outcome.invariant, Some(fingerprint), &budget, config.on_forced_exit) {
+        Ok(minimal) => {
+            if let Some(folder) = config.out {
+                let file = folder.join(format!("{}.json", groundhog_reports::file_stem(case.bug)));
+                minimal.write(&file, minimal.explain().as_ref())?;
+            }
+            case.shrunk = Some(Shrunk {
+                seed: plan.seed,
+                size: minimal.shrunk.to,
+                one_minimal: minimal.shrunk.one_minimal,
+                words: minimal.summary(),
+            });
+        }
+        Err(ShrinkError::Run(error)) => return Err(error.into()),
+        Err(error) => case.not_shrunk = Some(error.to_string()),
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -114,6 +114,7 @@ pub fn shrink_from(
     };
     let deadline = started + budget.time;
     let stop = Arc::new(AtomicBool::new(false));
+    // A watcher thread calls this repeatedly, until it requests the stop.
     let poll_stop = || {
         if signals::is_interrupted() {
             text::err("stopping after the current runs; interrupt again to exit immediately\n");
@@ -131,6 +132,7 @@ pub fn shrink_from(
         progress: &progress,
         defect: None,
     };
+    // If the search is still running `GRACE` after a stop, the watcher calls `on_forced_exit` and exits.
     let (shrunk, reproduction) = run_with_watcher(GRACE, poll_stop, on_forced_exit, || {
         if plan.protection.is_external() {
             let run_settings = RunSettings { max_polls: budget.max_polls, ..RunSettings::default() };
@@ -141,6 +143,7 @@ pub fn shrink_from(
             shrink::shrink(plan, invariant, &mut runner, first_run.fingerprint).map(|shrunk| (shrunk, None))
         }
     })?;
+    // A plan that always fails identically needs no note on how often it fails.
     let reproduction = reproduction.filter(|reproduction| !reproduction.is_exact());
     Ok(ShrunkPlan {
         shrunk,
@@ -160,11 +163,11 @@ pub fn flaky_failure(error: &ShrinkError) -> Failure {
 }
 
 /// Describes a shrunk plan's size, such as `1 action, 2 faults, 2 nodes (from 214 actions)`.
-pub fn describe_sizes(from: Size, to: Size) -> String {
-    let parts = [(to.actions, "action"), (to.faults, "fault"), (to.nodes, "node")];
+pub fn describe_sizes(original: Size, shrunk: Size) -> String {
+    let parts = [(shrunk.actions, "action"), (shrunk.faults, "fault"), (shrunk.nodes, "node")];
     let final_size = parts.map(|(number, noun)| counted(number as u64, noun)).join(", ");
-    let original_size = format!(" (from {})", counted(from.actions as u64, "action"));
-    if from.actions == to.actions { final_size } else { final_size + &original_size }
+    let original_size = format!(" (from {})", counted(original.actions as u64, "action"));
+    if original.actions == shrunk.actions { final_size } else { final_size + &original_size }
 }
 
 impl ShrunkPlan {
@@ -208,13 +211,14 @@ impl ShrunkPlan {
             bugs => format!(", injected bug {}", bugs.join(", ")),
         };
         let (violation_text, plan_text, cause_text) = match explanation {
-            Some(Explanation { description, plan, settings, cause, timeline, .. }) => {
-                let mut plan = plan.clone();
+            Some(Explanation { description, plan: plan_sentences, settings, cause, timeline, .. }) => {
+                let mut sentences = plan_sentences.clone();
                 if !settings.is_empty() {
-                    plan.push(format!("settings: {}", settings.join(", ")));
+                    sentences.push(format!("settings: {}", settings.join(", ")));
                 }
-                let picture = picture(timeline.story(), TEXT_COLUMNS);
-                (description.clone(), indented(&plan), format!("Cause:\n\n{}\n{picture}", indented(cause)))
+                let diagram = picture(timeline.story(), TEXT_COLUMNS);
+                let cause_text = format!("Cause:\n\n{}\n{diagram}", indented(cause));
+                (description.clone(), indented(&sentences), cause_text)
             }
             None => (
                 describe_violation(violation),
@@ -279,6 +283,7 @@ impl CandidateRunner<'_> {
         if self.stop.load(Ordering::Relaxed) || Instant::now() >= self.deadline {
             return None;
         }
+        // A candidate needs no fingerprint, so its events are not hashed.
         let ledger =
             LedgerOptions { invariants: only_invariant(invariant), unhashed: true, ..Default::default() };
         let stop = Arc::clone(&self.stop);
@@ -296,6 +301,7 @@ fn only_invariant(invariant: &str) -> InvariantSelection {
 }
 
 impl Runner for CandidateRunner<'_> {
+    /// The index and result of the first candidate that violates `invariant`.
     fn first_broken(
         &mut self,
         invariant: &str,
@@ -307,6 +313,7 @@ impl Runner for CandidateRunner<'_> {
         let decided = AtomicBool::new(false);
         let mut candidate_index = 0;
         let mut defect = None;
+        // The first closure runs in parallel. The second receives the results in the order of the candidates.
         pool::run(
             self.jobs,
             candidates.take_while(|_| !decided.load(Ordering::Relaxed)),
@@ -328,6 +335,7 @@ impl Runner for CandidateRunner<'_> {
         decision
     }
 
+    /// Runs one plan with its fingerprint, even after the deadline.
     fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
         let ledger = LedgerOptions { invariants: only_invariant(invariant), ..LedgerOptions::default() };
         let outcome = run(plan, RunOptions { ledger, poll_budget: self.max_polls, ..RunOptions::default() })?;
@@ -337,8 +345,9 @@ impl Runner for CandidateRunner<'_> {
         Ok(CandidateResult::of(&outcome, invariant))
     }
 
-    fn at(&mut self, now: Size, runs: u64) {
-        (self.progress)(now, runs);
+    /// Reports progress.
+    fn at(&mut self, smallest: Size, runs: u64) {
+        (self.progress)(smallest, runs);
     }
 }
 

@@ -57,7 +57,7 @@ pub fn measure(
     };
     let keep_single_run = false;
     let mut tally = Tally::new(targets.iter().map(Target::scenario_name), keep_single_run);
-    // An interrupted run must not count as finished, because its metrics are partial.
+    // A resumable tally does not count an interrupted run as finished. Its metrics would be partial.
     tally.is_resumable = true;
     let tally = Mutex::new(tally);
     let runs: Vec<(u64, usize)> =
@@ -86,6 +86,7 @@ pub fn measure(
             omit_stopped_runs,
             &repeat_seed,
         ));
+        // `cuts` holds the runs that were stopped early.
         let all_seeds_finished =
             target_results.totals.seeds == seeds.len() as u64 && target_results.totals.cuts.is_empty();
         if all_seeds_finished {
@@ -109,6 +110,7 @@ pub fn baseline_seeds(
 ) -> (Vec<FixedSeeds>, Option<Failure>) {
     let mut with_baseline = Vec::new();
     let mut missing = Vec::new();
+    // Scenarios whose baseline does not record the flushes, writes and bytes.
     let mut without_costs = Vec::new();
     for index in selected {
         let target = &targets[*index];
@@ -128,6 +130,7 @@ pub fn baseline_seeds(
         ));
     }
     with_baseline.sort_by_key(|(_, baseline)| baseline.number("events"));
+    // A baseline has one fingerprint for each of its seeds.
     let seeds =
         |(index, baseline): (usize, &Measured)| (index, baseline.fingerprints.keys().copied().collect());
     let work = with_baseline.into_iter().map(seeds).collect();
@@ -173,7 +176,8 @@ pub fn judge(baselines: &[Measured], current: &[Measured], targets: &[Target]) -
         let description = format!("{thresholds} exceeded in {}", counted(slower.len() as u64, "scenario"));
         let mut failure = Failure::new(Exit::Slow, "slowdown", description);
         for (label, slowdown) in ["worst", "second", "third"].into_iter().zip(&slowdowns) {
-            failure = failure.detail(label, format!("{} {}", slowdown.what, slowdown.saw));
+            let Failure { what: subject, saw: change, .. } = slowdown;
+            failure = failure.detail(label, format!("{subject} {change}"));
         }
         let names = targets_to_name(&slower).map(|target| target.argument.as_str());
         let repeat =

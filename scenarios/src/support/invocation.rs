@@ -127,8 +127,10 @@ mod tests {
             "\"",
             "\\",
         ] {
+            let keep_colours = false;
+            let printed = escape(&quote(word), keep_colours);
             let output = std::process::Command::new("sh")
-                .args(["-c", &format!("printf %s {}", escape(&quote(word), false))])
+                .args(["-c", &format!("printf %s {printed}")])
                 .output()
                 .expect("there is a shell");
             assert_eq!(String::from_utf8_lossy(&output.stdout), word);

@@ -3,6 +3,9 @@
 //! Scenarios, invariants, bugs, keys and the rest are each converted to a [`Term`]: a name, a description and
 //! labelled details. [`all`] returns the terms of one topic of `list`. [`all_terms`] adds the glossary, the
 //! percentiles and the commands, which only `explain` knows.
+//!
+//! [`REGISTERED`] is set in a third-party command, which has its own protections instead of the built-in
+//! ones. An invariant is declared by an [`About`], and a coverage point by a [`Point`].
 
 use crate::support::catalogue::{CATALOGUE, Entry, SEEDS, plans, questions, scenario_of};
 use crate::support::invocation::{command, subcommands};
@@ -98,11 +101,12 @@ const BUILT_IN_CATEGORIES: [&str; 8] = [
 /// Everything that `groundhog explain` knows.
 pub fn all_terms() -> Vec<Term> {
     let listed = Kind::value_variants().iter().copied().flat_map(all);
+    let reported_percentiles = LADDER.iter();
     listed
         .chain(unlisted_invariants())
         .chain(glossary_terms())
         .chain(third_party_protections())
-        .chain(LADDER.iter().map(percentile_term))
+        .chain(reported_percentiles.map(percentile_term))
         .chain(command_terms())
         .collect()
 }
@@ -131,22 +135,24 @@ fn command_terms() -> impl Iterator<Item = Term> {
     })
 }
 
-/// The invariants of `exec`, if this invocation has no external program.
+/// The documented invariants that no registered protection has. These are the invariants of `exec`, unless
+/// this invocation has an external program.
 fn unlisted_invariants() -> Vec<Term> {
     let listed = protection::invariants();
-    let all = documented_protections().iter().flat_map(|protection| protection.vocabulary().all_invariants());
+    let documented =
+        documented_protections().iter().flat_map(|protection| protection.vocabulary().all_invariants());
     let new_term = |about: About| Term {
         category: Kind::Invariants.singular_noun(),
         name: about.id,
         about: about.states.to_owned(),
         details: invariant_details(&about),
     };
-    all.filter(|about| !listed.contains(about)).map(new_term).collect()
+    documented.filter(|about| !listed.contains(about)).map(new_term).collect()
 }
 
 /// Explains a percentile such as `p99` by its fraction without trailing zeros, such as 99 of 100.
-fn percentile_term(step: &Percentile) -> Term {
-    let mut numerator = step.per_100_000;
+fn percentile_term(percentile: &Percentile) -> Term {
+    let mut numerator = percentile.per_100_000;
     let mut denominator = 100_000;
     while numerator % 10 == 0 {
         numerator /= 10;
@@ -157,7 +163,7 @@ fn percentile_term(step: &Percentile) -> Term {
         count(numerator.into()),
         count(denominator)
     );
-    Term { category: "line of output", name: step.label, about, details: Vec::new() }
+    Term { category: "line of output", name: percentile.label, about, details: Vec::new() }
 }
 
 /// All names of one topic, in declaration order.
@@ -251,24 +257,25 @@ fn key_terms() -> Vec<Term> {
         about: about.to_owned(),
         details: vec![("values", values)],
     };
-    let mut keys: Vec<Term> = scenario_file::top_level_keys().into_iter().map(top_level_term).collect();
+    let mut terms: Vec<Term> = scenario_file::top_level_keys().into_iter().map(top_level_term).collect();
     for keys::SharedKey { key, protections } in keys::all() {
         let values = format!("{}, default {}", keys::describe_range(key), key.format(key.default));
         let mut details = vec![("for", protections.join(", ")), ("values", values)];
-        match keys.iter_mut().find(|term| term.name == key.path) {
+        match terms.iter_mut().find(|term| term.name == key.path) {
             Some(term) => {
                 if term.about != key.about {
                     details.push(("meaning", key.about.to_owned()));
                 }
                 term.details.extend(details);
             }
-            None => keys.push(Term { category, name: key.path, about: key.about.to_owned(), details }),
+            None => terms.push(Term { category, name: key.path, about: key.about.to_owned(), details }),
         }
     }
-    keys
+    terms
 }
 
-/// The invariants and scenario that detect an injected bug, and the command that shows it.
+/// The outcome and mechanism invariants and the scenario that detect an injected bug, and the command that
+/// shows it.
 fn bug_details(bug: Bug) -> Vec<(&'static str, String)> {
     let (outcome, mechanism) = detected_by(bug);
     let mut details = vec![("invariant", outcome.to_owned())];

@@ -120,6 +120,7 @@ fn byte_suffix_size(suffix: &str) -> Option<i128> {
         return Some(1);
     }
     let (prefix, rest) = suffix.split_at_checked(1)?;
+    // K is the first power of 1,024 or 1,000, M the second, and so on.
     let power = "KMGT".find(&prefix.to_ascii_uppercase())? as u32 + 1;
     match rest {
         "" | "i" | "iB" | "ib" => Some(1_024_i128.pow(power)),

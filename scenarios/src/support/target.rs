@@ -69,6 +69,7 @@ impl Target {
         let may_use_ed25519 = scenario.crypto.iter().any(|(crypto, _)| *crypto == Crypto::Ed25519);
         // Choose pseudo-randomly instead of by `seed % one_in`. A scenario may run only every Nth seed, and
         // then none of its seeds might be a multiple of `one_in`.
+        // `Dice` is a random stream, determined by a seed, a purpose and an index.
         let keeps_ed25519 = || Dice::new(seed, "keeps ed25519", 0).below(one_in.get()) == 0;
         may_use_ed25519 && !keeps_ed25519()
     }
@@ -143,6 +144,7 @@ pub fn error_with_path(path: &Path) -> impl Fn(std::io::Error) -> String {
 
 /// Parses the id of an invariant.
 pub fn parse_invariant(id: &str) -> Result<String, String> {
+    // Translate an id that an earlier release used.
     let id = compat::invariant(id);
     let ids = || protection::invariants().into_iter().map(|invariant| invariant.id);
     ids()

@@ -70,6 +70,8 @@ pub struct Diagnostics {
 impl Diagnostics {
     /// Notes timestamps of a record that are rounded, or that seem to have the wrong unit.
     pub fn check_timestamps(&mut self, line: u64, fields: &Fields<'_>) {
+        // `PLAUSIBLE_SECONDS` starts at 10^9: the year 2001 in seconds, but only 12 days in milliseconds.
+        // A log whose first `at_ms` is lower cannot be using Unix time.
         let at_ms = fields.get("at_ms").and_then(|field| field.integer().ok()).unwrap_or(0);
         if at_ms > 0 {
             self.has_relative_clock.get_or_insert(at_ms < PLAUSIBLE_SECONDS.start);
@@ -118,7 +120,7 @@ impl Diagnostics {
         Some(false)
     }
 
-    /// The exit status. A disagreement takes priority over malformed input.
+    /// The exit status. A disagreement (`Broken`) takes priority over malformed input (`Wrong`).
     pub fn exit(&self) -> Exit {
         if self.disagreements > 0 {
             Exit::Broken
@@ -228,10 +230,10 @@ impl Diagnostics {
 }
 
 /// The end of an error about a missing field.
-pub fn missing_field_hint(found: &[String]) -> String {
-    let names: Vec<String> = found.iter().take(MAX_LISTED).map(|name| quoted(name)).collect();
+pub fn missing_field_hint(present_fields: &[String]) -> String {
+    let names: Vec<String> = present_fields.iter().take(MAX_LISTED).map(|name| quoted(name)).collect();
     let names = if names.is_empty() { "no fields".to_owned() } else { names.join(", ") };
-    let more = if found.len() > MAX_LISTED { " and others" } else { "" };
+    let more = if present_fields.len() > MAX_LISTED { " and others" } else { "" };
     format!("; found {names}{more} (--field NAME=PATH renames a field)")
 }
 

@@ -85,7 +85,7 @@ impl<'a> Fields<'a> {
         Ok(())
     }
 
-    /// A field that has been used.
+    /// A field that has been claimed.
     pub fn get(&self, name: &str) -> Option<FieldValue<'_>> {
         self.used().find(|field| field.name == name)
     }
@@ -100,7 +100,7 @@ impl<'a> Fields<'a> {
         self.known.iter().map(|(name, _)| *name)
     }
 
-    /// The names of the fields that have not been used.
+    /// The names of the fields that have not been claimed.
     pub fn extra(&self) -> impl Iterator<Item = &str> {
         self.unused.iter().map(|(name, _)| &**name)
     }

@@ -138,11 +138,13 @@ impl<'a> LineFormats<'a> {
         } else {
             self.classify_text(line)?
         };
-        if !self.is_line_based() && matches!(item, Item::Record { .. }) && self.has_skipped_record() {
+        let is_record = matches!(item, Item::Record { .. });
+        let is_first_record = is_record && !self.is_line_based();
+        if is_first_record && self.has_skipped_record() {
             let hint = missing_field_hint(&self.names_in_titles);
             return Err(format!("an earlier line is a record without `do` and `at_ms`{hint}"));
         }
-        self.has_records |= matches!(item, Item::Record { .. });
+        self.has_records |= is_record;
         Ok(item)
     }
 
@@ -163,7 +165,8 @@ impl<'a> LineFormats<'a> {
             .any(|name| MESSAGE_FIELDS.iter().any(|field| keywords::is_same(name, field)))
     }
 
-    /// Classifies a line that is not a table row and has no wrapper.
+    /// Classifies a line that is not a table row and has no wrapper. A line in no known format is passed on
+    /// as JSON, so that the JSON parser reports it as malformed.
     fn classify_text(&mut self, line: Vec<u8>) -> Result<Item, String> {
         if is_blank_or_comment(&line) {
             return Ok(Item::Blank);
@@ -233,7 +236,8 @@ impl<'a> LineFormats<'a> {
         if has_unclosed_quote(text) {
             return Some(Item::untimed(Record::Malformed("a quoted value has no end".to_owned())));
         }
-        // Single quotes are ordinary characters in logfmt, so such a value would end at its first space.
+        // Single quotes are ordinary characters in logfmt, so such a value would end at its first space. A
+        // single quote inside double quotes is harmless.
         if let Some((name, _)) =
             text.logfmt().find(|(_, value)| value.starts_with('\'') && !value.ends_with('\''))
             && !text.contains(&format!("{name}=\""))
@@ -255,6 +259,7 @@ impl<'a> LineFormats<'a> {
 /// Skips the spans that `tracing` writes before an event, as in `INFO outer{id=3}:inner{n=1}: do=restart`.
 /// Their fields describe the context, not the record.
 fn after_spans(mut text: &str) -> &str {
+    // The first field belongs to a span if the word before its `=` has a brace. That span ends at `}:`.
     while let Some((before, _)) = text.split_once('=')
         && before.rsplit(' ').next().is_some_and(|word| word.contains('{'))
         && let Some((_, rest)) = text.split_once("}:")

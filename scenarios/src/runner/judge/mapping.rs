@@ -38,6 +38,7 @@ pub fn check(mappings: &[Mapping], fields: &[&'static str]) -> Result<(), String
     for (index, mapping) in mappings.iter().enumerate() {
         if keywords::find(&mapping.name, fields).is_none() {
             let name = mapping.name.escape_debug();
+            // If the path is a field, the user has probably swapped the two sides.
             let advice = if let Some(field) = keywords::find(&mapping.path, fields) {
                 format!("did you mean `--field {field}={name}`?")
             } else if let Some(field) =
@@ -94,7 +95,8 @@ pub fn apply<'m>(mappings: &'m [Mapping], pairs: &mut Pairs<'_>) -> Vec<&'m Mapp
 /// then as `b.c` inside `a`.
 fn resolve<'v>(entries: Vec<(&'v str, &'v Value)>, path: &str) -> Option<(&'v str, &'v Value)> {
     let splits = path.rmatch_indices('.').map(|(dot, _)| (&path[..dot], Some(&path[dot + 1..])));
-    [(path, None)].into_iter().chain(splits).find_map(|(head, rest)| {
+    let unsplit = (path, None);
+    std::iter::once(unsplit).chain(splits).find_map(|(head, rest)| {
         // Prefer the exact spelling to one that differs in letter case or separators.
         let exact = entries.iter().find(|(name, _)| *name == head);
         let &(name, value) =

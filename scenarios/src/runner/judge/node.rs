@@ -103,6 +103,7 @@ impl<J: Judge> JudgedNode<J> {
             self.machine.settle();
             match opened.try_recv() {
                 Ok(opened) => return opened,
+                // The engine still waits, so fire the next timer. Without one, it can never become ready.
                 Err(TryRecvError::Empty) if self.machine.pass_to_next() => {}
                 Err(_) => return Err("the engine failed to start".to_owned()),
             }

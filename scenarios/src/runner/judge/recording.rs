@@ -98,13 +98,15 @@ impl<J: Judge> Session<'_, J> {
             Record::Pairs(pairs) => Ok(Fields::new(pairs.clone())),
             Record::Malformed(cause) => Err(cause.clone()),
         };
-        // Only the first action can be `config`. If the first record is unreadable, it may have been that.
+        let is_first_record = self.diagnostics.records == 1;
+        // A malformed `config` must stop judging. It is allowed only as the first action, and an unreadable
+        // first record may have been one.
         let (cause, may_be_config) = match fields {
             Ok(mut fields) => match self.apply(line, &mut fields, logged_at) {
                 Ok(()) => return Ok(()),
                 Err(cause) => (cause, !has_started && lines::is_config(&fields)),
             },
-            Err(cause) => (cause, self.diagnostics.records == 1),
+            Err(cause) => (cause, is_first_record),
         };
         let answer = ready(Answer::new("malformed").with("error", cause.as_str()));
         self.writer.pending.push_back(Pending {
@@ -156,6 +158,7 @@ impl<J: Judge> Session<'_, J> {
             self.writer.drain(&mut self.diagnostics);
             self.writer.pending.is_empty()
         });
+        // Records that still have no answer are now written as `unanswered`.
         self.writer.drain(&mut self.diagnostics);
         if self.diagnostics.records > 0 {
             self.writer.finish(J::ORIGIN);

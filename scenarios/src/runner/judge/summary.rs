@@ -18,7 +18,9 @@ type Counts = BTreeMap<&'static str, u64>;
 
 /// Counts by origin and verdict.
 #[derive(Default)]
-pub struct Summary(BTreeMap<String, Counts>);
+pub struct Summary {
+    by_origin: BTreeMap<String, Counts>,
+}
 
 impl Summary {
     /// Counts an answer, unless it is `done`. The retries and timeouts in its `also` are counted without an
@@ -26,17 +28,17 @@ impl Summary {
     pub fn count(&mut self, origin: Option<String>, answer: &Answer) {
         if answer.verdict != Answer::DONE {
             let origin = origin.unwrap_or_else(|| "-".to_owned());
-            *self.0.entry(origin).or_default().entry(answer.verdict).or_default() += 1;
+            *self.by_origin.entry(origin).or_default().entry(answer.verdict).or_default() += 1;
         }
         answer.also.iter().for_each(|also| self.count(None, also));
     }
 
     /// Formats one row per origin and verdict, with the busiest origin first.
     pub fn table(self, origin_heading: &str) -> String {
-        if self.0.is_empty() {
+        if self.by_origin.is_empty() {
             return "No record needs a verdict.\n".to_owned();
         }
-        let mut rows: Vec<(String, Counts)> = self.0.into_iter().collect();
+        let mut rows: Vec<(String, Counts)> = self.by_origin.into_iter().collect();
         rows.sort_by_key(|(_, counts)| Reverse(counts.values().sum::<u64>()));
         let all = sum(&rows);
         let rest = rows.split_off(rows.len().min(MAX_ORIGINS));

@@ -61,7 +61,8 @@ impl RandomRuns<'_> {
         mut report: impl FnMut(u64, &str, Verdict) + Send,
     ) {
         let seeds = seeds.take_while(|_| !self.is_stopped());
-        // Nothing is reported after an interrupted run, so that a resumed phase can continue from a count.
+        // Nothing is reported after an interrupted run. The reported seeds then have no gaps, so a resumed
+        // phase only needs their number to know where to continue.
         let mut is_interrupted = false;
         let work = |_worker, seed: &u64| {
             let result = self.run_seed(*seed);
@@ -85,7 +86,9 @@ impl RandomRuns<'_> {
     fn run_seed(&self, seed: u64) -> (String, Verdict) {
         // Choose the scenario with a probability proportional to its share of seeds.
         let shares = self.targets.iter().map(|target| (target, target.seeds_per_thousand() as u32));
+        // `Dice` is a random stream, determined by a seed, a purpose and an index.
         let base = Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>());
+        // The settings are kept outside the closure, so that the repeat command has them even after a panic.
         let mut settings = Vec::new();
         let plan = catch_unwind(AssertUnwindSafe(|| {
             if let Source::Scenario(scenario) = &base.source {
@@ -123,6 +126,7 @@ impl RandomRuns<'_> {
         // The repeat command reports the most severe violation too.
         if let Some(worst) = outcome.violations.iter().min_by_key(|violation| severity(violation.invariant)) {
             let failure = Failure::new(Exit::Broken, worst.invariant, describe_violation(worst));
+            // `explained` runs the plan again, to add the cause to the failure.
             let run_settings =
                 RunSettings { max_polls: MAX_POLLS, ..RunSettings::stopped_by(&self.monitor.stop) };
             return Verdict::Failed(Box::new(explained(failure, &plan, &run_settings, None)));

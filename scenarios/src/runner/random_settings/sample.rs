@@ -41,7 +41,8 @@ const STEP_FACTOR: i64 = 16;
 pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     let mut dice = Dice::new(seed, "random settings", 0);
     let mut scenario = base.clone();
-    scenario.nodes = dice.between(2, MAX_NODES.min(u64::from(base.nodes) + 2)) as u32;
+    let max_nodes = MAX_NODES.min(u64::from(base.nodes) + 2);
+    scenario.nodes = dice.between(2, max_nodes) as u32;
     settings.push(setting("nodes", scenario.nodes));
     settings.push(setting("crypto", "keyed-hash"));
     // A long fault must not lengthen the run beyond the budget.
@@ -60,6 +61,7 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
             }
             let mut changed = scenario.clone();
             changed.draws.insert(key.path, Draw::Fixed(step));
+            // The setting is in the list only while it is tried, in case the generator panics.
             settings.push(setting(key.path, key.format(step)));
             let fits = conflict(&changed).is_none() && estimate_work(&generate(&changed, seed)) <= budget;
             settings.pop();
@@ -92,12 +94,13 @@ fn choose_keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
         if section.name == GUARANTEE_SECTION.name {
             continue;
         }
-        // `section.keys` lacks the keys of the disk model.
+        // Select by path, because `section.keys` lacks the keys of the disk model.
         let in_section = |key: &&Key| key.path.split('.').next() == Some(section.name);
         let candidates: Vec<_> = vocabulary.keys().filter(in_section).collect();
         for _ in 0..dice.between(1, MAX_KEYS_PER_SECTION) {
             let Some(&key) = dice.pick(&candidates) else { break };
-            // Some faults have an effect only with another key, so one of those is changed too.
+            // Some kinds of fault have an effect only with another key. `kind.with` lists those keys,
+            // and one of them is changed too.
             let enabling_path = key.kind.as_ref().and_then(|kind| dice.pick(kind.with));
             let enabling_key = vocabulary.keys().find(|other| Some(&other.path) == enabling_path);
             for key in enabling_key.into_iter().chain([key]) {
@@ -135,7 +138,8 @@ fn target_value(key: &Key, original: i64, dice: &mut Dice) -> i64 {
 
 /// The values to try on the way from `original` to `target`, which is the last.
 fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
-    // A period of 0 often means "never", which is nearest to the longest period.
+    // Periods are named like `every_us`. A period of 0 often means "never", which is nearest to the longest
+    // period.
     let is_never = original == 0 && key.path.contains("every");
     let start = if is_never { *key.range.end() } else { original };
     let mut current = start.max(1);

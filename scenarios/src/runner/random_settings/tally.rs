@@ -31,7 +31,10 @@ impl std::fmt::Display for Verdict {
             Self::Contradictory(error) => write!(formatter, "refused as contradictory: {error}"),
             Self::TooLong => write!(formatter, "stopped at the work limit"),
             Self::ExceedsGuarantee(deviation) => write!(formatter, "exceeds deviations.{deviation}"),
-            Self::Failed(failure) => write!(formatter, "failed {}: {}", failure.what, failure.saw),
+            Self::Failed(failure) => {
+                let Failure { what: subject, saw: description, .. } = &**failure;
+                write!(formatter, "failed {subject}: {description}")
+            }
         }
     }
 }

@@ -29,7 +29,8 @@ pub struct Cause {
 }
 
 impl Cause {
-    /// The key of the minimal case. It changes if a later run has a more severe violation.
+    /// The key under which this cause's minimal case is stored. It changes if a later run has a more severe
+    /// violation, so that the cause is shrunk again.
     pub const fn key(&self) -> (&'static str, &'static str) {
         (self.first_invariant, self.invariant)
     }
@@ -38,7 +39,7 @@ impl Cause {
 /// The runs of one target in which the same invariant was violated first.
 struct RunGroup<'l> {
     target: usize,
-    first: &'static str,
+    first_invariant: &'static str,
     /// The number of these runs (`seeds`), and the first violation of each invariant among them (`broken`).
     runs: &'l groundhog_reports::Cause,
 }
@@ -48,8 +49,8 @@ struct RunGroup<'l> {
 pub fn group_by_cause(by_target: &[TargetResults], preferred: Option<&str>) -> Vec<Cause> {
     let mut groups = Vec::new();
     for (target, target_results) in by_target.iter().enumerate() {
-        for (first, runs) in &target_results.totals.causes {
-            groups.push(RunGroup { target, first, runs });
+        for (first_invariant, runs) in &target_results.totals.causes {
+            groups.push(RunGroup { target, first_invariant, runs });
         }
     }
     let overlapping = overlap::groups(groups, |group| group.runs.broken.keys().copied().collect());
@@ -75,7 +76,7 @@ fn merge(groups: &[RunGroup<'_>], preferred: Option<&str>) -> Cause {
     other_invariants.sort_by_key(|id| (rank(id, preferred), *id));
     other_invariants.dedup();
     Cause {
-        first_invariant: group.first,
+        first_invariant: group.first_invariant,
         invariant,
         target: group.target,
         seed: violations.first_seed,
@@ -100,7 +101,8 @@ mod tests {
         let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.actions.truncate(1);
         let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
-        let mut tally = Tally::new(["a", "b"].into_iter(), false);
+        let keep_single_run = false;
+        let mut tally = Tally::new(["a", "b"].into_iter(), keep_single_run);
         for (seed, (target, violated)) in (0..).zip(runs) {
             let mut outcome = outcome.clone();
             let violation = |invariant: &&'static str| Violation {

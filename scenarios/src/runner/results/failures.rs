@@ -49,9 +49,11 @@ pub fn target_failures(
     repeat: &dyn Fn(u64) -> String,
 ) -> Vec<Failure> {
     let mut failures = Vec::new();
+    // `failed` is the first seed that ended in an error, and `differs` the first that was not deterministic.
     for (seed, failure) in results.failed.iter().chain(&results.differs) {
         failures.push(failure.clone().repeat(repeat(*seed)));
     }
+    // There is one entry for each reason to end early, with its first occurrence.
     for cut in results.totals.cuts.values() {
         let hit_own_limit = matches!(cut.first, Cut::Polls { .. } | Cut::Livelock { .. });
         if hit_own_limit || !all_stopped {
@@ -62,7 +64,8 @@ pub fn target_failures(
 }
 
 /// The failure for a run that did not finish.
-pub fn cut_failure(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
+pub fn cut_failure(cut: &Cut, totals: &Totals) -> Failure {
+    let scenario = &totals.scenario;
     let (subject, description, last_poll) = match cut {
         Cut::Polls { limit, last } => ("polls", format!("more than {} polls", count(*limit)), last),
         Cut::Livelock { limit, last } => {
@@ -105,6 +108,7 @@ pub fn coverage_failures(scenario: &ScenarioFacts, repeat_command: &str) -> Vec<
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub enum ShrinkResult {
+    /// A minimal case was found.
     Case {
         /// A one-line summary of the minimal case's size and of the time that shrinking took.
         words: String,
@@ -130,6 +134,7 @@ impl ShrinkResult {
             }
             Ok(minimal) if minimal.never_reproduces() => Self::No(minimal.summary()),
             Ok(minimal) => {
+                // The file is named after the invariant: `at-most-once.json` for `streams/at-most-once`.
                 let name = minimal.shrunk.violation.invariant.rsplit('/').next().unwrap_or_default();
                 let file = folder.join(name).with_extension("json");
                 let explanation = minimal.explain().map(Box::new);
@@ -155,6 +160,7 @@ impl ShrinkResult {
     pub fn add_to(&self, failure: Failure, is_new: bool) -> Failure {
         match self {
             Self::Case { words, violation, path, explanation } => {
+                // Replace the description (`saw`) with that of the minimal case's violation.
                 let mut failure =
                     Failure { saw: describe_violation(violation), ..failure }.detail("minimal case", words);
                 if let Some(explanation) = explanation {

@@ -70,9 +70,8 @@ impl Results<'_> {
             write_errors.record(write_nights(folder.path(), &history.into_runs()));
         }
         let Some(entry) = new_entry(write_errors) else { return };
-        if write_errors.record(writer.append(&entry)).is_none()
-            && let Some(folder) = &self.out
-        {
+        let append_failed = write_errors.record(writer.append(&entry)).is_none();
+        if append_failed && let Some(folder) = &self.out {
             // The report would show an entry that the history does not have.
             let _ = std::fs::remove_file(folder.path().join(TREND_REPORT));
         }
@@ -102,6 +101,7 @@ impl Results<'_> {
         drop(extra);
         // `of` fills in the results of the scenarios, the failures and the verdict.
         let mut night = nightly_run.of(scenarios, failures, exit(failures));
+        // Mark each failure with the enabled injected bugs.
         for bug in self.bugs {
             night.failures.iter_mut().for_each(|failure| failure.add_bug(bug.id()));
         }

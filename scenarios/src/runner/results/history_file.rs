@@ -87,6 +87,7 @@ impl History {
                     history.ends_truncated = true;
                 }
                 Err(error) => {
+                    // Drop serde's own position, which always has line 1.
                     let message = error.to_string();
                     let cause = message.split(" at line ").next().unwrap_or_default();
                     let position = format!("{}, line {number}, column {}", path.display(), error.column());
@@ -234,7 +235,8 @@ mod tests {
             let earlier_entries = writer.history.entries.len() as u64;
             writer.append(&entry("PASSED", earlier_entries)).unwrap();
         };
-        crate::runner::campaign::pool::run(8, 0..64, append, |_, ()| ());
+        let threads = 8;
+        crate::runner::campaign::pool::run(threads, 0..64, append, |_, ()| ());
         assert_eq!(next_seeds(History::read(file.path()).unwrap()), Vec::from_iter(0..64));
     }
 

@@ -32,11 +32,15 @@ impl Results<'_> {
                 continue;
             }
             let plan = self.plan(cause);
+            // Give the shrinker what is known about the original run. Only a command with a single run keeps
+            // its fingerprint, and only an external program's result is kept.
             let fingerprint = self.tally().single_run.as_ref().map(|(_, outcome)| outcome.fingerprint);
             let result = self.tally().by_target[cause.target].first_violation(cause.invariant, cause.seed);
             let first_run = FirstRun { fingerprint, result };
+            let has_reached_limit = deadline.is_none() && shrunk_causes >= MAX_SHRUNK;
+            // `ShrinkResult::No` holds the reason why there is no minimal case.
             let minimal = match self.folder(&plan) {
-                _ if deadline.is_none() && shrunk_causes >= MAX_SHRUNK => {
+                _ if has_reached_limit => {
                     ShrinkResult::No(format!("at most {MAX_SHRUNK} causes are shrunk per command"))
                 }
                 Err(error) => ShrinkResult::No(error.to_string()),

@@ -78,6 +78,7 @@ pub struct Results<'a> {
     pub targets: &'a [Target],
     /// The enabled injected bugs.
     pub bugs: &'a [Bug],
+    /// The command line that repeats all runs.
     pub repeat_all_command: String,
     /// The command that runs one seed of one target again.
     pub repeat: Repeat<'a>,
@@ -152,7 +153,8 @@ enum State<'r> {
 }
 
 impl ExtraResults {
-    /// Sorts and deduplicates, so that the order does not depend on sharding.
+    /// Adds failures, sorted by subject (`what`) and description (`saw`) and without duplicates, so that the
+    /// list does not depend on sharding.
     fn add_failures(&mut self, failures: Vec<Failure>) {
         self.failures.extend(failures);
         self.failures.sort_by(|one, other| (&one.what, &one.saw).cmp(&(&other.what, &other.saw)));

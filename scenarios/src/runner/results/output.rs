@@ -18,10 +18,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// The interval between summary writes if only the number of failing seeds has changed.
-const WRITE_EVERY: Duration = Duration::from_secs(5);
+const SUMMARY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The checkpoint interval of a nightly run.
-const SAVE_EVERY: Duration = Duration::from_secs(10);
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The index of the scenario or plan, in a command with a single run.
+const ONLY_TARGET: usize = 0;
 
 impl Results<'_> {
     /// Whether failures are written to disk. Rerunning a minimal case writes them only to an explicit output
@@ -58,11 +61,12 @@ impl Results<'_> {
         let last_write = extra.last_write;
         let has_new_failures = failed_seeds > last_write.failed_seeds;
         let is_due = last_write.at.is_none_or(|written_at| {
-            let is_summary_due = has_new_failures && written_at.elapsed() >= WRITE_EVERY;
-            let is_checkpoint_due = self.is_nightly() && written_at.elapsed() >= SAVE_EVERY;
+            let is_summary_due = has_new_failures && written_at.elapsed() >= SUMMARY_INTERVAL;
+            let is_checkpoint_due = self.is_nightly() && written_at.elapsed() >= CHECKPOINT_INTERVAL;
             is_summary_due || is_checkpoint_due
         });
-        if causes.len() == last_write.causes && !is_due {
+        let have_causes_changed = causes.len() != last_write.causes;
+        if !have_causes_changed && !is_due {
             return;
         }
         extra.last_write = LastWrite { causes: causes.len(), failed_seeds, at: Some(Instant::now()) };
@@ -93,6 +97,7 @@ impl Results<'_> {
         self.write_random_settings_tally(folder.path())?;
         let timelines = self.extra().timelines();
         let path = write_with_timelines(folder.path(), &Report { exit, ..report }, &timelines, is_running)?;
+        // The checkpoint, from which a nightly run can be resumed or merged.
         self.save(folder.path(), state)?;
         Ok(Some(path))
     }
@@ -101,19 +106,16 @@ impl Results<'_> {
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
         let mut write_errors = std::mem::take(&mut self.extra().write_errors);
+        // A command with a single run writes the report of that run. Any other writes a report of all runs.
         let single_run = self.tally().single_run.take();
         let mut report_path = None;
         if let Some((plan, outcome)) = &single_run {
             let failures = self.contents(state).failures;
+            // Without an output folder, only a failure is written.
             if self.out.is_some() || (self.writes_failures() && exit(&failures).is_failed()) {
                 let trace = self.extra().trace.take();
-                let target = 0;
-                write_errors.record(self.write_run_report(
-                    (plan, outcome),
-                    target,
-                    failures,
-                    trace.as_deref(),
-                ));
+                let written = self.write_run_report((plan, outcome), ONLY_TARGET, failures, trace.as_deref());
+                write_errors.record(written);
             }
         } else {
             report_path = write_errors.record(self.write(state)).flatten();
@@ -132,7 +134,7 @@ impl Results<'_> {
 
         // The report of a single run shows that run, and the command that repeats its seed.
         let mut report = self.report(&contents);
-        let repeat = single_run.as_ref().map(|(plan, _)| (self.repeat)(0, plan.seed));
+        let repeat = single_run.as_ref().map(|(plan, _)| (self.repeat)(ONLY_TARGET, plan.seed));
         report.run = single_run.as_ref().map(|(plan, outcome)| (plan, outcome));
         report.command = repeat.as_deref().unwrap_or(report.command);
         if self.is_nightly() {

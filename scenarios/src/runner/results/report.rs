@@ -2,7 +2,8 @@
 //!
 //! Most of the work is listing the command's failures. A *target* is the index of a scenario or plan, and a
 //! [`Cause`] is a group of failing runs that probably show the same bug. `self.repeat` returns the command
-//! line that repeats a single seed.
+//! line that repeats a single seed. The [`Tally`] holds the results of the seeds, and [`ExtraResults`] holds
+//! everything else, such as minimal cases and the results of other phases.
 
 use super::causes::Cause;
 use super::failures::{self, ShrinkResult};
@@ -42,7 +43,8 @@ impl Results<'_> {
     /// The totals of one scenario with its coverage targets, which apply only to enough complete runs of an
     /// unmodified scenario.
     fn scenario_facts(&self, target: &Target, totals: &Totals, state: State<'_>) -> ScenarioFacts {
-        let why_not_judged = if !target.pristine {
+        let is_unmodified = target.pristine;
+        let why_not_judged = if !is_unmodified {
             Some("targets not checked: the scenario differs from the catalogue")
         } else if !self.bugs.is_empty() {
             Some("targets not checked: an injected bug is enabled")
@@ -65,7 +67,8 @@ impl Results<'_> {
         ScenarioFacts { totals, coverage, not_judged: why_not_judged.map(str::to_owned) }
     }
 
-    /// Whether the first seed of a target belongs to these shards. Always true outside a nightly run.
+    /// Whether the first seed of a target belongs to these shards. A nightly run starts with one seed of each
+    /// target, so that seed's index in the work list is the target's. Always true outside a nightly run.
     fn has_first_seed(&self, target: usize) -> bool {
         let Some(ShardSet { shards, shard_count, .. }) = &self.shard_set else { return true };
         shards.iter().any(|number| Shard { number: *number, count: *shard_count }.contains_index(target))
@@ -95,13 +98,14 @@ impl Results<'_> {
     pub(super) fn failure(&self, cause: &Cause, tally: &Tally, extra: &ExtraResults) -> Failure {
         let runs = tally.runs();
         let repeat = (self.repeat)(cause.target, cause.seed);
-        // A failure caused by an injected bug is not a new finding.
+        // Neither an injected bug nor a replayed minimal case is a new finding.
         let is_new = self.bugs.is_empty() && self.minimal_case_invariant().is_none();
         let mut failure = failures::violation_failure(&cause.violation, repeat);
-        if let Some(details) = extra.diagnoses.get(&(cause.target, cause.seed, cause.invariant)) {
+        let violation_key = (cause.target, cause.seed, cause.invariant);
+        if let Some(details) = extra.diagnoses.get(&violation_key) {
             failure.details.extend_from_slice(details);
         }
-        let unshrunk_explanation = extra.explanations.get(&(cause.target, cause.seed, cause.invariant));
+        let unshrunk_explanation = extra.explanations.get(&violation_key);
         if let Some(explanation) = unshrunk_explanation {
             failure = explanation.add_to(failure);
         }
@@ -119,13 +123,12 @@ impl Results<'_> {
         let report_path = extra.report_paths.get(&(cause.target, cause.seed));
         let report_path = report_path.map(|path| path.display().to_string());
         let explanation = unshrunk_explanation.or_else(|| extra.minimal(cause)?.explanation());
-        Failure {
-            see: report_path,
-            ..failures::add_other_violations(failure, &cause.other_invariants, explanation)
-        }
+        let failure = failures::add_other_violations(failure, &cause.other_invariants, explanation);
+        Failure { see: report_path, ..failure }
     }
 
-    /// All failures of the command.
+    /// All failures of the command: violations, runs that did not finish, missed coverage, the failures of
+    /// the other phases, and work that was not done.
     fn failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
         let causes = self.causes();
         let tally = self.tally();
@@ -134,6 +137,7 @@ impl Results<'_> {
         let by_target = &tally.by_target;
         let mut failures = Vec::new();
         for cause in causes {
+            // A run that did not repeat when it was shrunk is also reported as nondeterministic.
             if let Some(ShrinkResult::Flaky(flaky)) = extra.minimal(&cause) {
                 failures.push(flaky.clone().repeat((self.repeat)(cause.target, cause.seed)));
             }
@@ -141,15 +145,12 @@ impl Results<'_> {
         }
         let is_stopped = matches!(state, State::Stopped(_));
         for (target, target_results) in by_target.iter().enumerate() {
-            failures.extend(failures::target_failures(target_results, is_stopped, &|seed| {
-                (self.repeat)(target, seed)
-            }));
+            let repeat_seed = |seed: u64| (self.repeat)(target, seed);
+            failures.extend(failures::target_failures(target_results, is_stopped, &repeat_seed));
         }
-        failures.extend(
-            scenarios
-                .iter()
-                .flat_map(|scenario| failures::coverage_failures(scenario, &self.repeat_all_command)),
-        );
+        for scenario in scenarios {
+            failures.extend(failures::coverage_failures(scenario, &self.repeat_all_command));
+        }
         failures.extend(extra.failures.iter().cloned());
         failures.extend(extra.random.failures());
         let not_started = self.scenarios_not_started(&tally);
@@ -171,11 +172,9 @@ impl Results<'_> {
                     Failure::new(Exit::NothingChecked, "seeds", description).repeat(&self.repeat_all_command),
                 );
             }
-            failures.extend(
-                by_target
-                    .iter()
-                    .filter_map(|target_results| failures::nothing_checked_failure(&target_results.totals)),
-            );
+            for target_results in by_target {
+                failures.extend(failures::nothing_checked_failure(&target_results.totals));
+            }
         }
         failures
     }
@@ -184,7 +183,8 @@ impl Results<'_> {
     fn scenarios_not_started<'t>(&self, tally: &'t Tally) -> Vec<&'t str> {
         let mut names = Vec::new();
         for (target, results) in tally.by_target.iter().enumerate() {
-            if self.has_first_seed(target) && results.totals.seeds == 0 && results.failed.is_none() {
+            let ended_in_error = results.failed.is_some();
+            if self.has_first_seed(target) && results.totals.seeds == 0 && !ended_in_error {
                 names.push(results.totals.scenario.as_str());
             }
         }

@@ -15,7 +15,7 @@ impl Results<'_> {
         if requirements.is_empty() {
             return Vec::new();
         }
-        // A scenario whose runs did not finish has its own failure, and no metrics to judge.
+        // A scenario whose runs were stopped early (`cuts`) has its own failure, and no metrics to judge.
         let mut measured: Vec<(String, Metrics)> = Vec::new();
         for target_results in &self.tally().by_target {
             let totals = &target_results.totals;
@@ -48,10 +48,9 @@ impl Results<'_> {
                 if check.holds(metrics) {
                     met.push(format!("{}: {observed}", requirement.text));
                 } else {
-                    failures.push(
-                        Failure::new(Exit::Slow, &requirement.text, observed)
-                            .repeat(&self.repeat_all_command),
-                    );
+                    // `Slow` is the exit status for any metric that misses its threshold.
+                    let failure = Failure::new(Exit::Slow, &requirement.text, observed);
+                    failures.push(failure.repeat(&self.repeat_all_command));
                 }
             }
         }

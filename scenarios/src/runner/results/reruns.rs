@@ -1,7 +1,8 @@
 //! Reruns failing seeds to trace, explain and diagnose them, and writes the report of each.
 //!
 //! A campaign keeps only totals, so the details of a failure come from running its seed again. One seed is
-//! rerun for each [`Cause`], a group of failing runs that probably show the same bug.
+//! rerun for each [`Cause`], a group of failing runs that probably show the same bug. Reruns go through
+//! [`Monitor::track_run`], so that the real-time limit applies to them.
 
 use super::causes::Cause;
 use super::failures::ShrinkResult;
@@ -39,18 +40,7 @@ impl Results<'_> {
             self.tally().single_run.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
         if let Some((plan, events)) = single_run {
             // The report of a single run is written when the command finishes. Only its trace is needed here.
-            let is_written = self.out.is_some() || (self.writes_failures() && self.tally().failed_runs() > 0);
-            if is_written && events <= Trace::MOST_EVENTS && !monitor.is_stopped() {
-                let target = 0;
-                let rerun =
-                    monitor.track_run(WORKER, target, plan.seed, || run_with_trace(&plan, run_settings));
-                self.extra().trace = match rerun {
-                    Ok((_, trace)) if !monitor.is_stopped() => trace,
-                    _ => None,
-                };
-            } else if is_written && events > Trace::MOST_EVENTS {
-                text::err(format_args!("note: trace.json is not written: {}\n", Trace::why_omitted(events)));
-            }
+            self.trace_single_run(&plan, events, run_settings, monitor);
             return;
         }
         let causes = causes::group_by_cause(&self.tally().by_target, None);
@@ -70,6 +60,25 @@ impl Results<'_> {
         }
     }
 
+    /// Stores the trace of the command's only run, which had `events` events, if its report will be written.
+    fn trace_single_run(&self, plan: &Plan, events: u64, run_settings: &RunSettings, monitor: &Monitor) {
+        let will_write_report =
+            self.out.is_some() || (self.writes_failures() && self.tally().failed_runs() > 0);
+        if !will_write_report {
+            return;
+        }
+        if events > Trace::MOST_EVENTS {
+            text::err(format_args!("note: trace.json is not written: {}\n", Trace::why_omitted(events)));
+        } else if !monitor.is_stopped() {
+            let target = 0;
+            let rerun = monitor.track_run(WORKER, target, plan.seed, || run_with_trace(plan, run_settings));
+            self.extra().trace = match rerun {
+                Ok((_, trace)) if !monitor.is_stopped() => trace,
+                _ => None,
+            };
+        }
+    }
+
     /// Explains the original run of a cause that has no minimal case.
     fn explain_unshrunk(&self, cause: &Cause, run_settings: &RunSettings, monitor: &Monitor) {
         let has_too_many_events =
@@ -86,7 +95,8 @@ impl Results<'_> {
         }
     }
 
-    /// Explains a failure of an external program, from its minimal case if there is one.
+    /// Works out what an external program lost in the crashes before a violation, from the minimal case if
+    /// there is one. Does nothing for other protections.
     fn diagnose(&self, cause: &Cause) {
         if !self.targets[cause.target].protection().is_external() {
             return;
@@ -99,6 +109,7 @@ impl Results<'_> {
             }
             _ => None,
         };
+        // An explanation may already hold the diagnosis.
         let key = (cause.target, cause.seed, cause.invariant);
         let extra = self.extra();
         let explanation =
@@ -123,6 +134,7 @@ impl Results<'_> {
         trace: Option<&str>,
     ) -> Result<()> {
         let (plan, outcome) = run;
+        // `differs` holds the first seed that failed the determinism check.
         let is_nondeterministic =
             self.tally().by_target[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
         let may_rise_percent = self.targets[target].may_rise_percent();

@@ -49,8 +49,10 @@ pub struct Saved {
     minimal: MinimalCases,
     /// After how many seeds the self-test detected each injected bug.
     detected_after: BTreeMap<String, u64>,
+    /// The results of the random-settings phase.
     #[serde(default)]
     random: RandomTally,
+    /// The work that the run had no time for.
     #[serde(default)]
     pub backlog: Backlog,
 }
@@ -116,7 +118,9 @@ impl Results<'_> {
 
     /// Resumes from `folder`. Unless all phases passed, they are repeated, since time may have run out.
     pub fn resume(&self, mut saved: Saved, folder: &Path) {
-        if saved.parts.iter().any(|part| part.passed < part.of || part.verdict != Exit::Passed) {
+        // `of` is a part's total number of checks.
+        let passed_fully = |part: &Part| part.passed >= part.of && part.verdict == Exit::Passed;
+        if !saved.parts.iter().all(passed_fully) {
             saved.parts.clear();
             saved.failures.clear();
         }
@@ -139,6 +143,7 @@ impl Results<'_> {
         let mut extra = self.extra();
         // Shards run in parallel, so the whole run takes as long as the slowest.
         extra.run_time = extra.run_time.max(Some(saved.ran));
+        // Add up the parts that have the same name (`what`).
         for part in saved.parts {
             match extra.parts.iter_mut().find(|existing| existing.what == part.what) {
                 None => extra.parts.push(part),
@@ -161,7 +166,12 @@ impl Results<'_> {
                 "was killed",
             );
         }
-        for (key, (target, seed, minimal)) in saved.minimal {
+        self.add_minimal_cases(saved.minimal, folder);
+    }
+
+    /// Adds the minimal cases that another process saved in `folder`.
+    fn add_minimal_cases(&self, cases: MinimalCases, folder: &Path) {
+        for (key, (target, seed, minimal)) in cases {
             // Keep the case with the lowest target and seed, which an unsharded run would have shrunk.
             let existing = self.extra().minimal.get(&key).map(|(target, seed, _)| (*target, *seed));
             if existing.is_none_or(|existing| (target, seed) < existing) {
@@ -200,11 +210,14 @@ impl Results<'_> {
         invariant: &str,
         shard_folder: &Path,
     ) -> ShrinkResult {
-        let ShrinkResult::Case { words, violation, path: Some(path), .. } = minimal else { return minimal };
+        let ShrinkResult::Case { words: summary, violation, path: Some(path), .. } = minimal else {
+            return minimal;
+        };
         let copy = || -> Result<(PathBuf, Option<Explanation>)> {
             // The shard's folder may have moved, so only the last two components of the saved path are used.
             let case_folder = shard_folder.join(path.parent().and_then(Path::file_name).unwrap_or_default());
             let name = path.file_name().unwrap_or_default();
+            // A case has two files: its plan, and its description as text.
             let mut files = Vec::new();
             for name in [Path::new(name).to_owned(), Path::new(name).with_extension("txt")] {
                 let file = case_folder.join(&name);
@@ -213,13 +226,13 @@ impl Results<'_> {
             let (_, plan_json) = &files[0];
             let minimal_plan = Plan::from_json(plan_json)?;
             // Read the files first: locking the folder archives its contents.
-            let path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
-            Ok((path, Explanation::best_effort(&minimal_plan, invariant, &RunSettings::default())))
+            let plan_path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
+            Ok((plan_path, Explanation::best_effort(&minimal_plan, invariant, &RunSettings::default())))
         };
         let (path, explanation, copy_note) = match copy() {
             Ok((path, explanation)) => (Some(path), explanation.map(Box::new), String::new()),
             Err(error) => (None, None, format!(", not copied: {error}")),
         };
-        ShrinkResult::Case { words: words + &copy_note, violation, path, explanation }
+        ShrinkResult::Case { words: summary + &copy_note, violation, path, explanation }
     }
 }

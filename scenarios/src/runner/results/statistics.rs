@@ -28,15 +28,18 @@ impl Results<'_> {
             }
             let report = &Report { scenarios: &scenario_facts, ..*report };
             if self.is_nightly() && !options.verbose {
+                // The short form: one row per phase, and one per scenario that did not pass.
                 text::out(&terminal_nightly(report, options));
             } else {
+                // The tally of random settings, if any, then each scenario's description and metrics.
                 text::out(&self.extra().random.table(text::width()));
                 let scenarios = self.targets.iter().filter_map(Target::as_scenario);
                 let descriptions =
                     scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
                 text::out(&terminal_about(report, options, &descriptions));
             }
-            // A nightly run has no stable fingerprint, because its seeds depend on timing.
+            // A single run has printed its own fingerprint. A nightly run has no stable one, because its
+            // seeds depend on timing.
             if report.run.is_none() && !self.is_nightly() {
                 text::out(&self.fingerprints());
             }

@@ -42,6 +42,7 @@ impl SimTestError {
 
     pub(super) fn from_failure(failure: Failure) -> Self {
         let colour = false;
+        // `block` renders failures as the command prints them.
         Self { report: block(&[failure], WIDTH, colour), seed: None, violated: None }
     }
 

@@ -22,16 +22,17 @@ const MAX_SHRINK_TIME: Duration = Duration::from_hours(365 * 24);
 /// `Err` reports that it could not be reproduced.
 pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimTestError, SimTestError> {
     let seed = plan.seed;
-    let (plan, violation, size) = match shrink_within(test.shrink_time, plan, violation.invariant)? {
-        Some(Shrunk { plan, violation, from, to, one_minimal, .. }) => {
+    let (plan, violation, size_text) = match shrink_within(test.shrink_time, plan, violation.invariant)? {
+        Some(Shrunk { plan, violation, from: original_size, to: final_size, one_minimal, .. }) => {
+            // `one_minimal` means that the search finished: no single element can be removed.
             let title = if one_minimal { "minimal" } else { "shrunk until the time limit" };
-            (plan, violation, format!("{title}: {}", shrinking::describe_sizes(from, to)))
+            (plan, violation, format!("{title}: {}", shrinking::describe_sizes(original_size, final_size)))
         }
         None => (plan.clone(), violation.clone(), "not shrunk".to_owned()),
     };
     let explanation = Explanation::from_rerun(&plan, violation.invariant, &RunSettings::default())?;
     let mut failure = Failure::new(Exit::Broken, violation.invariant, describe_violation(&violation))
-        .detail("case", size)
+        .detail("case", size_text)
         .detail("seed", seed.to_string());
     // The shrinker may have reset some of the program's keys to their defaults.
     if !plan.config.fields().is_empty() {
@@ -40,7 +41,8 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
     let mut description = String::new();
     if let Some(explanation) = explanation {
         failure = explanation.add_to(failure);
-        description = format!("\n{}", picture(explanation.timeline.story(), WIDTH));
+        let sequence_diagram = picture(explanation.timeline.story(), WIDTH);
+        description = format!("\n{sequence_diagram}");
     }
     if let Some(directory) = &test.out {
         let outcome = simulate(&plan, &RunSettings::default())?;
@@ -63,10 +65,12 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
         progress: &|_, _| {},
         defect: None,
     };
-    match shrink(plan, invariant, &mut runner, None) {
+    let expected_fingerprint = None;
+    match shrink(plan, invariant, &mut runner, expected_fingerprint) {
         Ok(shrunk) => Ok(Some(shrunk)),
         Err(ShrinkError::Cut(_)) => Ok(None),
         Err(ShrinkError::Run(error)) => Err(error.into()),
+        // The plan is not deterministic: another run had other events, or no violation.
         Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
             Err(SimTestError::from_failure(shrinking::flaky_failure(&error)))
         }

@@ -155,6 +155,7 @@ impl SimTest {
             count(totals.dispatched),
             counted(totals.intended, "message"),
         );
+        // `Caller::Test` phrases the remedies for a Rust test instead of the command line.
         let untested = tested(&totals).untested(Caller::Test);
         if !untested.is_empty() {
             println!("not tested   {}", sentence(&untested));
@@ -226,7 +227,8 @@ impl SimTest {
         }
         let by_severity = &self.protection.vocabulary().invariants;
         let rank = |id| by_severity.iter().position(|about| about.id == id);
-        match violations.iter().min_by_key(|violation| rank(violation.invariant)) {
+        let most_severe = violations.iter().min_by_key(|violation| rank(violation.invariant));
+        match most_severe {
             Some(violation) => Err(minimal_case::report(self, plan, violation)?),
             None => Ok(()),
         }

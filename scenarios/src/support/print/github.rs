@@ -23,22 +23,26 @@ pub fn publish(report: &Report<'_>) {
 /// GitHub's limit on annotations per step.
 const MAX_ANNOTATIONS: usize = 10;
 
+/// GitHub's annotations and Markdown get no terminal colours.
+const KEEP_COLOURS: bool = false;
+
 /// One annotation per failure, the most severe first.
 fn annotations(failures: &[Failure]) -> String {
     let line = |failure: &&Failure| {
+        let Failure { what: subject, saw: description, .. } = failure;
         let level = if failure.exit.is_failed() { "error" } else { "warning" };
         let repeat =
             failure.repeat.as_ref().map_or_else(String::new, |command| format!("\nrepeat: {command}"));
         // The title is a property of the workflow command, in which `:` and `,` are delimiters.
-        let title = escape_annotation(&failure.what).replace(':', "%3A").replace(',', "%2C");
-        format!("::{level} title={title}::{}\n", escape_annotation(&format!("{}{repeat}", failure.saw)))
+        let title = escape_annotation(subject).replace(':', "%3A").replace(',', "%2C");
+        format!("::{level} title={title}::{}\n", escape_annotation(&format!("{description}{repeat}")))
     };
     worst_first(failures).iter().take(MAX_ANNOTATIONS).map(line).collect()
 }
 
 /// Percent-encodes the characters that would end or corrupt a workflow command.
 fn escape_annotation(text: &str) -> String {
-    escape(text, false).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+    escape(text, KEEP_COLOURS).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
 /// The verdict and the failures, as Markdown.
@@ -55,7 +59,7 @@ fn step_summary(report: &Report<'_>) -> String {
         );
         if let Some(repeat) = repeat {
             let fence = backtick_delimiter(repeat, "```");
-            let command = escape(repeat, false).replace('\n', "\n  ");
+            let command = escape(repeat, KEEP_COLOURS).replace('\n', "\n  ");
             text += &format!("\n  {fence}sh\n  {command}\n  {fence}\n");
         }
     }

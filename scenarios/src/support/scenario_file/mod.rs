@@ -111,6 +111,8 @@ pub fn read_among(
     let read_protection = |reader: &Reader<'_>| reader.read("protection", |value| keyword(value, &by_id));
     let protection = read_protection(&Reader::new(file, text, Vec::new())?)?.unwrap_or(available[0]);
 
+    // List the valid keys. A *ceiling* limits how often a tolerated deviation may occur in a run, and a
+    // *threshold* limits how much a metric may rise above its baseline.
     let keys: Vec<_> = protection.vocabulary().keys().collect();
     let deviations = &protection.vocabulary().deviations;
     let ceiling_keys: Vec<String> =
@@ -161,6 +163,7 @@ pub fn read_among(
         deviations: Default::default(),
         may_rise_percent: Default::default(),
     };
+    // Fill in the three maps. `draws` holds the fixed value or the distribution of each key that is set.
     for key in &keys {
         if let Some(draw) = reader.read(key.path, |value| distribution(value, key))? {
             scenario.draws.insert(key.path, draw);
@@ -211,6 +214,7 @@ fn check_combinations(
     let reject_if_set = |key: &str, message: String| reader.error_at(key, message).map_or(Ok(()), Err);
 
     // Only an explicit number of hubs can be an error. The default is capped at the number of nodes.
+    // `for_nodes` scales a count of the file to the actual number of nodes.
     let hubs = scenario.for_nodes(max_value("links.hubs"));
     if hubs > u64::from(scenario.nodes) {
         let message = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
@@ -232,9 +236,13 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
 /// in any of these forms, removes the forms that only the file gave.
 fn replace_traffic_amount(scenario: &mut Scenario, settings: &[Setting]) {
     let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
-    let is_positive = |key: &str| scenario.draws.get(key).is_some_and(|draw| draw.bounds().1 > 0);
+    let can_be_positive = |key: &str| {
+        let Some(draw) = scenario.draws.get(key) else { return false };
+        let (_, max) = draw.bounds();
+        max > 0
+    };
     if traffic::is_used(scenario)
-        && traffic::AMOUNT_KEYS.into_iter().any(|key| is_set(key) && is_positive(key))
+        && traffic::AMOUNT_KEYS.into_iter().any(|key| is_set(key) && can_be_positive(key))
     {
         scenario.draws.retain(|key, _| is_set(key) || !traffic::AMOUNT_KEYS.contains(key));
     }

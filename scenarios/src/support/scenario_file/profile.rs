@@ -52,6 +52,7 @@ pub(super) fn apply(
     let in_machines = |key: &&Key| key.path.split('.').next() == Some(Machines::SECTION.name);
     let keys: Vec<&Key> = scenario.protection.vocabulary().keys().filter(in_machines).collect();
     for (key, draw) in parse(&name, &text, &keys)? {
+        // `draws` holds the value or distribution of each key that the file or a setting has given.
         let is_overridden = if from_command_line { is_set(key) } else { scenario.draws.contains_key(key) };
         if !is_overridden {
             scenario.draws.insert(key, draw);

@@ -136,10 +136,10 @@ impl<'a> Reader<'a> {
         let Some(assignment) = self.assignments.iter().find(|assignment| !self.is_known(assignment)) else {
             return Ok(());
         };
-        if protection::all()
+        let belongs_to_other_protection = protection::all()
             .iter()
-            .any(|other| other.vocabulary().keys().any(|key| key.path == assignment.key))
-        {
+            .any(|other| other.vocabulary().keys().any(|key| key.path == assignment.key));
+        if belongs_to_other_protection {
             let message = "no such key for the protection of this scenario; another protection has it";
             return Err(self.error(assignment, assignment.key_offset, message.to_owned()));
         }

@@ -195,6 +195,7 @@ fn the_last_setting_of_a_key_wins_over_the_file() {
     let scenario = read("test.toml", &format!("{MINIMAL_SCENARIO}[links]\nchannels = 4\n"), &settings)
         .expect("the scenario is valid");
     assert_eq!(scenario.draws["links.channels"], Draw::Between(2, 3));
+    // Counts stay relative to the file's 4 nodes.
     assert_eq!((scenario.nodes, scenario.counts_for), (6, 4));
 }
 
@@ -252,7 +253,9 @@ fn last_send_us(plan: &Plan) -> u64 {
             + repeats_span(&action.act, "count", "every_us")
             + repeats_span(&action.act, "copies", "copy_every_us")
     });
-    ends.max().unwrap_or(0) + repeats_span(&plan.config, "copies", "again_ms") * 1_000
+    // The protection's own settings can make it send each message several times.
+    let resend_ms = repeats_span(&plan.config, "copies", "again_ms");
+    ends.max().unwrap_or(0) + resend_ms * 1_000
 }
 
 #[test]
@@ -264,7 +267,8 @@ fn only_slow_machines_extend_the_settle_time_far_beyond_the_setting() {
                 // The settle time runs from the end of the faults (`quiesce_us`) to the end of the run.
                 let settles_ms = (plan.end_us - plan.quiesce_us) / 1_000;
                 let (min_ms, max_ms) = scenario.draw(&TIME.settle_ms).bounds();
-                // Bursts against slow verification may need a little more than the file specifies.
+                // A plan may add time to work off its load, such as bursts against slow verification. Allow
+                // as much again as the file specifies, or the remaining sending time if that is longer.
                 let sending_ms = last_send_us(&plan).saturating_sub(plan.quiesce_us) / 1_000;
                 let max_ms = max_ms.cast_unsigned();
                 let expected_ms = min_ms.cast_unsigned()..max_ms + max_ms.max(sending_ms);

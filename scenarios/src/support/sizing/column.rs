@@ -100,7 +100,8 @@ impl Selector {
     }
 }
 
-/// Resolves a name that no run measured: a counter that stayed at zero, or else an error with a suggestion.
+/// Resolves a name that no run measured: a count that stayed at zero, or else an error with a suggestion. A
+/// *counter*, such as `losses`, holds one count per name, such as `losses.partition`.
 fn zero_counter_or_error(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
     let counters: BTreeSet<&str> = samples.iter().flat_map(|metrics| metrics.counters()).collect();
     // Runs omit the names that a counter never counted, so take the possible ones from the glossary.
@@ -111,8 +112,8 @@ fn zero_counter_or_error(name: &str, samples: &[&Metrics]) -> Result<Metric, Str
         possible_names.extend(possible.map(|term| metric_name(&format!("{counter}.{}", term.name))));
     }
     // A third-party protection does not declare what it counts, so any name is possible.
-    let is_undeclared =
-        REGISTERED.get().is_some() && name.split_once('.').is_some_and(|(id, _)| counters.contains(id));
+    let is_third_party = REGISTERED.get().is_some();
+    let is_undeclared = is_third_party && name.split_once('.').is_some_and(|(id, _)| counters.contains(id));
     if is_undeclared || possible_names.iter().any(|known| known == name) {
         return Ok(Metric::Count { count: 0.0, messages: 0.0, seconds: 0.0 });
     }
@@ -189,6 +190,7 @@ impl Column {
         match (metric, self.unit) {
             (Metric::Count { count, messages, .. }, Unit::Percent) => ratio(100.0 * count, messages),
             (Metric::Count { count, seconds, .. }, Unit::PerSecond) => ratio(count, seconds),
+            // `most` is the peak use.
             (Metric::Gauge(used), Unit::Percent) => ratio(100.0 * used.most as f64, used.limit as f64),
             (Metric::Gauge(used), _) => Some(used.most as f64),
             (Metric::Count { count: value, .. } | Metric::Level(value) | Metric::Rate(value), _) => {

@@ -118,9 +118,10 @@ impl Assessment {
         let distance_to_threshold = (estimate.threshold - estimate.value).abs();
         if check.is_worst_case() {
             let failed = samples.iter().filter(|sample| !sample.holds).count();
+            let most_seeds_failed = 2 * failed > samples.len();
             return Self {
                 holds,
-                fails_clearly: !holds && 2 * failed > samples.len(),
+                fails_clearly: !holds && most_seeds_failed,
                 // A failure is final. A pass is settled once another seed is unlikely to cross the threshold.
                 is_settled: !holds || seed_spread <= distance_to_threshold,
             };
@@ -135,8 +136,10 @@ impl Assessment {
             let percent = as_bounded_share(estimate.value);
             let percent_per_event = 100.0 / (messages * seeds);
             if noise.per_message {
-                half_width = half_width.max(poisson_margin(percent / percent_per_event) * percent_per_event);
+                let observed_events = percent / percent_per_event;
+                half_width = half_width.max(poisson_margin(observed_events) * percent_per_event);
             }
+            // Faults that cost any messages may cost a few more at a phase that no seed had.
             if noise.per_fault && percent > 0.0 {
                 half_width = half_width.max(MAX_UNOBSERVED_EVENTS * percent_per_event);
             }
@@ -203,7 +206,7 @@ mod tests {
 
     #[test]
     fn a_mean_holds_only_if_its_confidence_bound_does() {
-        // The mean is 4.5 %, and the bounds are 4.541 x 0.577 / 2 = 1.31 points away.
+        // The mean is 4.5 %. The half width is t x deviation / sqrt(seeds) = 4.541 x 0.577 / 2 = 1.31.
         let lost = [40, 50, 40, 50];
         assert!(assess("undelivered<=5.9%", &lost, NO_NOISE).holds);
         assert!(assess("delivered>=94.1%", &lost, NO_NOISE).holds);
@@ -226,6 +229,7 @@ mod tests {
     #[test]
     fn equal_losses_under_faults_do_not_prove_a_share_that_they_just_meet() {
         let faults = NoiseSources { per_message: false, per_fault: true };
+        // 2 % of 8,000 messages is 160. Losing 152 leaves room for 4.61 more, but losing 160 does not.
         assert!(!assess("undelivered<=2%", &[20; 8], faults).holds);
         assert!(assess("undelivered<=2%", &[19; 8], faults).holds);
         assert!(assess("undelivered<=0.01%", &[0; 8], faults).holds);

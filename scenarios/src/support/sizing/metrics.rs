@@ -56,8 +56,9 @@ pub struct Metrics {
     pub measured_s: f64,
     /// Whether the backlog kept growing throughout the measured time.
     pub is_overloaded: bool,
-    /// The kinds of fault and burst that the runs had, and whether any of each met the measured traffic.
+    /// The kinds of fault and burst that the runs had, and whether each touched the measured traffic.
     pub met_traffic: BTreeMap<&'static str, bool>,
+    /// The samples of each percentile, by metric name.
     percentiles: BTreeMap<String, PercentileSamples>,
     /// The heading of each figure.
     titles: BTreeMap<&'static str, &'static str>,
@@ -70,6 +71,7 @@ struct PercentileSamples {
     /// Each latency in nanoseconds, and how often it occurred.
     delivered: Arc<[(u64, u64)]>,
     undelivered: u64,
+    /// Which percentile it is, in parts of [`RANK_SCALE`].
     per_100_000: u64,
 }
 
@@ -125,7 +127,7 @@ impl Metrics {
         };
         let seeds = totals.seeds.max(1) as f64;
         // A protection reports the measured time only if it provides an `Instrument`. Otherwise, use the
-        // totals of the whole run.
+        // totals of the whole run, in which offered messages are `intended` and delivered ones `dispatched`.
         let is_instrumented =
             matches!(shape(THROUGHPUT), Some(Shape::Counts(counts)) if counts.contains_key("window-us"));
         let offered = if is_instrumented { counted(THROUGHPUT, "offered") } else { totals.intended };
@@ -135,12 +137,12 @@ impl Metrics {
         let measured = Period { seeds, messages: offered, seconds: measured_s };
         let whole_run = Period { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
 
+        let lowest_backlog_by_quarter =
+            QUARTERS.map(|quarter| counted(BACKLOG_TROUGHS, quarter) as f64 / seeds);
         let mut metrics = Self {
             messages: totals.intended as f64 / seeds,
             measured_s: measured_s / seeds,
-            is_overloaded: keeps_rising(
-                QUARTERS.map(|quarter| counted(BACKLOG_TROUGHS, quarter) as f64 / seeds),
-            ),
+            is_overloaded: keeps_rising(lowest_backlog_by_quarter),
             seeds,
             ..Self::default()
         };
@@ -155,6 +157,7 @@ impl Metrics {
                 _ if id.starts_with(RESERVED_PREFIX) => {}
                 // These only echo the configuration.
                 _ if total.figure.unit == SETTING => {}
+                // These cover the measured time. They have no latencies for undelivered messages to affect.
                 REFUSED_MESSAGES | BACKLOG => metrics.add_figure(id, &total.figure.shape, measured, 0),
                 _ => {
                     let undelivered = totals.intended.saturating_sub(totals.dispatched);
@@ -167,6 +170,8 @@ impl Metrics {
         metrics.add_counts("losses", &totals.losses, whole_run);
         metrics.add_counts("faults", &totals.faults, whole_run);
 
+        // Add the short names that requirements use most. `recovery` exists even without a crash, with no
+        // sample.
         if metrics.get(RECOVERY).is_none() {
             metrics.add(RECOVERY, metrics.get("recovery.longest").unwrap_or(time_metric(None)));
         }
@@ -178,6 +183,7 @@ impl Metrics {
             metrics.add("refused", measured.count(counted(THROUGHPUT, "refused")));
             metrics.add("backlog", Metric::Level(counted(BACKLOG, "at-end") as f64 / seeds));
         }
+        // The plain `p50`, `p99` and so on cover all classes, and count from the intended send time.
         let mut pooled = Latency::default();
         if let Some(Shape::Latency(classes)) = shape(STEADY_LATENCY).or_else(|| shape("latency")) {
             classes.values().for_each(|class| pooled.add(class));
@@ -368,11 +374,12 @@ mod tests {
             assert_eq!(percentile(&latency.from_intended, undelivered, P50), expected);
         }
         // 99 messages are delivered, after 1 to 99 ns.
+        // With 61 undelivered ones there are 160, so the median is the 80th.
         (1..=99).for_each(|ns| latency.record(ns, ns));
-        for (undelivered, wanted, expected_ns) in
+        for (undelivered, per_100_000, expected_ns) in
             [(1, P99, 99.0), (2, P99, f64::INFINITY), (1, MAX, f64::INFINITY), (61, P50, 80.0)]
         {
-            assert_eq!(percentile(&latency.from_intended, undelivered, wanted), Some(expected_ns));
+            assert_eq!(percentile(&latency.from_intended, undelivered, per_100_000), Some(expected_ns));
         }
     }
 

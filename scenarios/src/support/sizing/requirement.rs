@@ -60,6 +60,7 @@ impl Requirement {
         const EXPECTED: &str =
             "expected a metric, one of < <= == >= >, and a threshold, in quotes, such as 'p99<100ms'";
         let text = text.trim();
+        // `!` is included so that `a!=1` is rejected, instead of being read as the metric `a!`.
         let operator_index = text.find(['<', '>', '=', '!']).filter(|index| *index > 0).ok_or(EXPECTED)?;
         let (name, rest) = text.split_at(operator_index);
         let (operator, accepted) =
@@ -91,6 +92,7 @@ impl Requirement {
 
     /// Whether the threshold is an upper or a lower bound. `None` for an equality.
     pub fn side(&self) -> Option<Side> {
+        // In `OPERATORS`, `Equal` comes first only for an equality.
         match self.accepted[0] {
             Less => Some(Side::Upper),
             Greater => Some(Side::Lower),

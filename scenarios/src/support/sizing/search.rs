@@ -177,8 +177,8 @@ impl<O: Oracle> Search<'_, O> {
         Ok(())
     }
 
-    /// The smallest sufficient limit is often the peak use of a generous one. Two trials then give the exact
-    /// answer.
+    /// If the key is a limit, tests the peak use of the passing trial and the value just below it. That peak
+    /// is often the smallest sufficient limit, so these two trials give the exact answer.
     fn try_peak_use(&mut self) -> Result<(), O::Error> {
         let Some(Boundary { good, bad }) = self.verdicts.boundary() else { return Ok(()) };
         match self.oracle.peak_use(good) {
@@ -202,8 +202,8 @@ impl<O: Oracle> Search<'_, O> {
         (u128::from(value.unsigned_abs()) * u128::from(self.options.precision_percent) / 100).max(1)
     }
 
-    /// Bisection alone can never contradict itself, so test the widest untested gap on each side of the
-    /// boundary.
+    /// Tests the widest untested gap on each side of the boundary, because bisection alone never notices a
+    /// result that is not monotonic.
     fn spot_check(&mut self) -> Result<(), O::Error> {
         let Some(Boundary { good, bad }) = self.verdicts.boundary() else { return Ok(()) };
         let (below, above): (Vec<i64>, Vec<i64>) =
@@ -236,12 +236,13 @@ impl<O: Oracle> Search<'_, O> {
         }
     }
 
-    /// At least `distance` away from `from`, in the direction of `sign`, but within the range. Digits beyond
-    /// the precision are rounded away from `from`.
-    fn step_from(&self, from: i64, sign: i128, distance: u128) -> i64 {
+    /// The value at least `distance` from `start`, in the direction of `sign` (1 or -1), but within the
+    /// range. Digits beyond the precision are rounded away from `start`.
+    fn step_from(&self, start: i64, sign: i128, distance: u128) -> i64 {
         // Round to the largest power of ten that exceeds neither the distance nor the precision.
-        let round_to = 10_i128.pow(distance.clamp(1, self.tolerance(from)).ilog10());
-        let exact = i128::from(from) + sign * distance as i128;
+        let round_to = 10_i128.pow(distance.clamp(1, self.tolerance(start)).ilog10());
+        let exact = i128::from(start) + sign * distance as i128;
+        // The distance from `exact` to the next multiple of `round_to` in the direction of `sign`.
         let to_next_multiple = (-sign * exact).rem_euclid(round_to);
         let rounded = exact + sign * to_next_multiple;
         rounded.clamp(self.low.into(), self.high.into()) as i64
@@ -405,7 +406,7 @@ mod tests {
         let mut oracle =
             FakeOracle { passes: |value, _| value <= 500, peak: None, fails_clearly_from: Some(560) };
         let Ok(finding) = search(&mut oracle, 1, 1_000, Options { precision_percent: 0, confirm: true });
-        // The steps from 501 double, and the margin is 10 / 32 of their sum.
+        // The steps from 501 double until they reach 564. With 32 seeds, the margin is 10 / 32 of 63, or 20.
         assert_eq!(finding.clearly_bad, Some(564));
         assert_eq!(finding.decisive().boundary(), Some(Boundary { good: 480, bad: 501 }));
     }
@@ -441,6 +442,7 @@ mod tests {
     #[test]
     fn peak_use_gives_an_exact_answer_and_a_wrong_peak_does_no_harm() {
         let options = Options { precision_percent: 1, confirm: false };
+        // The true limit is 90,050. With a wrong peak, bisection still gets within 1 % of it.
         for (peak, highest_answer) in [(90_050, 90_050), (20_000, 90_950), (150_000, 90_950)] {
             let mut oracle =
                 FakeOracle { passes: |value, _| value >= 90_050, peak: Some(peak), fails_clearly_from: None };
