@@ -7,6 +7,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+/// A Unix user, with its numeric id and that of its primary group.
 #[derive(Clone, Debug)]
 pub struct User {
     pub name: String,

@@ -16,8 +16,9 @@ const HEADER_BYTES: usize = 192;
 pub struct Wire {
     pub from: u16,
     pub to: u16,
+    /// The packet's sequence number.
     pub number: u64,
-    /// Whether the program chose the number.
+    /// Whether the program chose the number itself, because it declared `sends` at its start.
     pub sends: bool,
     /// The sender's wall clock when it sent the packet.
     pub stamp_ms: u64,
@@ -56,7 +57,7 @@ impl Wire {
         if self.sends { format!("{from}-{to}-{number}") } else { format!("{from}-{number}") }
     }
 
-    /// The fields that a receiver with these declarations gets.
+    /// The fields that the receiving program gets. `receiver` holds what that program declared at its start.
     pub fn header(mut self, receiver: &Opened) -> Header {
         if self.forged {
             // A forgery must still fit the width that the receiver has declared.

@@ -79,6 +79,7 @@ pub(super) fn claim(object: &SharedObject) -> bool {
     claimed.unwrap_or(false)
 }
 
+/// Undoes [`claim`], without removing the object.
 pub(super) fn release(object: &SharedObject) {
     if let Some(workspace) = lock().as_mut() {
         workspace.claimed.remove(object);

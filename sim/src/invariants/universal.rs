@@ -24,12 +24,15 @@ impl<I: Invariant> Invariant for PerBoot<I> {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, violations: &mut Vec<Violation>) {
-        self.boots += u64::from(matches!(event, Event::Booted { .. }));
+        if matches!(event, Event::Booted { .. }) {
+            self.boots += 1;
+        }
         self.invariant.event(at, event, view, violations);
     }
 
     fn cases(&self) -> Option<CaseCounts> {
-        Some(CaseCounts::new(self.boots, 0))
+        let skipped = 0;
+        Some(CaseCounts::new(self.boots, skipped))
     }
 }
 

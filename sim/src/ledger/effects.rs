@@ -88,8 +88,10 @@ pub enum EffectCause {
 }
 
 impl EffectCause {
-    /// Whether even a correct program loses data to this fault. Such a program loses nothing that it relies on to a power
-    /// failure or to an error that the disk reported, so those effects can explain a violation but never excuse one.
+    /// Whether even a correct program loses data to this fault.
+    ///
+    /// A correct program flushes what it relies on, and handles the errors of its writes and flushes. Power
+    /// failures and those errors can therefore explain a violation, but never excuse one.
     pub const fn is_unavoidable(self) -> bool {
         !matches!(self, Self::PowerFailure | Self::FailedFlush | Self::WriteError)
     }
@@ -161,8 +163,8 @@ pub struct Effect {
 }
 
 impl Effect {
-    /// Whether a correct program could not have avoided this effect, and it erased a fact from the record.
-    /// `has_fact` must accept the version that was lost, and reject the version that is left.
+    /// Whether this effect was unavoidable and erased a fact from a record, such as "message 7 was accepted".
+    /// `has_fact` tests one version of the record for that fact.
     pub fn destroyed(&self, has_fact: impl Fn(&RecordImage) -> bool) -> bool {
         self.cause.is_unavoidable() && has_fact(&self.lost.record()) && !has_fact(&self.left.record())
     }

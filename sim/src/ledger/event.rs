@@ -228,6 +228,7 @@ impl Event<'_> {
     /// If writing to `out` fails.
     #[doc(hidden)]
     pub fn say(&self, out: &mut String, names: &Names) -> fmt::Result {
+        // Lets a protection's events show an account (a DID) as the node that owns it.
         let node_of: NodeLookup<'_> = &|did| (names.account_of)(did).map(|node| node.0);
         match *self {
             Self::Booted { wall, .. } => write!(out, "wall {wall}"),
@@ -271,7 +272,8 @@ impl Event<'_> {
             Self::FrameSent { frame, message, copy, to, lane, channel, bytes, .. } => {
                 let lane = names.lane(lane);
                 write!(out, "frame {} to n{} {lane} ch {channel} {bytes} B", frame.0, to.0)?;
-                write!(out, "{}{}", MessageSuffix(message), Copy(copy))
+                let copy_suffix = Copy(copy);
+                write!(out, "{}{copy_suffix}", MessageSuffix(message))
             }
             Self::FrameLost { frame, message, cause } => {
                 write!(out, "frame {}: {}{}", frame.0, cause.id(), MessageSuffix(message))
@@ -336,7 +338,7 @@ impl fmt::Display for Copy {
 }
 
 // The next two encodings add 1 to their first number. That leaves the byte 0 for `None`, so an `Option` needs
-// no presence byte.
+// no presence byte. `number` appends an integer in LEB128.
 impl Encode for LastStep {
     fn encode(&self, out: &mut Vec<u8>) {
         let Self(step, batch, roles) = self;

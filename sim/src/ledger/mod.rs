@@ -101,6 +101,7 @@ pub struct Ledger {
     is_hashed: bool,
     readers: Readers,
     sink: Option<Sink>,
+    /// Formats the lines for the sink.
     narrator: Narrator,
     shows_aliases: bool,
     violations: Vec<Violation>,
@@ -120,7 +121,7 @@ impl Ledger {
         }
     }
 
-    /// Whether there is a sink, which needs to know the current task.
+    /// Whether the [`Actor`] of an event, the task that caused it, is used. Only the sink uses it.
     pub fn needs_actor(&self) -> bool {
         self.sink.is_some()
     }
@@ -166,7 +167,7 @@ impl Ledger {
     pub(crate) fn emit_log_line(&mut self, at: SimTime, event: &Event<'_>, actor: &Actor) {
         let Some(sink) = &mut self.sink else { return };
         let names = &self.readers.names;
-        let (node, _) = event.place();
+        let (node, _boot) = event.place();
         sink(&Line {
             index: self.fingerprint.events(),
             at,
@@ -193,7 +194,8 @@ impl Ledger {
         self.readers.monitor.event(at, event, view, &mut self.violations);
         if let Some(sink) = &mut self.sink {
             let Readers { names, subjects, .. } = &mut self.readers;
-            let (node, _) = event.place();
+            let (node, _boot) = event.place();
+            let new_violations = &self.violations[violations_before..];
             sink(&Line {
                 index: self.fingerprint.events() - 1,
                 at,
@@ -204,7 +206,7 @@ impl Ledger {
                 event,
                 text: &self.narrator.line(at, event, names),
                 encoded: self.fingerprint.last_encoded(),
-                broken: &self.violations[violations_before..],
+                broken: new_violations,
             });
         }
     }

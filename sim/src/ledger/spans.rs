@@ -29,6 +29,7 @@ impl FaultSpans {
             Event::FaultBegan { fault } => self.begin_span(at, fault, plan),
             // The span of a crash ends only when the node boots again.
             Event::Booted { node, .. } => self.end_spans(at, |_, span| span.crashed_node == Some(node)),
+            // The period with faults is over.
             Event::Quiesced => self.end_spans(at, |_, span| span.crashed_node.is_none()),
             Event::FaultEnded { fault } => {
                 self.end_spans(at, |id, span| id == fault && span.crashed_node.is_none());
@@ -49,6 +50,7 @@ impl FaultSpans {
         let description = plan.describe_fault(fault);
         let (crashed_node, is_instantaneous) = match fault.kind {
             FaultKind::Crash { node, .. } => (Some(node), false),
+            // A write-back happens once, although its plan gives a period in which it may happen.
             FaultKind::Disk { fault: DiskFault::WriteBack, .. } => (None, true),
             _ => (None, !description.lasts),
         };

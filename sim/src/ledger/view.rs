@@ -1,9 +1,12 @@
 //! The state that invariants can inspect in addition to events.
 //!
-//! A node's store keeps each record in a file of its own, and a marker file that shows that the record should
-//! exist. A record's generation is the number of the batch that wrote it. *Visible* means what a read returns
-//! now, including unflushed changes. *Surviving* means what a power failure now could leave. An incarnation
-//! ([`Life`]) lasts from one boot of a node to its next crash.
+//! Most of it concerns a node's store, which keeps each record in a file of its own. A marker file beside the
+//! record shows that it should exist. Invariants can compare two states of these files:
+//!
+//! - *Visible* is what a read returns now, including unflushed changes.
+//! - *Surviving* is what a power failure now could leave.
+//!
+//! An incarnation ([`Life`]) lasts from one boot of a node to its next crash.
 
 use super::effects::{ClockSpan, Effect, Explanation, FileId, LoadedRecord};
 use crate::outcome::Violation;
@@ -20,7 +23,7 @@ pub enum RecordImage {
     Absent,
     /// A complete record.
     Whole {
-        /// The batch that wrote it.
+        /// The number of the batch that wrote it.
         generation: u64,
         /// The stored value, without the file's header and key.
         value: bytes::Bytes,

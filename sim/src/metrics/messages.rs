@@ -48,7 +48,8 @@ impl Undelivered {
 pub(super) struct Messages {
     /// Without a window, every message is measured.
     window: Option<Range<SimTime>>,
-    /// From the first to the last change of the backlog.
+    /// From the first offer to the last offer, delivery or failure. It replaces a missing window in the
+    /// throughput metric.
     activity: Option<Range<SimTime>>,
     undelivered: FxHashMap<MessageId, Undelivered>,
     /// The number of messages offered in the window.
@@ -127,7 +128,9 @@ impl Messages {
     pub fn deliver(&mut self, now: SimTime, message: MessageId, class: Option<&'static str>) -> Option<u64> {
         let state = self.undelivered.remove(&message)?;
         let was_in_backlog = !state.has_failed;
-        self.set_backlog(now, self.backlog - u64::from(was_in_backlog));
+        let backlog = if was_in_backlog { self.backlog - 1 } else { self.backlog };
+        // Set it even if it is unchanged, because every delivery extends `activity`.
+        self.set_backlog(now, backlog);
         if was_in_backlog {
             self.settled.push(Settled { message, is_delivered: true });
         }

@@ -60,6 +60,7 @@ impl Plan {
     /// The settings that generation changed or left unused, and the repeated actions that `end_us` cuts
     /// short.
     pub fn adjustments(&self) -> Vec<Adjustment> {
+        // Those of generation are stored in `own`, because the released `Plan` cannot gain a field.
         let mut adjustments = self.own.adjustments.to_vec();
         // The shrinker ends a minimal case early on purpose.
         let is_minimal_case = self.shows.is_some();

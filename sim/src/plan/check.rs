@@ -78,7 +78,7 @@ fn check_survivors(survivors: &Survivors, location: Arguments<'_>) -> Result<(),
 }
 
 /// Whether the plan must be edited as a JSON value before it can be deserialized: it has the old format, or a
-/// tool has rounded one of its seeds.
+/// tool that stores numbers as doubles has rounded one of its seeds.
 fn needs_rewriting(outline: &serde_json::Value) -> bool {
     outline["format"] == 1 || super::exact_seeds::restore(&mut outline.clone()) == Ok(true)
 }
@@ -97,12 +97,13 @@ impl Plan {
             _ => serde_json::from_str(text)?,
         };
         let is_migrated = crate::compat::plan_format_1::migrate(&mut value);
+        // If it looks like a plan, report a malformed `format` instead of "this is not a plan" below.
         if let Some(format) = value.get("format")
             && value["actions"].is_array()
         {
             ensure(format.is_u64(), "format", format_args!("expected a plain integer, found {format}"))?;
         }
-        // A summary also has a `format`, but unlike a plan it has a `kind`.
+        // The summary of a campaign also has a `format`, but unlike a plan it has a `kind`.
         let plan_format = if value["kind"].is_null() { value["format"].as_u64() } else { None };
         let Some(plan_format) = plan_format else {
             let message = "this is not a plan; `groundhog run --out DIR` writes one, as plan.json";
@@ -121,6 +122,7 @@ impl Plan {
             // Read again from the text, so that errors carry line and column.
             serde_json::from_str(text)?
         };
+        // Protections are equal if their ids are, so this substitutes the caller's implementation.
         if let Some(supplied) = protections.iter().find(|candidate| **candidate == plan.protection) {
             plan.protection = *supplied;
         }
@@ -162,6 +164,7 @@ impl Plan {
     fn check_ids(&self) -> Result<(), PlanError> {
         let protection = self.protection.id();
         let vocabulary = self.protection.vocabulary();
+        // Looking up the bugs fails on an unknown id.
         vocabulary.bugs(&self.bugs).map_err(|problem| PlanError::wrong("plan", problem))?;
         for kind in self.swarm.keys() {
             let mut declared_kinds = vocabulary.keys().filter_map(|key| key.kind.as_ref());

@@ -36,8 +36,8 @@ pub(crate) struct CrashModel {
 
 /// Makes a timed crash wait, from its time until its `until_us`, for its node to reach a point.
 ///
-/// A crash without `until_us` has no trigger, so an entry that outlives its fault does not capture a new one
-/// with that id.
+/// A trigger is ignored if its crash has no `until_us`. A leftover trigger in an edited plan therefore does
+/// not affect a plain crash that reuses the id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Trigger {
@@ -47,8 +47,8 @@ pub(crate) struct Trigger {
     pub on: Point,
     /// The occurrence of that point at which the crash strikes, counted from 1.
     pub count: u32,
-    /// Restricts the wait to the recovery from this other crash, at the end of which the crash strikes
-    /// anyway.
+    /// An earlier crash. If set, this crash waits only while the node recovers from that one, and strikes at
+    /// the end of the recovery at the latest.
     #[serde(default, skip_serializing_if = "is_default")]
     pub after: Option<FaultId>,
 }

@@ -50,6 +50,7 @@ impl Plan {
         let mut actions: Vec<_> = self.actions.iter().collect();
         actions.sort_by_key(|action| (action.at_us, action.id));
         let action_sentences = actions.into_iter().map(|action| {
+            // Only the protection can describe the content of its actions.
             let description = self.protection.told(action.node, &action.act);
             format!("at {} {description}{}", time(action.at_us), suffix(action))
         });

@@ -16,9 +16,10 @@ const MAX_SAFE_INTEGER: u64 = (1 << f64::MANTISSA_DIGITS) - 1;
 /// Adds the strings to a serialized plan. `seed` is normally small, and gets one only if it needs it.
 pub(super) fn add(plan: &mut Map<String, Value>) {
     for (field, exact_field) in FIELDS {
-        if field == "seed" && plan[field].as_u64() <= Some(MAX_SAFE_INTEGER) {
+        if field == "seed" && plan[field].as_u64().is_none_or(|seed| seed <= MAX_SAFE_INTEGER) {
             continue;
         }
+        // Put the string directly after its number.
         let index = plan.keys().position(|key| key == field).expect("a plan has both seeds");
         let exact = plan[field].to_string();
         plan.shift_insert(index + 1, exact_field.to_owned(), exact.into());

@@ -1,6 +1,7 @@
 //! The faults of a plan: their start, effect and end, with their JSON form and their descriptions in words.
 //!
-//! An *incarnation* is one boot of a node, numbered by [`Life`].
+//! An *incarnation* is one boot of a node, numbered by [`Life`]. A [`FaultDescription`] holds the pieces of a
+//! label, `{kind}{detail}, {whom}`, and of a sentence, `{what} TIME{more}`.
 
 mod disk;
 
@@ -114,10 +115,13 @@ pub enum Death {
 
 /// Fixes the random choices of a crash, and so selects one surviving disk image.
 ///
-/// A crash makes its choices in this order: what takes effect of the operation that it interrupts; what takes
-/// effect of each other operation in flight, by number; and, in a power failure, which pending changes
-/// survive. Those are the name changes in order of issue, then sizes and sectors by file. Each choice is made
-/// once, regardless of the earlier ones.
+/// Each choice keeps or loses one change, and is made once, regardless of the earlier ones. The choices are
+/// indexed in this order:
+///
+/// 1. the changes of the operation that the crash interrupts;
+/// 2. those of each other operation in flight, by number;
+/// 3. in a power failure, the unflushed changes: name changes in order of issue, then sizes and sectors by
+///    file.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Survivors {
@@ -246,9 +250,10 @@ impl Plan {
                 }
             }
             FaultKind::Clock { node, fault } => {
-                let lasts = !matches!(fault, ClockFault::Step { .. } | ClockFault::BehindAtBoot { .. });
+                let is_instantaneous =
+                    matches!(fault, ClockFault::Step { .. } | ClockFault::BehindAtBoot { .. });
                 FaultDescription {
-                    lasts,
+                    lasts: !is_instantaneous,
                     ..FaultDescription::lasting(fault.id(), *node, fault.describe(*node))
                 }
             }
@@ -371,7 +376,8 @@ impl ClockFault {
     }
 }
 
-/// Rejects a fault whose kind is neither built in nor one of the protection's `own_kinds`.
+/// Rejects a fault whose kind is not one of the protection's `own_kinds`. `fault` is the JSON of a
+/// [`FaultKind::Own`], so its kind is not built in.
 pub(crate) fn check_fault_kind(id: FaultId, fault: &Entry, own_kinds: &[&str]) -> Result<(), PlanError> {
     let fields = fault.fields();
     let kind = fields.get("kind").and_then(serde_json::Value::as_str).unwrap_or_default();

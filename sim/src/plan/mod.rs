@@ -215,7 +215,9 @@ impl Entry {
     pub fn change<T: Serialize + DeserializeOwned>(&mut self, change: impl FnOnce(&mut T)) {
         let mut value = self.read_validated();
         change(&mut value);
-        self.text = self.keep_options::<T>(Self::of(&value)).text;
+        let edited = self.keep_options::<T>(Self::of(&value));
+        // Replace only the text, to keep the fields that belong to the plan.
+        self.text = edited.text;
     }
 
     /// The value of an unsigned integer field, or 0 if there is none.

@@ -32,8 +32,7 @@ pub struct Kind {
     pub about: &'static str,
     /// The factor by which a heavy seed multiplies it.
     pub heavy: u32,
-    /// The paths of the keys that it depends on. If there are any, the fault occurs only if one of them is
-    /// enabled.
+    /// The paths of the keys that it depends on, of which one must be enabled. Empty if it depends on none.
     pub with: &'static [&'static str],
 }
 
@@ -128,7 +127,7 @@ impl Scenario {
     /// If the sampled value does not fit into `T`.
     #[doc(hidden)]
     pub fn roll<T: TryFrom<i64>>(&self, key: &Key, dice: &mut Dice) -> T {
-        let value = self.draws.get(key.path).map_or(key.default, |draw| draw.roll(dice));
+        let value = self.draws.get(key.path).map_or(key.default, |distribution| distribution.roll(dice));
         T::try_from(value).unwrap_or_else(|_| panic!("{} is {value}", key.path))
     }
 }

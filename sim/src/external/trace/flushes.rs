@@ -28,6 +28,7 @@ impl Recorder {
             let old_address = number(0)?;
             let addresses = pages(address, new_length);
             let old_first_page = pages(old_address, 1);
+            // The new mapping has the file and the offset of the old one's first page.
             let moved = memory.within(&old_first_page).pop();
             memory.replace(&addresses, moved.map(|region| Region { addresses: addresses.clone(), ..region }));
             return Ok(());
@@ -44,6 +45,7 @@ impl Recorder {
             let offset = number(5)?;
             region = Some(Region { addresses: addresses.clone(), file, offset, can_flush });
             if is_shared && call.has_flag("PROT_WRITE") {
+                // Writes through the mapping make no system call, so watch the file for changes.
                 self.mappings.add(file);
             }
         }
@@ -54,6 +56,7 @@ impl Recorder {
     /// Records a flush that has ended. It covers only what had ended before it began, so it is inserted
     /// before any change that another thread has made to the same path since.
     pub(super) fn flush(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
+        // The operations from this index on ended while the flush was in progress.
         let start = self.flush_starts.remove(&call.thread).unwrap_or(self.batch.operations.len());
         let flushes = match call.name {
             "msync" => self.mapped_flushes(task, call)?,
@@ -71,6 +74,8 @@ impl Recorder {
             if let Some(file) = file
                 && !matches!(flush, Operation::FalseFlush { .. })
             {
+                // A file that is both flushed and changed through a mapping ends the run, because the order
+                // of the two is unknown.
                 self.mappings.note_flush(file);
             }
             let index = concurrent_change.map_or(operations.len(), |offset| start + offset);
@@ -80,7 +85,8 @@ impl Recorder {
         Ok(())
     }
 
-    /// Corrects the stored positions in the batch after an operation was inserted at `index`.
+    /// Corrects the stored indices into the batch after an operation was inserted at `index`. They mark where
+    /// other flushes began, where the request was read and where replies were sent.
     fn shift_positions_after(&mut self, index: usize) {
         let positions = self
             .flush_starts

@@ -47,8 +47,8 @@ pub struct AddressSpace {
 }
 
 impl AddressSpace {
-    /// Replaces whatever was mapped at `addresses`. `region` is `None` for other memory than a file on the
-    /// node's disk.
+    /// Replaces whatever was mapped at `addresses`. `region` is `None` if the new mapping is not of a
+    /// file on the node's disk.
     pub fn replace(&mut self, addresses: &Range<u64>, region: Option<Region>) {
         let mut regions = self.within(&(0..addresses.start));
         regions.extend(region);

@@ -37,11 +37,13 @@ const FILE_FLUSHES: [&str; 2] = ["fsync", "fdatasync"];
 
 /// The strace command, without the program to trace.
 ///
-/// Only the simulated disk has to be durable, so flushes succeed without reaching the kernel. If
-/// `flushes_are_free`, those of a single file do reach it, which lets the program see their errors.
+/// Only the simulated disk has to be durable, so flushes succeed without reaching the kernel. On a tmpfs,
+/// `flushes_are_free`, so those of a single file do reach it, which lets the program see their errors.
 pub(super) fn strace(output: &Path, flushes_are_free: bool, options: &[OsString]) -> Command {
     // The `?` makes strace ignore a call that it or this architecture lacks.
     let call_set = |names: &[&str]| format!("?{}", names.join(",?"));
+    // strace prints the traced calls. It makes the refused ones fail and the skipped ones succeed, both
+    // without executing them.
     let traced = calls::names(|class| !matches!(class, Class::Compared | Class::Harmless));
     let refused = calls::names(|class| class == Class::Refused);
     let mut skipped = calls::names(|class| matches!(class, Class::Skipped | Class::Modelled(Model::Flush)));

@@ -25,6 +25,7 @@ const STATELESS: &[&str] = &[
 /// Name prefixes of the cache directories of interpreters.
 const CACHES: &[&str] = &["__pycache__", "node-compile-cache", "v8-compile-cache", "hsperfdata_"];
 
+/// The end of the error message for shared memory that the node does not own.
 const NOT_ITS_OWN: &str =
     "which is shared memory of another node or program; give each node its own, for example with {port}";
 
@@ -72,6 +73,7 @@ impl Recorder {
         if !self.allowed.contains(path)
             && let Some(object) = SharedObject::containing(path)
         {
+            // If the object cannot become this node's, the check below fails.
             self.shared_memory.claim(object);
         }
         self.check_change(path)

@@ -1,7 +1,8 @@
 //! Translates system calls into file operations and standard output.
 //!
-//! Output counts when its write begins, and every other call counts when it ends. So an answer never follows
-//! an fsync that was still in progress.
+//! The program reads requests and writes each answer as a line to standard output. Output counts when its
+//! write begins, and every other call counts when it ends. So an fsync that was still in progress is never
+//! ordered before an answer.
 //!
 //! The [`Recorder`] takes the trace line by line, and collects the operations in a [`Batch`]. This file
 //! dispatches each call by its [`Class`], and the sibling modules hold the handlers. Every error is the
@@ -52,6 +53,7 @@ pub struct Recorder {
     pub(super) allowed: AllowedPaths,
     /// The contents that the trace implies.
     pub(super) directory: Directory,
+    /// The files that the program can change through memory, without a system call.
     pub(super) mappings: Mappings,
     pub sockets: Sockets,
     pub(super) shared_memory: SharedMemory,
@@ -180,6 +182,7 @@ impl Recorder {
     ) -> Result<(), String> {
         match model {
             Model::Open => self.open(task, call, result),
+            // `Tasks::apply` has already handled it.
             Model::TaskState => Ok(()),
             Model::Read => {
                 self.note_read(call.argument(0));
@@ -252,7 +255,8 @@ impl Recorder {
         if !self.may_answer && !bytes.is_empty() {
             return Err(extra_output(bytes));
         }
-        if bytes.contains(&b'\n') {
+        let ends_answer = bytes.contains(&b'\n');
+        if ends_answer {
             self.may_answer = false;
         }
         self.output.extend_from_slice(bytes);

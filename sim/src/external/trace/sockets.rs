@@ -2,8 +2,9 @@
 //! survives every crash.
 //!
 //! These handlers of the [`Recorder`] remember the addresses that the node has bound, and check each
-//! destination against them. For the gate, they also note when a server listens on `{port}`, when a replica
-//! connects to it, and where each reply falls among the file operations.
+//! destination against them. For the gate, the proxy between replicas and a shared server, they also note
+//! when the server listens on `{port}`, when a replica connects to it, and where each reply falls among the
+//! file operations.
 
 use super::Recorder;
 use super::parse::{Call, Value};
@@ -85,8 +86,8 @@ pub struct Sockets {
     pub(super) files: SortedSet<String>,
     /// The port at the other end of each accepted connection.
     peer_ports: SortedMap<PathBuf, u16>,
-    /// Ports to which a non-blocking connection began. It is harmless if the node's own server was only about
-    /// to start.
+    /// Local ports to which a non-blocking connection began. They are checked later, because the node's own
+    /// server may be about to bind them.
     unconfirmed: SortedSet<Address>,
     /// Whether a socket has listened on the reserved port.
     pub is_listening: bool,
@@ -130,7 +131,8 @@ fn outside_socket_error(call: &str, address: &Address) -> String {
 }
 
 impl Recorder {
-    /// Notes where a reply begins among the file operations.
+    /// Handles the start of a write or a send. On an accepted connection it is a reply, so this notes its
+    /// position among the file operations.
     pub(super) fn begin_sending(&mut self, descriptor: Value<'_>) {
         if !self.sockets.peer_ports.is_empty()
             && let Some(port) = descriptor.target().and_then(|socket| self.sockets.peer_ports.get(&socket))
@@ -150,7 +152,7 @@ impl Recorder {
         match call.name {
             "connect" => self.connect(task, call, result)?,
             "bind" => self.bind(socket, Address::parse(task, call.argument(1))?)?,
-            // Only this shows the port that the kernel chose.
+            // Only `getsockname` shows the port that the kernel chose.
             "getsockname" if self.sockets.bound.get(&socket) == Some(&Address::Kernel) => {
                 self.sockets.record_address(socket, Address::parse(task, call.argument(1))?);
             }
@@ -213,9 +215,11 @@ impl Recorder {
             Address::Kernel => {}
             Address::Elsewhere(_) => return Err(outside_socket_error(call.name, address)),
             _ if self.sockets.own_addresses.contains(address) => {}
+            // A socket that the user has allowed can lead to a server with state, so record its use.
             Address::Path(path) if self.allowed.is_listed(path) => {
                 self.batch.outside_server = Some(address.to_string())
             }
+            // The paths that are allowed by default hold no state.
             Address::Path(path) if self.allowed.contains(path) => {}
             _ => return Err(outside_socket_error(call.name, address)),
         }

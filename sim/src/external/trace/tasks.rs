@@ -92,7 +92,9 @@ impl Task {
             ("preadv2", Some(file)) if call.argument(3).number() == Ok(u64::MAX) => file.advance(result),
             ("lseek", Some(file)) => file.offset.set(result),
             ("close_range", _) if !call.has_flag("CLOSE_RANGE_CLOEXEC") => {
-                let closed = call.argument(0).number()?..=call.argument(1).number().unwrap_or(u64::MAX);
+                let first = call.argument(0).number()?;
+                let last = call.argument(1).number().unwrap_or(u64::MAX);
+                let closed = first..=last;
                 self.descriptors.borrow_mut().retain(|descriptor, _| !closed.contains(descriptor));
             }
             ("chdir", _) => _ = self.directory.replace(self.path(call, 0)?),
@@ -136,7 +138,7 @@ pub struct Tasks {
     by_thread: SortedMap<u32, Task>,
     /// The children of unfinished `clone` and `fork` calls, by parent thread. A child can appear in the trace
     /// before its parent's call returns.
-    starting: SortedMap<u32, Task>,
+    unfinished_children: SortedMap<u32, Task>,
     /// The threads that have appeared since this was last emptied.
     pub new_threads: Vec<u32>,
 }
@@ -145,22 +147,28 @@ impl Tasks {
     pub fn new(directory: PathBuf) -> Self {
         let first =
             Task { directory: Rc::new(directory.into()), descriptors: Rc::default(), memory: Rc::default() };
-        Self { first, by_thread: SortedMap::new(), starting: SortedMap::new(), new_threads: Vec::new() }
+        Self {
+            first,
+            by_thread: SortedMap::new(),
+            unfinished_children: SortedMap::new(),
+            new_threads: Vec::new(),
+        }
     }
 
-    /// Applies a call and returns the task that made it.
+    /// Applies one line of the trace, and returns the task that made its call. strace splits an interrupted
+    /// call into two lines: only the first has `call.begins`, and only the second has `call.result`.
     pub fn apply(&mut self, call: &Call<'_>) -> Result<Task, String> {
         // An unknown thread is the child of an unfinished call, or else the first thread.
         let new_task = || {
             self.new_threads.push(call.thread);
-            self.starting.values().next().unwrap_or(&self.first).clone()
+            self.unfinished_children.values().next().unwrap_or(&self.first).clone()
         };
         let task = self.by_thread.entry(call.thread).or_insert_with(new_task).clone();
         let result = call.result.and_then(|result| result.number().ok());
         if matches!(call.name, "clone" | "clone3" | "fork" | "vfork") {
-            let child = self.starting.remove(&call.thread).unwrap_or_else(|| task.child(call));
+            let child = self.unfinished_children.remove(&call.thread).unwrap_or_else(|| task.child(call));
             if call.result.is_none() {
-                self.starting.insert(call.thread, child);
+                self.unfinished_children.insert(call.thread, child);
             } else if let Some(child_thread) = result {
                 self.by_thread.insert(child_thread as u32, child);
                 self.new_threads.push(child_thread as u32);

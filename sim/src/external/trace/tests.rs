@@ -34,20 +34,22 @@ fn hex(bytes: impl AsRef<[u8]>) -> String {
 /// Encodes the text between backticks as strace does.
 fn encoded(line: &str) -> String {
     let parts = line.trim().split('`').enumerate();
+    // Every second part is between backticks.
     parts.map(|(index, part)| if index % 2 == 1 { hex(part) } else { part.to_owned() }).collect()
 }
 
 /// Creates the file `a` as descriptor 3.
 const OPEN: &str = r#"1 openat(AT_FDCWD<`/d`>, "`a`", O_RDWR|O_CREAT, 0666) = 3<`/d/a`>"#;
 
-/// The operations and answers in a trace that follows [`OPEN`].
+/// The file operations in a trace that follows [`OPEN`], with `answer` for each write to standard output.
 fn recorded(trace: &str) -> Result<Vec<String>, String> {
     let mut recorder = recorder();
     recorder.record(&encoded(OPEN))?;
     recorder.take_operations()?;
     let mut steps = Vec::new();
     for line in trace.lines() {
-        if !recorder.record(&encoded(line))?.is_empty() {
+        let stdout = recorder.record(&encoded(line))?;
+        if !stdout.is_empty() {
             steps.extend(recorder.take_operations()?.operations.iter().map(Operation::to_string));
             steps.push("answer".to_owned());
         }
@@ -152,6 +154,7 @@ proptest! {
     #[test]
     fn writes_are_recovered_from_any_interleaving_and_chunking(
         name in "f[ -.0-~é\n]{0,12}",
+        // Each write is (thread, buffers, offset, whether it is interrupted).
         writes in vec((0..3_usize, vec(vec(any::<u8>(), 1..20), 1..4), 0..5_000_u64, any::<bool>()), 1..20),
         chunk_bytes in 1..400_usize,
     ) {
@@ -205,6 +208,7 @@ proptest! {
     fn fuzz_exec_protocol(edits in vec(any::<(Index, Index)>(), 1..6)) {
         let line = mutated(r#"{"verdict":"challenge","token":9007199254740991,"reason":["é\u0000",-1e9]}"#, &edits);
         match Decision::parse(line.as_bytes()) {
+            // A token must be exact as a double, which has 53 bits of precision.
             Ok(decision) => prop_assert!(matches!(decision.verdict, Verdict::Challenge { token } if token.0 < 1 << 53), "{}", line),
             Err(error) => prop_assert!(error.starts_with("malformed answer")),
         }

@@ -41,10 +41,12 @@ impl Recorder {
         // The path on the node's disk, or `None` for a file that is not tracked.
         let path = match self.path_on_disk(&target) {
             Some(_) if is_unnamed => {
+                // The simulated disk needs a path for every file, so invent a placeholder.
                 self.unnamed_count += 1;
                 Some(format!("{UNNAMED}{}", self.unnamed_count))
             }
             _ if is_deleted => None,
+            // Outside the disk, only check that the program may create or change the file.
             None if creates => {
                 self.check_creation(&target)?;
                 None
@@ -118,9 +120,9 @@ impl Recorder {
         bytes: Vec<u8>,
         flags: Value<'_>,
     ) -> Result<(), String> {
-        let unknown =
+        let unknown_descriptor =
             || format!("the program writes to {path} through a descriptor that it was not seen to open");
-        let file = task.file(descriptor.number()?).ok_or_else(unknown)?;
+        let file = task.file(descriptor.number()?).ok_or_else(unknown_descriptor)?;
         if bytes.is_empty() {
             return Ok(());
         }
@@ -152,24 +154,31 @@ impl Recorder {
         if length == 0 {
             return Ok(());
         }
+        // The source is read like any file, wherever the data goes.
         self.note_read(source.descriptor);
         let source_file = task.file(source.descriptor.number()?);
         let offset = source.position.or(source_file.as_ref().map(|file| file.offset.get()));
         if let (None, Some(file)) = (source.position, source_file) {
             file.advance(length);
         }
+
+        // The data matters only if it goes to the node's disk or to standard output.
         let path = self.opened_path(task, destination.descriptor);
         let is_stdout = || destination.descriptor.target().as_ref() == Some(&self.stdout);
         if path.is_none() && !is_stdout() {
             return Ok(());
         }
-        let subject = path.as_deref().unwrap_or("standard output");
-        check_length(subject, length)?;
+        let destination_name = path.as_deref().unwrap_or("standard output");
+        check_length(destination_name, length)?;
         let bytes =
             offset.and_then(|offset| self.read_source(task, source.descriptor, offset, length as usize));
-        let from_elsewhere =
-            || not_modelled(&format!("{} from a pipe, a socket or a temporary file", call.name), subject);
-        let bytes = bytes.ok_or_else(from_elsewhere)?;
+        let unknown_data = || {
+            not_modelled(
+                &format!("{} from a pipe, a socket or a temporary file", call.name),
+                destination_name,
+            )
+        };
+        let bytes = bytes.ok_or_else(unknown_data)?;
         match path {
             Some(path) => self.record_write(task, destination, path, bytes, Value::EMPTY),
             None => self.append_output(&bytes),
@@ -182,8 +191,8 @@ impl Recorder {
             let from_offset = self.directory.file(&path)?.get(offset as usize..)?;
             return Some(from_offset.get(..length)?.to_vec());
         }
-        // The program runs ahead of the trace, so it may already have changed a file that it is allowed to
-        // write.
+        // Read a file outside the disk directly, unless the program is allowed to write it. The program runs
+        // ahead of the trace, so it may already have changed such a file.
         let target =
             descriptor.target().filter(|target| target.is_file() && !self.allowed.contains(target))?;
         let mut bytes = vec![0; length];

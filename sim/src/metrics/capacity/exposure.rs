@@ -80,7 +80,7 @@ pub(super) struct Exposure {
     steady_actions: SortedSet<ActionId>,
     /// The nodes that have a flood action.
     flooders: SortedSet<NodeId>,
-    /// The kinds of clock error that each node has from the start.
+    /// The kinds of clock error, [`SKEW`] or [`WRONG_AT_BOOT`], that each node has from the start.
     clock_errors: SortedSet<(NodeId, &'static str)>,
     faults: SortedMap<FaultId, PlannedFault>,
     /// The faults in effect that have not met traffic yet.
@@ -188,6 +188,7 @@ impl Exposure {
                     pending.retain(|fault| self.faults[fault].count_name != CRASH);
                 }
             }
+            // The workload offers a message.
             Event::Intended { message, node, to, .. } if is_measured && to == self.receiver => {
                 if self.steady_actions.contains(&message.action) {
                     self.count_clock_errors(node, clocks_differ);
@@ -199,8 +200,8 @@ impl Exposure {
                 }
             }
             Event::FrameSent { message, copy, from, to, channel, .. } => {
-                // A flood counts even before the measured time, because the table entries that it leaves
-                // affect later traffic.
+                // A flood's frames carry no message of the workload. They count even before the measured
+                // time, because the table entries that they leave affect later traffic.
                 let is_flood = message.is_none() && self.flooders.contains(&from);
                 if is_flood && now < self.window.end {
                     self.count_if_planned(FLOOD);

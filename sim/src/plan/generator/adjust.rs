@@ -60,6 +60,7 @@ impl Draft {
         }
     }
 
+    /// Adds an adjustment, or merges it with an earlier one that has the same key and remedy.
     pub(super) fn record(&self, adjustment: Adjustment) {
         adjustment.merge_into(&mut self.adjustments.lock().unwrap_or_else(PoisonError::into_inner));
     }
@@ -110,11 +111,12 @@ impl Draft {
     fn check_dependency(&self, keys: &[&str], any_of: &[&str]) {
         let vocabulary = self.scenario.protection.vocabulary();
         let enablers: Vec<&Key> = vocabulary.keys().filter(|key| matches_any(any_of, key)).collect();
+        // A key is off at its minimum, or at 0 if it can be negative.
         let is_off = |key: &&Key| {
             let off_value = (*key.range.start()).max(0);
             largest_magnitude(&self.scenario.draw(key)) == off_value
         };
-        // One key is enough for a remedy, and the first is the most direct.
+        // The remedy names the first enabler that this protection has, which is the most direct one.
         let first_enabler = any_of.iter().find(|path| enablers.iter().any(|key| key.path == **path));
         if let Some(first_enabler) = first_enabler
             && enablers.iter().all(is_off)

@@ -17,8 +17,8 @@ use std::ops::RangeInclusive;
 /// The largest error that a key can request: the time from 1970 to the start of a run.
 const MAX_ERROR_MS: i64 = EPOCH_MS.cast_signed();
 
-/// Wall clocks count whole milliseconds, and a correction can be late by a rounding, so each node keeps this
-/// margin.
+/// The part of each allowance that is left unused, to absorb rounding: wall clocks count whole milliseconds,
+/// which can also delay a correction.
 const MARGIN_MS: i64 = 5;
 
 /// A rate error of 1 ppm adds up to 1 ms in this many microseconds.
@@ -81,6 +81,7 @@ impl Allowance {
     fn new(draft: &Draft) -> Self {
         let tolerance_ms = draft.config.fields().get(TOLERANCE_FIELD).and_then(serde_json::Value::as_i64);
         let per_node_ms = tolerance_ms.map_or(i64::MAX, |tolerance_ms| (tolerance_ms / 2 - MARGIN_MS).max(0));
+        // Find the full path of the tolerance's scenario key, to name it in the remedy.
         let mut paths = draft.scenario.protection.vocabulary().keys().map(|key| key.path);
         let key = paths.find(|path| path.ends_with(TOLERANCE_FIELD)).unwrap_or(TOLERANCE_FIELD);
         let extra_nodes = draft.more.len();
@@ -149,17 +150,21 @@ fn sample_node(draft: &Draft, node: NodeId, allowance: &mut Allowance) -> NodePl
     let cores = draft.roll(&MACHINES.cores, &mut dice);
     let mut clock = ClockPlan::default();
 
+    // With steady traffic, skew affects the senders by default.
     let per_mille = draft.roll(&CLOCKS.skewed_per_mille, &mut dice);
-    if draft.is_in_share(&CLOCKS.skewed_per_mille, per_mille, Target::Senders, node, &mut dice) {
+    let is_skewed = draft.is_in_share(&CLOCKS.skewed_per_mille, per_mille, Target::Senders, node, &mut dice);
+    if is_skewed {
         let offset_ms = draft.intensity(&CLOCKS.offset_ms).size(draft.roll(&CLOCKS.offset_ms, &mut dice));
         clock.offset_ms = allowance.take(draft, &CLOCKS.offset_ms, node, offset_ms);
         let ppm = draft.intensity(&CLOCKS.drift_ppm).size(draft.roll(&CLOCKS.drift_ppm, &mut dice));
         clock.drift_ppm = allowance.take_drift(draft, &CLOCKS.drift_ppm, node, ppm, draft.end_us);
     }
 
-    let wrong_at_boot = &CLOCKS.wrong_at_boot_per_mille;
-    let per_mille = draft.intensity(wrong_at_boot).share(draft.roll(wrong_at_boot, &mut dice));
-    if draft.is_in_share(wrong_at_boot, per_mille, Target::Receiver, node, &mut dice) {
+    // With steady traffic, a wrong clock at boot affects the receiver by default.
+    let share_key = &CLOCKS.wrong_at_boot_per_mille;
+    let per_mille = draft.intensity(share_key).share(draft.roll(share_key, &mut dice));
+    let is_wrong_at_boot = draft.is_in_share(share_key, per_mille, Target::Receiver, node, &mut dice);
+    if is_wrong_at_boot {
         let wanted_ms = draft.roll(&CLOCKS.wrong_at_boot_ms, &mut dice);
         clock.wrong_at_boot_ms = allowance.take(draft, &CLOCKS.wrong_at_boot_ms, node, wanted_ms);
         if clock.wrong_at_boot_ms != 0 {
@@ -264,7 +269,6 @@ fn add_faults(draft: &mut Draft, allowance: &mut Allowance) {
                 continue;
             };
             if until_us.is_some() {
-                // Reports an adjustment if the span is shorter than requested.
                 draft.report_if_shortened(&CLOCKS.lasts_ms, lasts_ms, span);
             }
             draft.fault(When::Time { us: span.from_us }, until_us, FaultKind::Clock { node, fault });

@@ -94,10 +94,11 @@ fn sample_start_us(trigger: Trigger, node_bursts: &NodeBursts, dice: &mut Dice) 
     let waits_for_sender_commit = matches!(trigger.on, Point::Step { table: Some(Table::Sender), .. });
     let uses_sent_bursts = waits_for_sender_commit || node_bursts.received.is_empty();
     let bursts = if uses_sent_bursts { &node_bursts.sent } else { &node_bursts.received };
-    // A sender may write only at its first message of a boot, so start at the beginning of a very early
-    // burst. A receiver keeps writing, so any time in the first half of a burst will do.
-    let early_count =
+    // A sender might write only at its first message of a boot, so use the first eighth of its bursts, and
+    // start at a burst's beginning. A receiver keeps writing, so use the first half of its bursts, and any
+    // time in a burst's first half.
+    let candidate_count =
         if waits_for_sender_commit { bursts.len().div_ceil(8) } else { bursts.len().div_ceil(2) };
-    let Some(burst) = dice.pick(&bursts[..early_count]) else { return 0 };
+    let Some(burst) = dice.pick(&bursts[..candidate_count]) else { return 0 };
     if uses_sent_bursts { burst.start_us } else { burst.start_us + dice.below(burst.length_us / 2 + 1) }
 }

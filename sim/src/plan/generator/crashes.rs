@@ -1,12 +1,11 @@
 //! Generates crashes: at a step of a hub's group commit, in the recovery from such a crash, at a disk
 //! operation, at a poll, and at a random time.
 //!
-//! All but the last kind wait for a [`Trigger`]. `crash_times` sets when that wait starts, once the workload
-//! is known. With steady traffic, the time and node of each crash are chosen in advance, and are in
-//! `dice.aim`.
+//! All but the last kind have a [`Trigger`]: they wait until their node reaches some point. `crash_times`
+//! sets when that wait starts, once the workload is known.
 //!
-//! [`Draft::each_fault`] returns one random stream ([`Dice`]) for each crash of a kind, and [`Draft::roll`]
-//! samples a scenario key. [`Death`] is the kind of crash: a process crash or a power failure.
+//! Each crash is sampled from its own random stream, a [`Dice`]. With steady traffic, its time and node are
+//! chosen in advance, and are in `dice.aim`.
 
 use super::Draft;
 use super::adjust::LONGER_CHAOS;
@@ -55,6 +54,13 @@ const MIN_IN_OPEN_AFTER_RENAME_PER_MILLE: u64 = 700;
 /// The share of those second crashes that strike just when the open has written the missing marker.
 const AT_MARKER_PER_MILLE: u64 = 850;
 
+/// The share of power failures among the second crashes. Only a power failure loses what the open has not
+/// flushed yet.
+const POWER_IN_OPEN_PER_MILLE: u64 = 750;
+
+/// The same share, after a process crash at a rename.
+const POWER_IN_OPEN_AFTER_RENAME_PER_MILLE: u64 = 900;
+
 /// The phases of a batch over which crashes are spread.
 const PHASES: [Step; 5] =
     [Step::Gathering, Step::TemporaryFlushed, Step::Renamed, Step::DirectoryFlushed, Step::BeforeRelease];
@@ -63,6 +69,7 @@ const PHASES: [Step; 5] =
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct CommitCrash {
     crash_kind: Death,
+    /// Whether the commit writes sender records or receiver records.
     table: Table,
     step: Step,
 }
@@ -129,7 +136,6 @@ pub(super) fn check_down_time(draft: &Draft) {
 
 /// Adds the crashes in group commits, some of them with a second crash while the node reopens its store.
 fn add_commit_crashes(draft: &mut Draft) {
-    let in_open_intensity = draft.intensity(&CRASHES.in_open_per_mille);
     // Cycling through a shuffled list covers every combination before any repeats.
     let mut combinations = all_commit_crashes();
     draft.dice("deck", 0).shuffle(&mut combinations);
@@ -144,27 +150,36 @@ fn add_commit_crashes(draft: &mut Draft) {
         let awaited =
             Awaited { point: Point::Step { step, table }, occurrence: sample_occurrence(step, &mut dice) };
         let first_crash = draft.add_triggered_crash(awaited, None, node, crash_kind, &mut dice);
-
-        // A record's marker is an empty file that is created after the record's rename. The next open writes
-        // a marker only if the crash came between the two. That state is rare, so usually crash again during
-        // the open.
-        let leaves_unmarked_record = crash_kind == Death::Process && step == Step::Renamed;
-        let mut in_open_per_mille =
-            in_open_intensity.share(draft.roll(&CRASHES.in_open_per_mille, &mut dice));
-        if leaves_unmarked_record {
-            in_open_per_mille = in_open_per_mille.max(MIN_IN_OPEN_AFTER_RENAME_PER_MILLE);
-        }
-        if dice.per_mille(in_open_per_mille) && !in_open_intensity.is_off() {
-            let awaited = if leaves_unmarked_record && dice.per_mille(AT_MARKER_PER_MILLE) {
-                Awaited { point: Point::Step { step: Step::OpenMarked, table: None }, occurrence: 1 }
-            } else {
-                sample_point_in_open(&mut dice)
-            };
-            let power_per_mille = if leaves_unmarked_record { 900 } else { 750 };
-            let second_kind = if dice.per_mille(power_per_mille) { Death::Power } else { Death::Process };
+        if let Some((awaited, second_kind)) = sample_crash_in_open(draft, combination, &mut dice) {
             draft.add_triggered_crash(awaited, Some(first_crash), node, second_kind, &mut dice);
         }
     }
+}
+
+/// Decides whether the node crashes again while it reopens its store after `first`. If so, returns the point
+/// and the kind of that second crash.
+fn sample_crash_in_open(draft: &Draft, first: CommitCrash, dice: &mut Dice) -> Option<(Awaited, Death)> {
+    // A record's marker is an empty file that is created after the record's rename. The next open writes a
+    // marker only if the crash came between the two. That state is rare, so usually crash again during the
+    // open.
+    let leaves_unmarked_record = first.crash_kind == Death::Process && first.step == Step::Renamed;
+    let swarm_intensity = draft.intensity(&CRASHES.in_open_per_mille);
+    let mut in_open_per_mille = swarm_intensity.share(draft.roll(&CRASHES.in_open_per_mille, dice));
+    if leaves_unmarked_record {
+        in_open_per_mille = in_open_per_mille.max(MIN_IN_OPEN_AFTER_RENAME_PER_MILLE);
+    }
+    if !dice.per_mille(in_open_per_mille) || swarm_intensity.is_off() {
+        return None;
+    }
+    let awaited = if leaves_unmarked_record && dice.per_mille(AT_MARKER_PER_MILLE) {
+        Awaited { point: Point::Step { step: Step::OpenMarked, table: None }, occurrence: 1 }
+    } else {
+        sample_point_in_open(dice)
+    };
+    let power_per_mille =
+        if leaves_unmarked_record { POWER_IN_OPEN_AFTER_RENAME_PER_MILLE } else { POWER_IN_OPEN_PER_MILLE };
+    let crash_kind = if dice.per_mille(power_per_mille) { Death::Power } else { Death::Process };
+    Some((awaited, crash_kind))
 }
 
 /// Samples which occurrence of a step triggers the crash. Early ones are preferred, so that most triggers
@@ -243,6 +258,7 @@ impl Draft {
     pub fn add_crash(&mut self, at: When, node: NodeId, crash_kind: Death, dice: &mut Dice) {
         // Steady traffic and `time.fit_faults` both size the fault period to hold the faults.
         let is_period_fitted = self.steady.is_some() || self.fits_faults();
+        // `remedy` is the advice to report if the downtime has to be shortened.
         let (max_down_us, remedy) = match at {
             When::Time { us } if is_period_fitted => (self.chaos_us.saturating_sub(us), LONGER_CHAOS),
             _ => {

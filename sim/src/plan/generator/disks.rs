@@ -1,11 +1,8 @@
 //! Generates disk faults: single faults, and two sequences of faults that target group commit.
 //!
-//! A *batch* is the set of state changes (*transitions*) that one group commit makes durable. A *marker* is
-//! an empty file beside a record, which reveals if the record is lost. A *wave* is a time at which many
-//! bursts start at a hub, so faults are placed there to hit a disk that has work.
-//!
-//! [`Draft::each_fault`] returns one random stream ([`Dice`]) for each fault of a kind. With steady traffic,
-//! the fault's time and node are chosen in advance, and are in `dice.aim`. [`Draft::roll`] samples a key.
+//! A fault has an effect only on a disk that has work, so most start at a *wave*: a time at which many bursts
+//! start at a hub. With steady traffic, the time and node are instead chosen in advance. They are then in
+//! `dice.aim`, where [`Dice`] is the fault's own random stream.
 
 use super::{Draft, Hub, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS};
@@ -218,10 +215,10 @@ pub(super) fn add_faults(draft: &mut Draft) {
     }
 }
 
-/// Slows a hub's disk during a wave, and fails one operation of its first batches. A power failure may
-/// follow.
+/// Slows a hub's disk during a wave, so that state changes (transitions) queue up for the next batch of its
+/// group commit. Then fails one operation of the first batches. A power failure may follow.
 fn add_failing_batches(draft: &mut Draft) {
-    let power_failure_intensity = draft.intensity(&DISKS.power_after_failure_per_mille);
+    let swarm_intensity = draft.intensity(&DISKS.power_after_failure_per_mille);
     for mut dice in draft.each_fault(&DISKS.failing_batches, "failing-batch") {
         let Some(hub) = dice.pick(&draft.hubs) else { return };
         let (node, wave_us) = match dice.aim {
@@ -244,9 +241,9 @@ fn add_failing_batches(draft: &mut Draft) {
         // Each pair is (operations to skip, weight).
         let skip = dice.weighted(&[(0, 3), (1, 2), (2, 1)]);
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip, count: 1 });
-        let per_mille =
-            power_failure_intensity.share(draft.roll(&DISKS.power_after_failure_per_mille, &mut dice));
-        if dice.per_mille(per_mille) {
+        let power_failure_per_mille =
+            swarm_intensity.share(draft.roll(&DISKS.power_after_failure_per_mille, &mut dice));
+        if dice.per_mille(power_failure_per_mille) {
             let us = dice.between(span.from_us, span.until_us);
             draft.add_crash(When::Time { us }, node, Death::Power, &mut dice);
         }
@@ -255,6 +252,8 @@ fn add_failing_batches(draft: &mut Draft) {
 
 /// Fails a directory flush that would have made markers durable. This happens in a late wave, when most
 /// crashes of the hub are over. Batches succeed again in the next wave, and then power fails.
+///
+/// A marker is an empty file beside a record, which reveals if the record is lost.
 fn add_lost_markers(draft: &mut Draft) {
     for mut dice in draft.each_fault(&DISKS.lost_markers, "lost-markers") {
         let Some(hub) = dice.pick(&draft.hubs) else { return };

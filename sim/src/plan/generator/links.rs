@@ -117,6 +117,7 @@ impl Draft {
             let mut spokes: Vec<NodeId> = nodes.iter().copied().filter(|other| *other != node).collect();
             dice.shuffle(&mut spokes);
             spokes.truncate(requested_spokes);
+            // Report if there were too few nodes.
             self.adjusted(&LINKS.spokes, requested_spokes, spokes.len(), MORE_NODES);
             hubs.push(Hub { node, spokes, waves_us: Vec::new(), dice });
         }
@@ -148,12 +149,13 @@ impl Draft {
     /// Samples the share of links whose channels deliver in order, per 1,000.
     pub fn ordered_per_mille(&self, dice: &mut Dice) -> u64 {
         let key = &LINKS.ordered_per_mille;
-        // The fault that swarm testing scales is the opposite share.
+        // Swarm testing scales the amount of a fault, and here the fault is an unordered channel.
         let unordered_per_mille = 1_000 - self.roll::<u64>(key, dice);
         1_000 - self.intensity(key).share(unordered_per_mille)
     }
 
-    /// Samples a share per 1,000 that swarm must not raise to all cases, such as frame loss.
+    /// Samples a share per 1,000 that must stay well below 1,000, such as frame loss. Swarm testing
+    /// multiplies it, but does not raise it above 500.
     pub fn thin_share(&self, key: &Key, dice: &mut Dice) -> u16 {
         self.intensity(key).thin_share(self.roll(key, dice)) as u16
     }
@@ -305,7 +307,6 @@ fn add_stalled_channels(draft: &mut Draft) {
         let Some(spoke) = dice.pick(&hub.spokes).copied() else { return };
         let wave_us = dice.pick(&hub.waves_us).copied().unwrap_or(0);
         let span = draft.span_from(wave_us.saturating_add(dice.below(MAX_STALL_DELAY_US)), lasts_ms);
-        // Reports an adjustment if the span is shorter than requested.
         let span = draft.report_if_shortened(&NETWORK.lasts_ms, lasts_ms, span);
         let ends = if dice.per_mille(500) { (hub.node, spoke) } else { (spoke, hub.node) };
         let channel = dice.below(draft.channels(ends).into()) as u8;

@@ -171,7 +171,7 @@ impl Draft {
         self.fault(When::Time { us: span.from_us }, Some(span.until_us), kind);
     }
 
-    /// A span of about `duration_ms` within the fault period.
+    /// A span of about `duration_ms` that starts at a random or aimed time within the fault period.
     pub fn span(&self, dice: &mut Dice, duration_ms: u64) -> Span {
         let from_us = self.start_us(dice, self.fault_start_bound_us(), duration_ms.saturating_mul(1_000));
         self.span_from(from_us, duration_ms)
@@ -191,6 +191,7 @@ impl Draft {
         if !self.fits_faults() {
             return dice.below(bound_us);
         }
+        // The horizon is the end of the fault period, less the margin for the last restart.
         let fitting_bound_us = self.fault_horizon_us().saturating_sub(duration_us).max(1);
         dice.below(bound_us.min(fitting_bound_us))
     }
@@ -296,6 +297,7 @@ pub(crate) fn generate_with_levels(
         restart_margin_us: None,
     };
     draft.report_replaced_keys(requested);
+    // With `time.fit_faults`, this lengthens the fault period to hold the longest fault.
     draft.fit_faults();
     // The protection adds its configuration, links, actions and faults.
     protection.draw(&mut draft);
@@ -306,6 +308,8 @@ pub(crate) fn generate_with_levels(
 fn finish(mut draft: Draft) -> Plan {
     let nodes = clocks::generate_nodes(&mut draft);
     let profile = machines::sample_profile(&draft);
+    // The released `Plan` cannot gain fields, so the disk model, the crash rules and the adjustments are
+    // stored in `own`.
     draft.own.disk_model = disk_model::sample(&draft).map(Into::into);
     crash_times::sample(&mut draft);
     let triggers = std::mem::take(&mut draft.triggers);
@@ -325,6 +329,7 @@ fn finish(mut draft: Draft) -> Plan {
         action.id = ActionId(index);
     }
     faults.sort_by_key(|fault| if let When::Time { us } = fault.at { us } else { 0 });
+    // Swarm testing can multiply the faults, so the limits on tolerated deviations scale with it.
     let scale_ceiling =
         |(id, ceiling): (&String, &u64)| (id.clone(), swarm::scale_ceiling(&scenario, &levels, *ceiling));
     let mut plan = Plan {

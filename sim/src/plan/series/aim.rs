@@ -1,8 +1,9 @@
 //! Aims each fault and burst at the steady traffic: it strikes within the measured time, at the measured
 //! nodes.
 //!
-//! A [`Series`] is all the occurrences of one kind of fault or burst. It is *placed* if this module may
-//! choose their times and targets, which is true for most kinds.
+//! A [`Series`] is all the occurrences of one kind of fault or burst. Its [`Subject`] is what that kind
+//! affects, such as a node or a link, and its [`Target`] is the scenario's choice of which ones. Most series
+//! are *placed*, which means that this module chooses their times and targets.
 //!
 //! Each occurrence is generated from its own random stream ([`Dice`]), which carries its [`Aim`]. The methods
 //! of [`Draft`] that pick a node, link or time return the aim if there is one, so a generator works with and
@@ -78,7 +79,7 @@ impl Steady {
 
     /// The places that one occurrence strikes at once. If the senders take turns, `turn` selects the sender.
     fn places(&self, series: &Series<'_>, turn: usize) -> Vec<Place> {
-        let senders = match series.target() {
+        let targeted_senders = match series.target() {
             Target::AllSenders => &self.senders[..],
             _ => std::slice::from_ref(&self.senders[turn % self.senders.len()]),
         };
@@ -87,17 +88,17 @@ impl Steady {
             (Subject::Burst, _) => {
                 let burst_from =
                     |sender: &NodeId| Place { node: Some(*sender), link: Some(self.last_link(*sender)) };
-                senders.iter().map(burst_from).collect()
+                targeted_senders.iter().map(burst_from).collect()
             }
             (Subject::Node, Target::Auto | Target::Receiver) => vec![Place::at_node(self.receiver)],
-            (Subject::Node, _) => senders.iter().copied().map(Place::at_node).collect(),
+            (Subject::Node, _) => targeted_senders.iter().copied().map(Place::at_node).collect(),
             (Subject::Link, Target::Auto | Target::Receiver) => {
                 // Senders that share a relay share its link, so remove duplicates.
                 let links: SortedSet<_> = self.senders.iter().map(|sender| self.last_link(*sender)).collect();
                 links.into_iter().map(Place::on_link).collect()
             }
             (Subject::Link, _) => {
-                senders.iter().map(|sender| Place::on_link(self.first_link(*sender))).collect()
+                targeted_senders.iter().map(|sender| Place::on_link(self.first_link(*sender))).collect()
             }
         }
     }
@@ -121,17 +122,19 @@ impl Draft {
 
     /// The number of occurrences in the measured time, at `count` per period.
     ///
-    /// That time is a multiple of the rarest rate's interval, but not of every other's, so the number may be
-    /// rounded up. Reports if that shortens the period by more than 1 %.
+    /// The measured time holds a whole number of occurrences only of the rarest series, so the number may be
+    /// rounded up. That in effect shortens the period, which is reported if it exceeds 1 %.
     fn count_in_window(&self, series: &Series<'_>, count: u64, window_us: &Range<u64>) -> u64 {
         let measured_us = window_us.end - window_us.start;
         let total = series.count_in(count, measured_us);
-        let Some(applied_period_ms) = measured_us.saturating_mul(count).div_ceil(1_000).checked_div(total)
-        else {
-            return total;
-        };
+        if total == 0 {
+            return 0;
+        }
+        // The time in which `count` occurrences really happen.
+        let applied_period_ms = measured_us.saturating_mul(count).div_ceil(1_000) / total;
         let requested_period_ms = series.period_ms().unwrap_or(applied_period_ms);
-        if applied_period_ms * 100 < requested_period_ms * 99 {
+        let is_noticeably_shorter = applied_period_ms * 100 < requested_period_ms * 99;
+        if is_noticeably_shorter {
             let remedy = "the rate was rounded up; raise traffic.duration_ms";
             self.adjusted(series.section_keys.period_ms, requested_period_ms, applied_period_ms, remedy);
         }
@@ -171,8 +174,11 @@ impl Draft {
         let starts_us = if series.is_poisson() {
             timing.independent_starts(count, &mut timing_dice)
         } else {
+            // A lone series starts early, at a random point of the traffic's cycle. Several series get
+            // unrestricted offsets, so that they overlap only by chance.
             let is_only_series = Series::all(&self.scenario).len() == 1;
-            timing.even_starts(count, is_only_series.then_some(steady.cycle_us), &mut timing_dice)
+            let cycle_us = if is_only_series { Some(steady.cycle_us) } else { None };
+            timing.even_starts(count, cycle_us, &mut timing_dice)
         };
         let mut streams = Vec::new();
         for (index, &at_us) in starts_us.iter().enumerate() {
@@ -216,7 +222,8 @@ impl Draft {
             Target::Auto | Target::Receiver => per_mille > 0 && node == steady.receiver,
             Target::AllSenders => per_mille > 0 && sender_index.is_some(),
             Target::Senders => {
-                // A sender is affected if counting it raises the number of affected senders.
+                // Spread the share evenly: a sender is affected if the rounded share of the senders up to
+                // and including it exceeds that of the senders before it.
                 let affected_among_first = |senders: u64| (senders * per_mille).div_ceil(1_000);
                 sender_index
                     .is_some_and(|index| affected_among_first(index + 1) > affected_among_first(index))
@@ -227,6 +234,7 @@ impl Draft {
     /// Reports the `period_ms`, `target` and `arrivals` keys that the scenario sets but nothing uses.
     pub(in crate::plan) fn check_series_keys(&self) {
         let is_set = |key: &&Key| self.scenario.draws.contains_key(key.path);
+        // Each section of faults has its own copy of the three keys.
         for keys in SeriesKeys::all().iter().filter(|keys| keys.section.keys.iter().any(is_set)) {
             let mut section_series = Series::all(&self.scenario);
             section_series.retain(|series| std::ptr::eq(series.section_keys, keys));

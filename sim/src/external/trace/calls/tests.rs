@@ -69,6 +69,7 @@ fn the_manual_gives_each_call_its_class() {
         let ["", calls, stated @ ("Modelled" | "Harmless" | "INCOMPLETE"), _, ""] = cells[..] else {
             continue;
         };
+        // Every second piece is between backticks.
         for name in calls.split('`').skip(1).step_by(2) {
             let actual = match class(name) {
                 Class::Modelled(_) => "Modelled",
