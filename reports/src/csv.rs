@@ -15,7 +15,9 @@ fn record(cells: &[impl AsRef<str>]) -> String {
     let cells: Vec<String> = cells.iter().map(|cell| escape_formula(cell.as_ref())).collect();
     // At worst, each byte is a doubled quote. Each cell, and an empty record, adds two quotes and a
     // separator.
-    let mut bytes = vec![0; cells.iter().map(|cell| 2 * cell.len() + 3).sum::<usize>() + 3];
+    const OVERHEAD_BYTES: usize = 3;
+    let max_cell_bytes: usize = cells.iter().map(|cell| 2 * cell.len() + OVERHEAD_BYTES).sum();
+    let mut bytes = vec![0; max_cell_bytes + OVERHEAD_BYTES];
     let mut writer = Writer::new();
     let mut length = 0;
     for (index, cell) in cells.iter().enumerate() {

@@ -1,4 +1,7 @@
-//! Verdicts, exit codes and the block that describes a failure.
+//! Verdicts, exit codes and the text that describes a failure.
+//!
+//! A command collects a [`Failure`] for each reason why it did not pass. The worst of them decides its
+//! [`Exit`], and [`block`] renders them all for the terminal.
 
 use crate::compat::detail_field;
 use crate::sequence_diagram::SequenceDiagram;
@@ -74,7 +77,8 @@ impl Exit {
 
 impl Serialize for Exit {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // Several variants share a verdict, so formats that are read back store the variant's name.
+        // JSON shows the verdict. Binary formats are read back, and several variants share a verdict, so they
+        // store the variant's name.
         if serializer.is_human_readable() {
             serializer.serialize_str(self.verdict())
         } else {
@@ -86,8 +90,12 @@ impl Serialize for Exit {
 /// The indent of a failure's continuation lines.
 const INDENT: usize = 9;
 
+/// The width to which a label is padded after its indent of two spaces.
+const LABEL_TEXT_WIDTH: usize = LABEL_WIDTH - 2;
+
 /// One reason why a command did not pass.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// The labels of `details` borrow from the input, which must therefore be `'static`.
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct Failure {
     /// The severity.
@@ -169,6 +177,7 @@ impl Failure {
     fn render(&self, width: usize, colour: bool) -> String {
         const GAP: &str = "   ";
         let heading_width = self.exit.verdict().len() + GAP.len() + self.what.chars().count();
+        // The description continues the heading's line, and starts with its own gap.
         let description = wrapped_after(heading_width, &self.saw, width, INDENT);
         let mut text = format!("{}{GAP}{}{description}\n", self.exit.coloured(colour), self.what);
         for (label, value) in self.shown_details() {
@@ -180,7 +189,7 @@ impl Failure {
         }
         for (label, value) in [("see", &self.see), ("keep", &self.keep), ("repeat", &self.repeat)] {
             if let Some(value) = value {
-                text += &format!("  {label:<width$}{value}\n", width = LABEL_WIDTH - 2);
+                text += &format!("  {label:<LABEL_TEXT_WIDTH$}{value}\n");
             }
         }
         text
@@ -190,10 +199,7 @@ impl Failure {
 /// Shows each line unchanged, after a bar. Only the first line has the label.
 fn quoted_output(label: &str, text: &str) -> String {
     let labels = std::iter::once(label).chain(std::iter::repeat(""));
-    labels
-        .zip(text.lines())
-        .map(|(label, line)| format!("  {label:<width$}| {line}\n", width = LABEL_WIDTH - 2))
-        .collect()
+    labels.zip(text.lines()).map(|(label, line)| format!("  {label:<LABEL_TEXT_WIDTH$}| {line}\n")).collect()
 }
 
 /// The worst result among the failures, or [`Exit::Passed`] if there are none.

@@ -89,8 +89,8 @@ impl RunFolder {
     }
 }
 
-/// Best effort: the caller already reports a write error. Renaming within a folder usually works on a full
-/// disk.
+/// Appends `.stale` to the names of the reports. Errors are ignored, because the caller already reports a
+/// write error. Renaming within a folder usually works even on a full disk.
 fn mark_stale(folder: &Path) {
     for name in ["summary.json", "junit.xml", "report.html"] {
         let _ = fs::rename(folder.join(name), folder.join(format!("{name}.stale")));
@@ -136,7 +136,8 @@ fn create_archive(folder: &Path, start_time: &str) -> io::Result<PathBuf> {
 pub fn moved(file: &Path) -> Option<PathBuf> {
     // The names of archives do not sort by age, but archiving keeps a file's time.
     let written_at = |copy: &PathBuf| copy.metadata().and_then(|metadata| metadata.modified()).ok();
-    // Any ancestor can be the output folder.
+    // Any ancestor can be the output folder, so try each, nearest first. The last ancestor of a relative path
+    // is empty, and means the current folder.
     file.ancestors().skip(1).find_map(|folder| {
         let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
         let relative_path = file.strip_prefix(folder).unwrap_or(file);
@@ -154,21 +155,24 @@ pub fn moved(file: &Path) -> Option<PathBuf> {
 pub fn write_files(folder: &Path, files: &[(String, impl AsRef<[u8]>)]) -> Result<Vec<PathBuf>, ReportError> {
     fs::create_dir_all(folder).map_err(|error| ReportError::Folder(folder.to_owned(), error))?;
     let temporary = |name: &str| folder.join(format!(".{name}.{}.partial", std::process::id()));
-    let file_error = |path: PathBuf| move |error| ReportError::File(path, error);
-    let written = files.iter().try_for_each(|(name, content)| {
-        let path = temporary(name);
-        write_and_flush(&path, content.as_ref()).map_err(file_error(path))
-    });
-    let renamed = written.and_then(|()| {
-        files.iter().try_for_each(|(name, _)| {
+    let write_then_rename = || -> Result<(), ReportError> {
+        for (name, content) in files {
+            let path = temporary(name);
+            write_and_flush(&path, content.as_ref()).map_err(|error| ReportError::File(path, error))?;
+        }
+        for (name, _) in files {
             let path = folder.join(name);
-            fs::rename(temporary(name), &path).map_err(file_error(path))
-        })
-    });
-    if renamed.is_err() {
-        files.iter().for_each(|(name, _)| drop(fs::remove_file(temporary(name))));
+            fs::rename(temporary(name), &path).map_err(|error| ReportError::File(path, error))?;
+        }
+        Ok(())
+    };
+    if let Err(error) = write_then_rename() {
+        for (name, _) in files {
+            let _ = fs::remove_file(temporary(name));
+        }
+        return Err(error);
     }
-    renamed.map(|()| files.iter().map(|(name, _)| folder.join(name)).collect())
+    Ok(files.iter().map(|(name, _)| folder.join(name)).collect())
 }
 
 fn write_and_flush(path: &Path, content: &[u8]) -> io::Result<()> {

@@ -24,12 +24,14 @@ pub enum MessageKind {
     OperateEntry = 9,
     SyncEntries = 10,
     SyncEntriesReport = 11,
+    /// The application's own message.
     Custom = 12,
     HandshakeRequest = 13,
     HandshakeResponse = 14,
     StreamFrame = 15,
     TopologyRequest = 16,
     TopologyReport = 17,
+    /// A part of a message that was too long for one frame.
     Chunk = 18,
     ProbeAcknowledgement = 19,
 }

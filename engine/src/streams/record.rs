@@ -240,6 +240,7 @@ pub fn encode_receiver(
     put_key(&mut out, key);
     put_number(&mut out, window.high().0);
     for digest in window.slots() {
+        // As postcard encodes an option: a presence byte, and then any value.
         out.push(u8::from(digest.is_some()));
         if let Some(digest) = digest {
             out.extend_from_slice(digest);
@@ -251,7 +252,7 @@ pub fn encode_receiver(
         out.extend_from_slice(&entry.digest);
         put_number(&mut out, entry.spent.0);
     }
-    // Events and records share this encoding.
+    // This is the encoding for events, which matches postcard's for an introducer.
     introducer.encode(&mut out);
     put_number(&mut out, spent.0);
     out.into()
@@ -293,7 +294,8 @@ pub fn parse_storage_key(text: &str) -> Option<(Table, StreamKey)> {
     let encoded = pairs.map(parse_hex_byte).collect::<Option<Vec<u8>>>()?;
     let (key, rest) = postcard::take_from_bytes::<StreamKey>(&encoded).ok()?;
     // Accept only the text that `storage_key` writes, so that no stream has two keys.
-    (rest.is_empty() && *storage_key(table, &key) == *text).then_some((table, key))
+    let is_canonical = rest.is_empty() && *storage_key(table, &key) == *text;
+    is_canonical.then_some((table, key))
 }
 
 #[cfg(test)]

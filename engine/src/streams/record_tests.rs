@@ -29,7 +29,7 @@ fn full_window() -> Window {
 }
 
 /// How much shorter the longest encoding of a 64-bit time is than that of the 128-bit time that the format
-/// allows.
+/// allows. As varints, they take at most 10 and 19 bytes.
 const TIME_SLACK_BYTES: usize = 19 - 10;
 
 /// The length of a receiver record whose other fields have their longest encodings.
@@ -42,6 +42,7 @@ fn widest_receiver_bytes(window: &Window, custody_entries: usize) -> usize {
 
 #[test]
 fn maximum_encoded_sizes_match_their_constants() {
+    // A key is a network id (5 bytes), two account ids (43 each) and a class (1).
     let mut key = Vec::new();
     put_key(&mut key, &widest_key());
     assert_eq!(key.len(), 92);
@@ -52,11 +53,13 @@ fn maximum_encoded_sizes_match_their_constants() {
     let without_custody = |window: &Window| widest_receiver_bytes(window, 0);
     let one_slot = Window::first(Sequence(u64::MAX), [1; 32]);
     assert_eq!(without_custody(&full_window()) - without_custody(&one_slot), 31 * 32);
-    // The other fields are the tag, the key, the number of custody entries and the charge.
+    // The other fields are the tag (1 byte), the key (92), the number of custody entries (1) and the charge.
     let other_fields_bytes = 1 + 92 + 1 + (23 - TIME_SLACK_BYTES);
+    // A window is its highest sequence (10 bytes), and 32 slots of a presence byte and a digest (33 each).
     assert_eq!(without_custody(&full_window()) - other_fields_bytes, 1_066);
     assert_eq!(WINDOW_MAX_BYTES, 1_066);
 
+    // A custody entry is a sequence (10 bytes), a digest (32) and a time (19).
     let with_custody = |entries| widest_receiver_bytes(&full_window(), entries);
     assert_eq!(with_custody(1) - with_custody(0), 61 - TIME_SLACK_BYTES);
     assert_eq!(CUSTODY_ENTRY_MAX_BYTES, 61);
@@ -69,6 +72,7 @@ fn maximum_encoded_sizes_match_their_constants() {
     assert_eq!(RECEIVER_RECORD_MAX_BYTES, widest + 2, "the constant includes a length prefix");
     assert_eq!(RECEIVER_RECORD_MAX_BYTES, 5_089);
 
+    // A sender record is the tag (1 byte), the key (92) and a sequence (10).
     assert_eq!(encode_sender(&widest_key(), Sequence(u64::MAX)).len(), 103);
     assert_eq!(SENDER_RECORD_MAX_BYTES, 103);
 }
@@ -169,6 +173,7 @@ fn storage_keys_round_trip_and_other_text_is_rejected() {
             text[..text.len() - 1].to_owned(),
             text[..text.len() - 2].to_owned(),
             format!("{text}00"),
+            // A wrong separator after `sender` or `receiver`.
             text.replace("er:", "er;"),
             SHARED_SNAPSHOT_KEY.to_owned(),
             String::new(),

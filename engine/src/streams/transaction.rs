@@ -1,9 +1,11 @@
-//! Signed transactions. The origin's signature covers the destination, id, sequence number, reply path, data
-//! and lifetime.
+//! Transactions, which are messages as their origin signs them, and the time at which they are [`spent`].
 //!
-//! A transaction is encoded as: destination, id, sequence, optional reply relay, length-prefixed data, issue
-//! time, lifetime, and the origin's [`Seal`] (its delegation and signature). Numbers are varints. This file
-//! also computes when a transaction is [`spent`].
+//! A transaction is encoded as: destination, id, sequence, optional *reply path* (the relay for replies),
+//! length-prefixed data, issue time, lifetime, and the origin's [`Seal`] (its delegation and signature).
+//! Numbers are varints.
+//!
+//! The signature covers every field before the seal. It is made over a `Statement`, which holds the issue
+//! time, the lifetime and a hash of the other fields.
 
 use super::key::{Class, NetworkId};
 use super::message::{InvalidMessage, MessageKind};
@@ -198,9 +200,10 @@ impl Transaction {
     }
 }
 
-/// The last instant at which a transaction can be delivered, allowing for a clock that is behind by the
-/// tolerance. This is the end of its lifetime, plus, for application traffic, the time that mail may wait in
-/// a relay inbox. After it, the transaction is spent.
+/// The last instant at which a transaction can be delivered. After it, the transaction is spent.
+///
+/// This is the end of its lifetime, plus the tolerance for a clock that is behind. Application traffic may be
+/// held as mail, which adds the longest wait in a relay inbox, and the tolerance again.
 ///
 /// A stream whose transactions are all spent can be forgotten without allowing a replay.
 #[doc(hidden)]
@@ -245,7 +248,7 @@ const U64_VARINT_MAX_BYTES: usize = 10;
 const OVERHEAD_MAX_BYTES: usize = DID_BYTES // destination
     + ID_BYTES
     + U64_VARINT_MAX_BYTES // sequence
-    + (1 + DID_BYTES) // presence byte and reply relay
+    + (1 + DID_BYTES) // presence byte and reply path
     + U32_VARINT_MAX_BYTES // length of the data
     + 2 * U64_VARINT_MAX_BYTES // issue time and lifetime
     + Seal::MAX_BYTES;

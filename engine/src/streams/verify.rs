@@ -4,6 +4,8 @@
 //! Each is a `Seal`: a signature, with the delegation from an account to the key that made it. Admission
 //! accepts only a [`Verified`] payload.
 //!
+//! A signature is made over a `Statement`: a hash and two numbers, tagged with the network and a purpose.
+//!
 //! The verifier also adds up its hashing and signature checks as `Work`, which the simulator turns into
 //! processor time.
 
@@ -142,13 +144,15 @@ impl Verifier {
         let hash = transaction.signed_hash();
         let issued_and_lifetime = [transaction.issued.0, transaction.lifetime_ms];
         let statement = |purpose| Statement::new(purpose, self.network_id, &hash, issued_and_lifetime);
-        let (of_origin, of_hop) = (statement(Purpose::Transaction), statement(Purpose::Payload));
+        let of_origin = statement(Purpose::Transaction);
+        let of_hop = statement(Purpose::Payload);
         self.work.hashed_bytes += count(transaction.data().len());
         let origin = self.check_proof(Proof::Transaction, &transaction.seal, &of_origin, now)?;
         self.check_proof(Proof::Payload, &payload.seal, &of_hop, now)?;
         let digest = transaction.digest();
         self.work.hashed_bytes += count(transaction.encoded().len());
-        let (destination, class) = (transaction.destination, transaction.class());
+        let destination = transaction.destination;
+        let class = transaction.class();
         let stream = StreamKey { network_id: self.network_id, origin, destination, class };
         let stream = apply_key_bugs(stream, &transaction.seal.delegation, self.bugs);
         Ok(Verified { payload, stream, digest, at: now })
@@ -187,6 +191,7 @@ impl Verifier {
     pub(super) fn check_holder(&mut self, mail: &HeldMail) -> Result<(), WitnessError> {
         let (cache_missed, holder) =
             self.delegations.check(&mail.seal.delegation, mail.held, self.network_id, self.crypto);
+        // One verification for the mail's signature, and another for a delegation that is not cached.
         self.work.verifications += 1 + u32::from(cache_missed);
         self.work.hashed_bytes += count(mail.encoded().len());
         holder.map_err(WitnessError::Delegation)?;

@@ -1,5 +1,6 @@
 //! Renders a comparison on one screen: the changed settings and the largest changes.
 
+use super::render::HEADING_INDENT;
 use super::{Comparison, Pair, ScenarioPair};
 use crate::format::counted;
 use crate::text::{table, wrapped};
@@ -21,7 +22,7 @@ impl Comparison<'_> {
         let mut intro_lines = changed_settings(first.before_command, first.after_command);
         intro_lines.push(first.heading());
         for line in intro_lines {
-            text += &format!("{}\n", wrapped(&line, width, 2));
+            text += &format!("{}\n", wrapped(&line, width, HEADING_INDENT));
         }
         let mut changes = Vec::new();
         for scenario in &differing {
@@ -55,7 +56,7 @@ struct ChangeRank {
     is_bug_or_violation: bool,
     /// Whether baselines keep the metric, and its two values are comparable.
     is_main_metric: bool,
-    /// The change in millionths of the smaller value plus [`SMALL_COUNT`].
+    /// The change in millionths of its base, which is the smaller value plus [`SMALL_COUNT`].
     relative_change: u128,
 }
 
@@ -97,18 +98,8 @@ fn changed_settings(before_command: &str, after_command: &str) -> Vec<String> {
 
 /// The options of a recorded shell command that change a scenario, with their original quoting.
 fn parse_settings(command: &str) -> Vec<String> {
-    // Split at spaces outside single quotes. Outside quotes, a backslash escapes the next quote.
-    let mut is_quoted = false;
-    let mut is_escaped = false;
-    let words = command.split(|letter: char| {
-        if letter == '\'' && !is_escaped {
-            is_quoted = !is_quoted;
-        }
-        is_escaped = letter == '\\' && !is_quoted;
-        letter == ' ' && !is_quoted
-    });
     // The words after `--` are the command line of an external program.
-    let mut words = words.take_while(|word| *word != "--");
+    let mut words = shell_words(command).take_while(|word| *word != "--");
     let mut settings = Vec::new();
     while let Some(word) = words.next() {
         let (option, attached_value) = match word.split_once('=') {
@@ -123,6 +114,19 @@ fn parse_settings(command: &str) -> Vec<String> {
         }
     }
     settings
+}
+
+/// Splits a command at the spaces outside single quotes. Outside quotes, a backslash escapes the next quote.
+fn shell_words(command: &str) -> impl Iterator<Item = &str> {
+    let mut is_quoted = false;
+    let mut is_escaped = false;
+    command.split(move |letter: char| {
+        if letter == '\'' && !is_escaped {
+            is_quoted = !is_quoted;
+        }
+        is_escaped = letter == '\\' && !is_quoted;
+        letter == ' ' && !is_quoted
+    })
 }
 
 #[cfg(test)]

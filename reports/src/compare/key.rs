@@ -49,8 +49,8 @@ impl<'a> MetricKey<'a> {
         Some(invariant.join(" "))
     }
 
-    /// The label of the percentile, or `max`, if this is named like a corrected latency. A count can have
-    /// such a name too.
+    /// A label such as `p99` or `max`, if the key ends in that field and is not an uncorrected latency. A
+    /// count can have such a key too; use [`Self::samples_key`] to tell them apart.
     pub fn percentile_label(&self) -> Option<&'static str> {
         match self.segments[..] {
             [.., class, field] if class != UNCORRECTED => label_of_latency_field(field),

@@ -50,6 +50,7 @@ pub struct Measured {
 #[error("{}: {}", .0.display(), .1)]
 pub struct CompareError(PathBuf, String);
 
+/// Returns a function for `map_err` that describes a failure to read `path`.
 fn read_error(path: &Path) -> impl Fn(io::Error) -> CompareError {
     let hint = "expected a baseline or a folder written by `groundhog run --out DIR`";
     move |error| CompareError(path.to_owned(), format!("{error}; {hint}"))
@@ -78,7 +79,8 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
     let files = fs::read_dir(path).map_err(read_error(path))?.flatten().map(|file| file.path());
     let mut baselines: Vec<PathBuf> = files.filter(|path| has_extension(path, "json")).collect();
     // `locate` also finds a summary that was compressed with gzip.
-    if baselines.is_empty() || locate(&path.join(SUMMARY)).exists() {
+    let is_output_folder = baselines.is_empty() || locate(&path.join(SUMMARY)).exists();
+    if is_output_folder {
         return load_output_folder(path);
     }
     baselines.sort();
@@ -118,7 +120,8 @@ fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     let parse_digest = |line: &str| u64::from_str_radix(line, 16).map(u64::to_be_bytes).ok();
     let checkpoints = checkpoint_lines.lines().map_while(parse_digest).collect();
     let plan = read_text(&locate(&folder.join(PLAN))).ok();
-    Ok(vec![Measured { checkpoints, plan, ..from_summary(&summary, &summary["repeat"]) }])
+    let command = &summary["repeat"];
+    Ok(vec![Measured { checkpoints, plan, ..from_summary(&summary, command) }])
 }
 
 /// Extracts the metrics from the summary of one scenario or of a single run.
@@ -179,6 +182,8 @@ fn elements_of(value: &Value) -> impl Iterator<Item = &Value> {
 
 /// Inserts each leaf of `value` under `key` followed by the leaf's path. A list element is named by its first
 /// field if that is a string, and otherwise by its index.
+///
+/// For example, `[{"id": "a", "count": 2}]` under the key `losses` becomes `losses a count` with the value 2.
 fn flatten(key: &str, value: &Value, metrics: &mut Map<String, Value>) {
     match value {
         Value::Object(fields) => {

@@ -2,6 +2,7 @@
 //!
 //! A comparison has two sides, `before` and `after`, and each is a list of [`Measured`] scenarios.
 //! [`compare`] pairs the scenarios by name and their metrics by key, and checks the thresholds.
+//! Released fields call a metric a `figure`.
 
 mod brief;
 mod key;
@@ -141,6 +142,12 @@ fn first_differing_seed(before: &Measured, after: &Measured) -> Option<u64> {
     None
 }
 
+/// The highest seed with a fingerprint, or `None` if every seed has one. Only the lowest seeds record theirs.
+fn last_fingerprinted_seed(side: &Measured) -> Option<u64> {
+    let has_more_seeds = side.number("seeds").is_some_and(|seeds| seeds > side.fingerprints.len() as u64);
+    if has_more_seeds { side.fingerprints.keys().next_back().copied() } else { None }
+}
+
 impl<'a> ScenarioPair<'a> {
     fn new(before: &'a Measured, after: &'a Measured) -> Self {
         let has_same_seeds = before.number("seeds") == after.number("seeds")
@@ -150,16 +157,14 @@ impl<'a> ScenarioPair<'a> {
         let has_same_events = has_same_seeds && has_fingerprints && before.fingerprints == after.fingerprints;
 
         // If the events are the same, an added metric comes from a newer version and is not a difference.
+        let is_new_metric = |pair: &Pair<'_>| {
+            let is_added = !before.figures.contains_key(pair.figure) && !pair.after.is_null();
+            has_same_events && is_added && !pair.key().is_omitted_when_zero()
+        };
         let (new_metrics, metrics): (Vec<_>, Vec<_>) =
-            pair_metrics(before, after).into_iter().partition(|pair| {
-                let is_added = !before.figures.contains_key(pair.figure) && !pair.after.is_null();
-                has_same_events && is_added && !pair.key().is_omitted_when_zero()
-            });
+            pair_metrics(before, after).into_iter().partition(is_new_metric);
 
-        let has_seeds_without_fingerprint =
-            after.number("seeds").is_some_and(|seeds| seeds > after.fingerprints.len() as u64);
-        let last_fingerprinted_seed =
-            if has_seeds_without_fingerprint { after.fingerprints.keys().next_back().copied() } else { None };
+        // A single run has checkpoints: digests of its events at regular intervals.
         let both_have_checkpoints = !before.checkpoints.is_empty() && !after.checkpoints.is_empty();
         let divergent_events = if has_same_seeds && both_have_checkpoints {
             first_differing_interval(&before.checkpoints, &after.checkpoints)
@@ -174,7 +179,7 @@ impl<'a> ScenarioPair<'a> {
             has_fingerprints,
             has_different_plans: has_same_seeds && plans_differ(before, after),
             first_seed: if has_fingerprints { first_differing_seed(before, after) } else { None },
-            last_fingerprinted_seed,
+            last_fingerprinted_seed: last_fingerprinted_seed(after),
             divergent_events,
             metrics,
             new_metrics: new_metrics.iter().map(|pair| pair.figure).collect(),
@@ -236,6 +241,7 @@ impl<'a> ScenarioPair<'a> {
         // `LADDER` lists the percentiles in ascending order.
         let highest_first = LADDER.iter().rev().filter(|step| step.per_100_000 <= P99_PER_100_000);
         let latencies = highest_first.flat_map(|step| self.latencies(step.label));
+        // Keep only the first latency of each class, which is identified by the key without its percentile.
         let mut covered_classes = BTreeSet::new();
         latencies.filter(move |latency| covered_classes.insert(latency.metric.key().parent()))
     }

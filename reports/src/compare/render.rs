@@ -12,6 +12,9 @@ use std::collections::BTreeSet;
 /// The headline names at most this many of the scenarios that only one side has.
 const MAX_NAMED_SCENARIOS: usize = 5;
 
+/// The indent of the continuation lines of a scenario's heading.
+pub(super) const HEADING_INDENT: usize = 2;
+
 impl Comparison<'_> {
     /// The headline: new violations, whether latency rose, how many scenarios differ, and what was not
     /// compared.
@@ -35,6 +38,7 @@ impl Comparison<'_> {
         (!names.is_empty()).then(|| format!("Newly violated: {names}."))
     }
 
+    /// States whether the second side is slower. A latency that rose takes priority over other slowdowns.
     fn slowdown_sentence(&self) -> String {
         let mut latencies = self.scenarios.iter().flat_map(ScenarioPair::highest_percentiles);
         let has_latency_risen = latencies.any(|latency| latency.before_ns < latency.after_ns);
@@ -133,6 +137,8 @@ impl ScenarioPair<'_> {
         let divergent_events = self.divergent_events.as_ref().map_or_else(String::new, |events| {
             format!(", among events {} to {}", count(events.start), count(events.end - 1))
         });
+        // `first_seed` is the first seed whose events differ. Only the lowest seeds record a fingerprint, so
+        // a later difference cannot be located.
         let divergence = match (self.first_seed, self.last_fingerprinted_seed) {
             (Some(seed), _) if self.has_different_plans => {
                 format!("seed {seed} has a different plan: the scenario or the plan generator changed")
@@ -167,7 +173,7 @@ impl ScenarioPair<'_> {
         } else {
             table(&["", "before", "after", "change"], &rows, width)
         };
-        format!("{}\n{body}", wrapped(&self.heading(), width, 2))
+        format!("{}\n{body}", wrapped(&self.heading(), width, HEADING_INDENT))
     }
 
     fn json(&self) -> Value {

@@ -1,5 +1,8 @@
 //! Decides which changes are slowdowns. Every scenario has the default thresholds unless its file overrides
 //! them.
+//!
+//! Three kinds of metric have thresholds: latency percentiles, costs per delivered message, and the share of
+//! messages that were not delivered.
 
 use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};
@@ -82,8 +85,8 @@ impl ScenarioPair<'_> {
             return Vec::new();
         }
         let mut thresholds = BTreeMap::new();
-        // Results without costs are from a release that had no defaults, and that generated other crashes
-        // from the same seeds.
+        // Skip the defaults if `before` has no costs. It is then from a release that had no defaults, and
+        // that generated different crashes from the same seeds.
         if COSTS.iter().any(|cost| before.figures.contains_key(&cost.key())) {
             thresholds.extend(DEFAULT_LATENCY_PERCENT);
             thresholds.extend(COSTS.iter().map(|cost| (cost.threshold, DEFAULT_COST_PERCENT)));
@@ -116,15 +119,18 @@ impl ScenarioPair<'_> {
     /// Returns a slowdown if the metric rose by more than `percent`.
     fn check_rise(&self, metric: &str, before: u64, after: u64, percent: u64) -> Option<Slowdown> {
         let rise = after.saturating_sub(before);
+        let severity = excess_severity(rise, before, percent)?;
         let amount =
             if before == 0 { "from zero".to_owned() } else { format!("by {}", percentage(rise, before)) };
         let description = format!("rose {amount}; the limit is {percent} %");
-        Some(self.slowdown(metric, description, severity(rise, before, percent)?))
+        Some(self.slowdown(metric, description, severity))
     }
 
     /// Returns a slowdown if the share of delivered messages fell by more than `points` percentage points.
     fn check_delivered_share(&self, delivered: &Ratios, points: u64) -> Option<Slowdown> {
-        let severity = severity(delivered.before.saturating_sub(delivered.after), MILLION, points)?;
+        // The shares are in millionths, so a percentage point is one percent of a million.
+        let fall = delivered.before.saturating_sub(delivered.after);
+        let severity = excess_severity(fall, MILLION, points)?;
         let before = percentage(delivered.before, MILLION);
         let after = percentage(delivered.after, MILLION);
         let description = format!("fell from {before} to {after}; the limit is {points} percentage points");
@@ -179,7 +185,8 @@ fn ratios(before: &Measured, after: &Measured, numerator_key: &str, denominator_
 }
 
 /// `change` in thousandths of the permitted change, which is `percent` of `base`. `None` if it is permitted.
-fn severity(change: u64, base: u64, percent: u64) -> Option<u128> {
+fn excess_severity(change: u64, base: u64, percent: u64) -> Option<u128> {
+    // Both are in hundredths, which avoids dividing by 100.
     let change = u128::from(change) * 100;
     let permitted = u128::from(base) * u128::from(percent);
     (change > permitted).then(|| change * 1_000 / permitted.max(1))

@@ -1,4 +1,4 @@
-//! Recognises output folders of release 84f2efc, which have a manifest instead of a marker file.
+//! Recognises output folders of release 0.1.0 (84f2efc), which have a manifest instead of a marker file.
 
 use std::fs::{self, DirEntry};
 use std::path::Path;
@@ -6,8 +6,8 @@ use std::path::Path;
 /// Lists the files that the release wrote, in the format of `sha256sum`.
 const MANIFEST: &str = ".groundhog.sha256";
 
-/// Whether the release wrote everything in `folder`. It could share a folder with other files, which must not
-/// be moved.
+/// Whether that release wrote everything in `folder`, so that the contents may be archived. The release could
+/// share a folder with the user's own files, which must not be moved.
 pub fn holds_only_released_output(folder: &Path) -> bool {
     let Ok(manifest) = fs::read_to_string(folder.join(MANIFEST)) else { return false };
     // Each line holds a digest, two spaces and a file name.

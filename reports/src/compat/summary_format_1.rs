@@ -1,7 +1,8 @@
 //! Converts a format 1 summary to the field names and layout of format 3, so that it can be compared.
 //!
 //! Format 1 stored each kind of metric in a top-level list or map. Format 3 stores them all under `figures`,
-//! by id. A summary describes either a single run or a campaign, which has a list of `scenarios`.
+//! by id. A summary describes either a single run or a *campaign* of many seeds, which has a list of
+//! `scenarios`.
 
 use crate::totals::MAX_FINGERPRINTS;
 use serde_json::{Map, Value, json};
@@ -74,12 +75,12 @@ pub fn migrate(summary: &mut Value) -> serde_json::Result<()> {
     Ok(())
 }
 
-/// Format 1 records a campaign's seeds only in its command line. They are unknown if a scenario ran only some
-/// of them.
+/// The seeds of a campaign, which format 1 records only in its command line. Returns `None` unless the
+/// scenario ran all of them.
 fn campaign_seeds(command: &str, seeds_run: Option<u64>) -> Option<Range<u64>> {
     let option_value = |option| {
-        let mut words_from_option = command.split(' ').skip_while(|word| *word != option);
-        words_from_option.nth(1)?.parse::<u64>().ok()
+        let next_word = command.split(' ').skip_while(|word| *word != option).nth(1)?;
+        next_word.parse::<u64>().ok()
     };
     let count = option_value("--seeds").filter(|count| Some(*count) == seeds_run)?;
     let first = option_value("--from").unwrap_or(0);
@@ -134,7 +135,8 @@ fn migrate_totals(totals: &mut Value, fingerprints: Value) -> serde_json::Result
             figures[id]["counts"] = counts;
         }
     }
-    // Remove the `repeat` command from violations and stopped runs, because a command line is not a metric.
+    // Remove the `repeat` command from violations (`laws_broken`) and stopped runs (`cut`), because a
+    // command line is not a metric.
     for list in ["laws_broken", "cut"] {
         let entries = old.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         for entry in entries.filter_map(Value::as_object_mut) {

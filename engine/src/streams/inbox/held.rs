@@ -129,6 +129,7 @@ impl HeldMail {
         verifier: &mut Verifier,
     ) -> Result<Verified, WitnessError> {
         let transaction = &self.payload.transaction;
+        // `Custom` is the kind of the application's own messages.
         if transaction.kind() != MessageKind::Custom {
             return Err(WitnessError::NotMail { kind: transaction.kind() });
         }

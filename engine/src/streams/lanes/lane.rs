@@ -113,13 +113,13 @@ impl<T> Lane<T> {
     pub(super) fn record_delivery(&mut self, number: u64) -> Result<(), LaneError> {
         // The current transfer cannot have been delivered while some of its frames are unsent.
         let fully_sent_below = self.next_started - u64::from(self.current_frames.len() > 0);
-        let in_flight = number >= self.delivered_below
-            && number < fully_sent_below
-            && self.delivered_bitmap & (1 << (number - self.delivered_below)) == 0;
-        if !in_flight {
+        let transfer_bit = || 1u64 << (number - self.delivered_below);
+        let is_sent_and_in_window = number >= self.delivered_below && number < fully_sent_below;
+        let is_in_flight = is_sent_and_in_window && self.delivered_bitmap & transfer_bit() == 0;
+        if !is_in_flight {
             return Err(LaneError::NotInFlight { class: self.class, number });
         }
-        self.delivered_bitmap |= 1 << (number - self.delivered_below);
+        self.delivered_bitmap |= transfer_bit();
         // Slide the window past the delivered transfers at its start. A shift by all 64 bits leaves 0.
         let advance = self.delivered_bitmap.trailing_ones();
         self.delivered_below += u64::from(advance);

@@ -3,6 +3,9 @@
 //! A *transfer* is one message of one or more frames. A lane may have 8 transfers in flight (its *window*)
 //! and 16 frames that the receiver has not handled (its *credit*). A lane is *runnable* if both allow it to
 //! send. The frames in these tests are just numbers. The last test checks random actions against a model.
+//!
+//! `delivered` reports that a transfer has arrived, which can advance the window. `credit` returns credit for
+//! a number of frames.
 
 use super::*;
 use proptest::prelude::*;
@@ -41,6 +44,7 @@ fn control_sends_four_frames_in_a_row_and_the_other_classes_take_turns() {
     for class in Class::ALL {
         push_single_frames(&mut lanes, class, 20);
     }
+    // Once control has sent its 20 frames, the other classes continue their turns without it.
     let expected = [C, C, C, C, S, C, C, C, C, E, C, C, C, C, A, C, C, C, C, S, C, C, C, C, E, A, S, E];
     assert_eq!(served_classes(&mut lanes, expected.len()), expected);
 }

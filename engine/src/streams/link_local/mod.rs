@@ -113,25 +113,31 @@ impl Namespaces {
         link: Option<&'a Link>,
         bugs: Bugs,
     ) -> Treatment<'a> {
+        // This injected bug treats all direct application traffic as link-local.
         if bugs.has(Bug::VolatileWindowForUndeclared) && stream.class == Class::Application {
             let link_local = link.filter(|link| link.peer == stream.origin);
             return Treatment { link_local, limit: MessageLimit::Enforced };
         }
-        let accepts_relays = bugs.has(Bug::VolatileWindowForRelayedCopies);
-        // A namespace's prefix starts with an application message kind, so a match also checks the class.
-        let find_namespace = || self.0.iter().find(|namespace| data.starts_with(&namespace.prefix));
+
         // Checks are delegated only if the transaction comes directly from its origin.
-        let direct_link = link.filter(|link| link.peer == stream.origin || accepts_relays);
-        let delegates = direct_link
-            .and_then(|_| find_namespace())
-            .map(|namespace| namespace.delegates)
-            .unwrap_or_default();
+        let bug_accepts_relays = bugs.has(Bug::VolatileWindowForRelayedCopies);
+        let direct_link = link.filter(|link| link.peer == stream.origin || bug_accepts_relays);
+        let delegates =
+            if direct_link.is_some() { self.delegated_checks(data) } else { Delegates::default() };
+
         let is_relayed =
             stream.class == Class::Application && link.is_some_and(|link| link.peer != stream.origin);
-        let is_limit_delegated =
-            delegates.message_limit || (is_relayed && bugs.has(Bug::RelayedLimitDelegated));
+        let bug_lifts_limit = is_relayed && bugs.has(Bug::RelayedLimitDelegated);
+        let is_limit_delegated = delegates.message_limit || bug_lifts_limit;
         let limit = if is_limit_delegated { MessageLimit::Delegated } else { MessageLimit::Enforced };
         Treatment { link_local: if delegates.replay { direct_link } else { None }, limit }
+    }
+
+    /// The checks that the namespace of `data` takes over. There are none if it is in no declared namespace.
+    fn delegated_checks(&self, data: &[u8]) -> Delegates {
+        // A namespace's prefix starts with an application message kind, so a match also checks the class.
+        let namespace = self.0.iter().find(|namespace| data.starts_with(&namespace.prefix));
+        namespace.map(|namespace| namespace.delegates).unwrap_or_default()
     }
 }
 
@@ -199,7 +205,11 @@ impl LinkUndo {
     pub fn undo(self) {
         let mut window = locked(&self.window);
         match self.undo {
-            Some(undo) => window.iter_mut().for_each(|window| window.undo(&undo)),
+            Some(undo) => {
+                if let Some(window) = window.as_mut() {
+                    window.undo(&undo);
+                }
+            }
             None => *window = None,
         }
     }

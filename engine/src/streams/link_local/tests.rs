@@ -2,7 +2,8 @@
 //!
 //! They cover three parts: which transactions count as link-local, the volatile window of a connection
 //! ([`Link`]), and [`ReferenceNamespace`]. That namespace deduplicates a payload by its *epoch*, which
-//! identifies a boot of the receiver, and by its sender's incarnation and number.
+//! identifies a boot of the receiver, and by its sender's incarnation and number. Its `act` method
+//! returns a payload's content the first time, and an error for any copy.
 
 use super::*;
 use crate::streams::key::{Class, NetworkId};
@@ -42,6 +43,7 @@ fn data(kind: MessageKind, name: &str) -> Vec<u8> {
 
 #[test]
 fn link_local_needs_the_origins_link_and_a_declared_namespace() {
+    // `Custom` is the kind of application messages, and `StreamFrame` belongs to another class.
     use MessageKind::{Custom, StreamFrame};
     let direct = Link::authenticated(PEER);
     let relay = Link::authenticated(OTHER);

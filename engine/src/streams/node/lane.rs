@@ -7,6 +7,10 @@
 //! destination decides that, because the routing header ([`Route`]) is unsigned. The header decides in two
 //! cases: mail that this node is asked to hold, and *lookups*, which are requests that travel along the ring
 //! until they reach the responsible node, so that their sender cannot name the last hop.
+//!
+//! A frame's *tag* is the transport's own data about it. *Releasing* the tag returns it to the transport,
+//! once the node has finished with the frame. Branches that test `is_injected` implement injected bugs, and
+//! never run in production.
 
 use super::{Application, Frame, Node, ReceiveError, Route, Step, Transport};
 use crate::bugs::Bug;
@@ -174,6 +178,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
 
     /// Buffers a chunk and reports the step. Returns the unverified payload if the chunk completes it.
     fn reassemble(&self, chunk: &Verified, tag: &mut T::Tag) -> Result<Option<Payload>, ReceiveError> {
+        // An envelope is a chunk with the fields that identify its message.
         let envelope = Envelope::of(chunk)?;
         let now = self.node.streams.host.wall_now();
         let mut reassembly = locked(&self.node.reassembly);
@@ -188,6 +193,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         };
         self.application.observe(tag, step);
         match result? {
+            // `open` decodes the message, and checks that it matches the envelope.
             Reassembled::Complete(bytes) => Ok(Some(envelope.open(bytes)?)),
             Reassembled::Waits | Reassembled::Duplicate | Reassembled::AlreadyComplete => Ok(None),
         }
@@ -212,6 +218,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let StreamsConfig { network_id, crypto, account, .. } = node.streams.config;
         let payload = Payload::sign(message.transaction().clone(), &signer, network_id, crypto);
         let mut work = payload.signing_work();
+        // `split` returns `None` if one frame is enough. The chunks name this node as their destination; see
+        // `is_split_by_relay`.
         let chunks = if message.transaction().kind().is_lookup() {
             node.split(&payload, account, &signer, &mut work)
         } else {
@@ -261,6 +269,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
     /// Waits for the verdict. An admitted message is then dispatched, or stored if it is mail to hold.
     async fn dispatch_if_admitted(&self, submitted: &mut Submitted<T::Tag>) {
         let Submitted { tag, route, message, admission } = submitted;
+        // The name of the stream's record, which is needed only to report the result.
         let record = admission.as_ref().and_then(Admitting::record);
         let Some(result) = self.wait_for_verdict(admission.as_mut(), tag).await else {
             self.application.observe(tag, Step::TimedOut);

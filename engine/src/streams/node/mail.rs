@@ -17,7 +17,8 @@ use crate::streams::{AdmitError, Arrival, Refusal, TakeError, spent};
 use crate::units::Sequence;
 use bytes::Bytes;
 
-/// One mail, as read from a carrier. Its contents are untrusted.
+/// One mail, as read from a carrier. Its contents are untrusted. `Tag` is the caller's own data about it,
+/// which the node passes back to the callbacks.
 #[derive(Debug)]
 pub struct Mail<Tag> {
     digest: Digest,
@@ -108,6 +109,7 @@ impl Node {
         // The witness key signs the evidence if the mail is a fork.
         let admission =
             self.streams.admit(&message, Arrival { introducer, link: None, witness: &(self.signer)() });
+        // The name of the stream's record, which is needed only to report the result.
         let record = admission.record();
         let result = admission.await;
         application.observe(tag, Step::Answered { message: &message, record, result: &result });
@@ -141,7 +143,8 @@ impl Node {
     fn record_untaken(&self, message: &Verified) -> bool {
         let now = self.streams.host.wall_now();
         let mut untaken = locked(&self.untaken_mail);
-        let is_new = untaken.insert(*message.digest(), spent(message.transaction())).is_none();
+        let spent_time = spent(message.transaction());
+        let is_new = untaken.insert(*message.digest(), spent_time).is_none();
         untaken.retain(|digest, spent_at| now <= *spent_at || digest == message.digest());
         is_new
     }
@@ -153,6 +156,7 @@ impl Node {
         let now = self.streams.host.wall_now();
         // Decoding creates no signatures.
         let decoding_work = held.work(0);
+        // `witness` checks the mail's kind, destination and signatures.
         Ok(self.with_verifier(decoding_work, |verifier| held.witness(account, now, verifier)).await?)
     }
 }

@@ -53,7 +53,8 @@ impl Node {
     ///
     /// Numbers are assigned in call order. The future completes when the reservation is durable.
     pub fn reserve(&self, destination: Did, class: Class) -> Reserving {
-        self.streams.reserve(&(self.signer)(), destination, class, NonZeroU64::MIN)
+        let one_sequence = NonZeroU64::MIN;
+        self.streams.reserve(&(self.signer)(), destination, class, one_sequence)
     }
 
     /// Signs a message. Its sequence number must come from [`Node::reserve`] and must be used only once.

@@ -26,6 +26,9 @@ const OTHER_DESTINATION: Did = Did([9; 20]);
 
 const CHUNK_BYTES: usize = 1024;
 
+/// A kind of message that is a lookup.
+const LOOKUP: MessageKind = MessageKind::SearchEntry;
+
 /// The data length of a message that fits one frame.
 const SHORT_BYTES: usize = 10;
 
@@ -92,7 +95,7 @@ impl Transport for Script {
     }
 
     fn forward(&self, _: &usize, payload: Payload) {
-        assert_eq!(&payload.seal.delegation, receiver().delegation());
+        assert_eq!(&payload.seal.delegation, receiver().delegation(), "the relay signs as the last hop");
         locked(&self.forwarded).push(payload.encoded().clone());
         self.log("forwarded");
     }
@@ -182,7 +185,7 @@ async fn damaged_frames_do_not_stop_the_lane() {
 #[tokio::test]
 async fn a_lookup_ends_where_its_header_specifies_whether_whole_or_chunked() {
     for length in [SHORT_BYTES, LONG_BYTES] {
-        let frames = signed_frames(MessageKind::SearchEntry, receiver().account(), length).await;
+        let frames = signed_frames(LOOKUP, receiver().account(), length).await;
         for (route, expected) in [(Route::Forward, "forwarded"), (Route::Local, "dispatched")] {
             let node = boot(&TestMachine::new(), receiver()).await;
             assert_eq!(receive(&node, route, &frames).await, [expected], "{length} bytes");
@@ -192,7 +195,7 @@ async fn a_lookup_ends_where_its_header_specifies_whether_whole_or_chunked() {
 
 #[tokio::test]
 async fn a_relay_splits_a_long_lookup_and_its_last_hop_dispatches_it_once() {
-    let frames = signed_frames(MessageKind::SearchEntry, receiver().account(), 2 * LONG_BYTES).await;
+    let frames = signed_frames(LOOKUP, receiver().account(), 2 * LONG_BYTES).await;
     let relay = boot(&TestMachine::new(), receiver()).await.with_chunk_bytes(CHUNK_BYTES);
     let script = Script::default();
     let forwarded = Arc::clone(&script.forwarded);
@@ -225,7 +228,9 @@ async fn no_route_dispatches_a_message_for_another_node() {
     let node = boot(&TestMachine::new(), receiver()).await;
     assert_eq!(receive(&node, Route::Local, &frames).await, ["other-destination"]);
     assert_eq!(receive(&node, Route::Forward, &frames).await, ["forwarded"]);
-    assert_eq!(node.streams().streams(Table::Receiver), 0);
+    let stream_count = node.streams().streams(Table::Receiver);
+    assert_eq!(stream_count, 0, "neither rejecting nor forwarding admits a message");
+    // A holder does admit the mail, so it stores it only once.
     assert_eq!(receive(&node, Route::Hold, &frames).await, ["held"]);
     assert_eq!(receive(&node, Route::Hold, &frames).await, ["replay"]);
 }
@@ -236,6 +241,7 @@ async fn a_failed_write_prevents_dispatch() {
     let machine = TestMachine::new();
     let node = boot(&machine, receiver()).await;
     let any_path = "";
+    // Only the next write fails. Its admission is rolled back, so the same frame is then not a replay.
     machine.fail("write", any_path, DiskErrorKind::NoSpace);
     assert_eq!(receive(&node, Route::Local, &frames).await, ["persistence"]);
     assert_eq!(receive(&node, Route::Local, &frames).await, ["dispatched"]);

@@ -39,7 +39,7 @@ impl Tokens {
         self.0.checked_sub(Self::from_whole(tokens).0).map(Self)
     }
 
-    /// Whole tokens.
+    /// The level in whole tokens, rounded down.
     fn whole_tokens(self) -> u64 {
         u64::try_from(self.0 / UNITS_PER_TOKEN)
             .expect("a bucket holds at most a burst, which is 64 bits wide")
@@ -113,8 +113,8 @@ impl OriginQuota {
     /// Charges one message of `data_bytes` to its stream. `now` must be read under the lock that serialises
     /// admissions, so that a bucket never sees time go backwards.
     ///
-    /// The second value undoes the change: the charge, or the refill if the message was rejected. It is
-    /// `None` if nothing changed. Undo in reverse order.
+    /// Returns whether the message is allowed, and an undo if anything changed. Even a rejected message can
+    /// have an undo, because it refills the buckets. Apply undos in reverse order.
     ///
     /// # Errors
     /// [`QuotaError`]: nothing was consumed.
@@ -135,13 +135,15 @@ impl OriginQuota {
             None => lane.limits.full(now),
         };
         let charged = refilled.charged(stream, data_bytes, limit);
+        let result = charged.map(|_buckets| ());
         let new_buckets = match (&charged, &previous) {
             (Ok(charged), _) => *charged,
             // A rejected message consumes nothing, but the refill is kept.
             (Err(_), Some(_)) => refilled,
             // A first admission that is rejected leaves no record.
-            (Err(_), None) => return (charged.map(drop), None),
+            (Err(_), None) => return (result, None),
         };
+        // In a full table, a new stream must replace another.
         let mut evicted = None;
         let capacity = lane.limits.records;
         if previous.is_none() && lane.buckets.len() >= capacity {
@@ -151,7 +153,7 @@ impl OriginQuota {
             evicted = lane.buckets.swap_remove_entry(&victim).map(Box::new);
         }
         lane.buckets.insert(*stream, new_buckets);
-        (charged.map(drop), Some(QuotaUndo { key: *stream, previous, evicted }))
+        (result, Some(QuotaUndo { key: *stream, previous, evicted }))
     }
 
     /// Undoes one reservation, including any eviction that it caused. Later reservations must be undone
@@ -162,7 +164,10 @@ impl OriginQuota {
             Some(previous) => buckets.insert(undo.key, previous),
             None => buckets.swap_remove(&undo.key),
         };
-        buckets.extend(undo.evicted.map(|evicted| *evicted));
+        if let Some(evicted) = undo.evicted {
+            let (key, evicted_buckets) = *evicted;
+            buckets.insert(key, evicted_buckets);
+        }
     }
 
     /// How many streams of a lane have buckets.
@@ -194,6 +199,7 @@ impl Buckets {
         let stream = *stream;
         let (messages, cost_bytes) = match limit {
             MessageLimit::Enforced => (self.messages.take(1), data_bytes),
+            // The message's namespace limits its own message rate, so only bytes are charged.
             MessageLimit::Delegated => (Some(self.messages), data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
         };
         let messages = messages.ok_or(QuotaError::MessageRateExhausted { stream })?;

@@ -2,6 +2,9 @@
 //!
 //! The default quota of a stream is 8 messages per second (one per 125 ms) with a burst of 32, and 4 MiB per
 //! second with a burst of 64 MiB. Each lane's table has 1,024 records, one per stream.
+//!
+//! A *delegated* message belongs to a namespace that limits its own message rate. It needs no message token,
+//! but pays a minimum number of bytes.
 
 use super::*;
 use crate::identity::Did;
@@ -178,6 +181,7 @@ fn a_full_table_evicts_the_least_recently_refilled_full_bucket() {
     assert_eq!(charge(&mut quota, Origin(4), DataBytes(0), at_ms(1_100)), "quota-table-capacity-exhausted");
     let origins_in_table = |quota: &OriginQuota| {
         let lane = &quota.lanes[Class::Application.index()];
+        // The last byte of an origin's DID is its number.
         let mut origins: Vec<u8> = lane.buckets.keys().map(|key| key.origin.0[19]).collect();
         origins.sort_unstable();
         origins

@@ -8,6 +8,10 @@
 //! 2. Two [`Slot`]s, for the delegations of the origin and the hop. Each holds the delegation or its digest.
 //! 3. The length-prefixed *head*: the encoded transaction without its seal (its delegation and signature).
 //! 4. The origin's signature and the hop's.
+//!
+//! The receiver returns an [`Answer`] for each delegation that is sent in full (*inline*), from which the
+//! sender learns whether it may use a reference next time. A reference *misses* if the receiver does not have
+//! its delegation.
 
 use super::{Answer, DelegationDigest, Miss, ReceivedReferences, SentReferences, Slot};
 use crate::identity::delegation::Delegation;
@@ -122,6 +126,7 @@ struct FrameParts {
     signatures: [Signature; 2],
 }
 
+/// Splits a frame into its fields. The caller must have checked the marker.
 fn read_frame(frame: &Bytes) -> Result<FrameParts, DecodeError> {
     let mut reader = Reader::new(frame, LINK_FRAME_MARKER.len());
     let parts = FrameParts {
@@ -149,7 +154,7 @@ fn put_slot(out: &mut Vec<u8>, slot: &Slot) {
 }
 
 fn read_slot(reader: &mut Reader<'_>) -> Result<Slot, WireError> {
-    // The two tags are those of an option: 0 and 1.
+    // `is_some` reads one byte, and returns false for 0 (`INLINE_TAG`) and true for 1 (`REFERENCE_TAG`).
     let is_reference = reader.is_some("reference")?;
     if is_reference {
         return Ok(Slot::Reference(DelegationDigest(reader.array("reference")?)));

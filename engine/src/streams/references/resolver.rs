@@ -3,6 +3,12 @@
 //! A *link frame* may carry the digest of a delegation that was sent earlier on its connection. The resolver
 //! turns such a frame back into a plain payload. If the delegation is not in the table, the reference
 //! *misses* and the frame is dropped. A *generation* numbers the successive connections to one peer.
+//!
+//! For each delegation that arrives in full, the resolver also returns an [`Answer`], from which the peer
+//! learns whether it may send the digest next time.
+//!
+//! The code that holds frames back or resolves them late implements injected bugs, and never runs in
+//! production.
 
 use super::{Answer, FrameError, ReceivedReferences, Slot};
 use crate::bugs::{Bug, Bugs};
@@ -145,6 +151,7 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
             // The frame is from a replaced connection. Without a payload, it is dropped.
             return Resolution::default();
         };
+        // The table counts resolved references, so the counter's increase is the number in this frame.
         let resolved_before = table.counters().resolved;
         let (result, answers) = table.receive(frame.clone(), now);
         let references = table.counters().resolved - resolved_before;
@@ -200,15 +207,16 @@ mod tests {
         let payload = Payload::sign(transaction(&origin, 0, 0), &origin, NETWORK, CRYPTO);
         let mut sender = SentReferences::new(CAPACITY);
         let mut resolver = Resolver::new(CAPACITY, Bugs::NONE);
+        let no_tag = || ();
 
         // The first frame carries the delegation. After the answer, the second only refers to it.
         let inline = sender.frame(&payload, now);
-        for answer in resolver.on_arrival(PEER, OLD_GENERATION, &inline, now, || ()).answers {
+        for answer in resolver.on_arrival(PEER, OLD_GENERATION, &inline, now, no_tag).answers {
             sender.answered(&answer, now);
         }
         let referring = sender.frame(&payload, now);
         let mut resolve =
-            |peer, generation, frame| resolver.on_arrival(peer, generation, frame, now, || ()).payload;
+            |peer, generation, frame| resolver.on_arrival(peer, generation, frame, now, no_tag).payload;
         assert_eq!(resolve(PEER, OLD_GENERATION, &referring).as_ref(), Some(payload.encoded()));
         assert_eq!(resolve(OTHER_PEER, OLD_GENERATION, &referring), None);
 
@@ -220,6 +228,6 @@ mod tests {
 
         // Disconnecting frees the table.
         resolver.remove(PEER);
-        assert_eq!(resolver.on_arrival(PEER, NEW_GENERATION, &referring, now, || ()).payload, None);
+        assert_eq!(resolver.on_arrival(PEER, NEW_GENERATION, &referring, now, no_tag).payload, None);
     }
 }

@@ -52,7 +52,8 @@ impl SentReferences {
         Self { table: IndexMap::default(), capacity, counters: SenderCounters::default() }
     }
 
-    /// Chooses between a reference and the inline form for `delegation` in a frame sent at `now`.
+    /// Fills the [`Slot`], or field, for `delegation` in a frame sent at `now`: with a reference if there is
+    /// a lease, and otherwise inline.
     pub fn slot(&mut self, delegation: &Delegation, now: MonotonicNs) -> Slot {
         if self.capacity == 0 {
             self.counters.inlined += 1;
@@ -63,8 +64,8 @@ impl SentReferences {
             None => self.insert_without_lease(delegation, now),
         };
         sent.last_sent = now;
-        // Use a reference for as long as the lease lasts.
-        if sent.lease_start.is_some_and(|stamp| now.0.saturating_sub(stamp.0) <= LEASE_NS) {
+        let has_lease = sent.lease_start.is_some_and(|stamp| now.0.saturating_sub(stamp.0) <= LEASE_NS);
+        if has_lease {
             let digest = sent.digest;
             self.counters.referenced += 1;
             return Slot::Reference(digest);

@@ -5,6 +5,9 @@
 //! reference *misses* if the receiver no longer has the delegation. To prevent that, the receiver keeps each
 //! entry for a *retention* time: one lease plus twice the *delivery bound*, the longest time that a frame is
 //! in flight.
+//!
+//! A [`Slot`] is a frame's field for one delegation. `sender.slot` fills it, `receiver.resolve` reads it, and
+//! `sender.answered` applies the receiver's answer.
 
 use super::*;
 use crate::identity::signing::{PublicKey, Signature};
@@ -68,7 +71,6 @@ fn relayed_payload() -> Payload {
     Payload::sign(transaction(&origin_signer(), sequence, content), &hop_signer(), NETWORK, CRYPTO)
 }
 
-/// Whether a frame's delegation field, as chosen by `SentReferences::slot`, holds only a digest.
 fn is_reference(slot: &Slot) -> bool {
     matches!(slot, Slot::Reference(_))
 }
@@ -190,6 +192,7 @@ fn a_full_receiver_disclaims_until_its_oldest_entry_passes_retention() {
     let answer = send_and_answer(&mut sender, &mut receiver, &delegation(500), at_ms(kept_until_ms + 1));
     assert_eq!(answer, Some(Answer::Known { digest: newcomer, stamp: at_ms(kept_until_ms + 1) }));
     assert_eq!(receiver.entries(), RECEIVED_MAX);
+    // The receiver learned the 128 delegations that filled its table, and the newcomer.
     let expected =
         ReceiverCounters { learned: 128 + 1, evicted: 1, disclaimed: 2, ..ReceiverCounters::default() };
     assert_eq!(*receiver.counters(), expected);
@@ -308,7 +311,7 @@ fn busy_link() -> Vec<FramePlan> {
     };
     (0..1_200u64)
         .map(|n| match n % 4 {
-            // Every fourth frame uses delegation 0 and is slow. The very first is quick, to get a lease.
+            // From frame 8 on, every fourth frame uses delegation 0 and is slow. Frame 0 gets its lease.
             0 if n > 4 => FramePlan { pause_ms: 400, transit_ms: TWO_DELIVERY_BOUNDS_MS - 1, ..quick },
             _ => FramePlan { pause_ms: 200, delegation: n, ..quick },
         })

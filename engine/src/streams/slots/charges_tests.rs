@@ -2,6 +2,9 @@
 //!
 //! A slot's *claim* is its fair share of the pool: the pool divided by the number of slots above their floor,
 //! rounded up.
+//!
+//! In [`Charges`], `of` counts an introducer's streams, `pooled` counts the streams above the floors, and
+//! `over_floor` counts the slots that have such streams.
 
 use super::*;
 use crate::streams::slots::{DEFAULT_SUCCESSORS, SlotIndex};
@@ -100,6 +103,7 @@ fn a_shrinking_claim_keeps_existing_streams_and_refuses_new_ones() {
 
 #[test]
 fn the_pool_is_never_exceeded_although_claims_are_rounded_up() {
+    // Each case has a number of slots, and the claim of each if they all share the pool.
     for (over_floor, claim) in [(100, 34), (SLOTS, 11)] {
         let mut charges = Charges::new(production_limits());
         // Add streams round-robin, so that all slots cross their floors before any reaches its claim.
@@ -214,7 +218,7 @@ fn model_has_room(streams: &[Introducer], introducer: Introducer) -> bool {
     charged - floor < claim && pooled < SMALL.pool
 }
 
-// The actions of a random step. A third one adds a stream even without room, as a restart under lower limits
+// The actions of a random step. Action 2 adds a stream even without room, as a restart under lower limits
 // does.
 const REMOVE: usize = 0;
 const ADD_IF_ROOM: usize = 1;

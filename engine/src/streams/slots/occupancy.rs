@@ -1,8 +1,9 @@
-//! Which slots have a connection.
+//! Assigns slots to connections.
 //!
-//! A new connection takes the free slot that uses least of its floor, with ties going to the lowest index,
-//! and frees it when it closes. After a restart all slots are free, but their streams stay
-//! charged to them.
+//! Streams stay charged to a slot after its connection closes, and across restarts. A new connection
+//! therefore takes the free slot that uses least of its floor, with ties going to the lowest index. It holds
+//! the slot through a [`SlotLease`], which is unrelated to a sender's lease of sequences. After a restart,
+//! all slots are free.
 
 use super::limits::SlotIndex;
 use crate::identity::Did;
@@ -43,9 +44,9 @@ impl Occupancy {
     }
 }
 
-/// The first slot with the least use, from pairs of a slot and its use. Most slots are unused, so the search
-/// usually ends at the first of those.
+/// The first slot with the least use, from pairs of a slot and its use.
 fn least_used(free: impl Iterator<Item = (u16, u32)> + Clone) -> Option<u16> {
+    // Most slots are unused, so this usually avoids a search of all slots.
     let unused = free.clone().find(|(_, used)| *used == 0);
     unused.or_else(|| free.min_by_key(|(_, used)| *used)).map(|(slot, _)| slot)
 }

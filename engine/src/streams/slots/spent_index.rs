@@ -1,8 +1,10 @@
 //! An index of streams by spent time, overall and per introducer.
 //!
-//! It finds the next spent stream in logarithmic time. Nearly every admission extends its stream's spent
-//! time, so the index is updated lazily: a stream stays at its earlier *indexed time* until it reaches the
-//! front, and only then moves. An admission therefore does not have to update the index.
+//! A stream's *spent time* is the time after which all its transactions are spent, so that it can be retired.
+//! The index finds the next such stream in logarithmic time.
+//!
+//! Nearly every admission extends its stream's spent time. To keep admissions cheap, the index is updated
+//! lazily: a stream stays at its earlier *indexed time* until it reaches the front, and only then moves.
 
 use crate::streams::key::StreamKey;
 use crate::streams::record::Introducer;
@@ -137,6 +139,11 @@ mod tests {
         }
     }
 
+    /// The inverse of [`stream`].
+    fn stream_number(stream: &StreamKey) -> u8 {
+        stream.origin.0[0]
+    }
+
     fn introducer(number: u8) -> Introducer {
         match number {
             0 => Introducer::Inbox,
@@ -222,14 +229,14 @@ mod tests {
                 }
                 let now = u64::from(action) * 4;
                 let counted: usize = index
-                    .count_spent(WallMs(now), |stream| WallMs(model[&stream.origin.0[0]].spent))
+                    .count_spent(WallMs(now), |stream| WallMs(model[&stream_number(stream)].spent))
                     .map(|(_, spent)| spent)
                     .sum();
                 prop_assert_eq!(counted, model.values().filter(|entry| now > entry.spent).count());
                 for only_introducer in [None, Some(introducer_number)] {
                     let expected = expected_first_spent(&model, now, only_introducer);
                     let reindex = |stream: &StreamKey| {
-                        let entry = model.get_mut(&stream.origin.0[0]).expect("an indexed stream is in the model");
+                        let entry = model.get_mut(&stream_number(stream)).expect("it is in the model");
                         entry.indexed = entry.spent;
                         WallMs(entry.spent)
                     };

@@ -14,7 +14,8 @@
 //!
 //! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
 //! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
-//! A refusal calls `depend_on`, so that it is not returned before the record that justifies it is durable.
+//! `stage_unwritten` does that for a change to memory alone. A refusal calls `depend_on`, so that it is not
+//! returned before the record that justifies it is durable.
 //!
 //! Branches that test `bugs.has(..)` implement injected bugs, and never run in production.
 
@@ -92,7 +93,8 @@ impl Tables {
         staging: &mut Staging<'_, Self>,
     ) -> AdmissionOutcome {
         let receiver = &self.receivers[arriving.stream];
-        let (key, spent) = (receiver.record_id.key, receiver.spent);
+        let key = receiver.record_id.key;
+        let spent = receiver.spent;
         if self.is_redelivery(receiver, arriving) {
             staging.depend_on(key);
             self.increment_counter(|counters| &mut counters.custody.redelivered, staging);
@@ -109,7 +111,8 @@ impl Tables {
             staging.depend_on(key);
             self.count_verdict(verdict, staging);
             let bug_charges_refusals = self.config.bugs.has(Bug::RejectionChargesQuota);
-            let charge = if bug_charges_refusals { self.charge_quota(arriving, staging).0 } else { None };
+            let (charge, _result) =
+                if bug_charges_refusals { self.charge_quota(arriving, staging) } else { (None, Ok(())) };
             return TransitionOutcome { charge, ..verdict_outcome(Some(key.name), arriving, verdict) };
         };
         let (charge, result) = self.charge_quota(arriving, staging);
@@ -121,7 +124,8 @@ impl Tables {
             return TransitionOutcome { charge, ..refusal_outcome(Some(key.name), error.into()) };
         }
         staging.stage(key, Undo::Admitted { stream: key.stream, window_undo, spent_before: spent });
-        // The spent index is updated lazily, when this stream reaches its front.
+        // The stream is spent only when all its transactions are. The index of spent times needs no update
+        // here, because it corrects an entry when that reaches its front.
         receiver.spent = spent.max(arriving.spent);
         // Without this bug, a stream stays charged to the introducer of its first transaction.
         if self.config.bugs.has(Bug::ExistingStreamRecharged)
@@ -147,6 +151,7 @@ impl Tables {
         let record_id = RecordId::new(Table::Receiver, stream);
         let key = record_id.key;
         if let Err(limit) = self.check_room_for_new_stream(introducer, arriving.now) {
+            // `at` selects the counter of the limit that was reached.
             self.increment_counter(move |counters| counters.stream_capacity_exceeded.at(limit), staging);
             self.depend_on_stream_count(Table::Receiver, staging);
             let refusal = Refusal::StreamCapacityExceeded { stream: *stream, introducer, limit };
@@ -212,6 +217,7 @@ impl Tables {
         let payer = StreamKey { destination: self.config.account, ..*stream };
         let (result, undo) = quota.reserve(&payer, data_bytes, limit, monotonic_now);
         if let Err(error) = result {
+            // `of` selects the counter for this class and kind of error.
             self.increment_counter(move |counters| counters.quota.of(payer.class, &error), staging);
         }
         if let Some(undo) = undo
@@ -231,8 +237,10 @@ impl Tables {
         // Spent streams must not cause a refusal, but one admission retires only a limited number of them.
         // So if the share is full, check it again without them. This is safe: later admissions retire the
         // rest, and this one has already removed more streams than it adds.
-        let share = self.check_share(introducer, &self.charges);
-        share.or_else(|_| self.check_share(introducer, &self.unspent_charges(now)))
+        if self.check_share(introducer, &self.charges).is_ok() {
+            return Ok(());
+        }
+        self.check_share(introducer, &self.unspent_charges(now))
     }
 
     /// How much of its floor each slot uses, excluding spent streams.

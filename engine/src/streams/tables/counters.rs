@@ -105,7 +105,7 @@ impl Tables {
     /// Admissions that change nothing thus skip the computation.
     pub fn table_use_if_changed(&mut self) -> Option<TableUse> {
         let previous_custody_len = std::mem::replace(&mut self.reported_custody_len, self.custody.len());
-        let stream_changes = std::mem::take(&mut self.pending_changes);
+        let stream_changes = std::mem::take(&mut self.unreported_stream_changes);
         if stream_changes == 0 && previous_custody_len == self.custody.len() {
             return None;
         }
@@ -120,7 +120,8 @@ impl Tables {
         })
     }
 
-    /// Increments a counter, and stages an undo in case the current batch fails.
+    /// Increments a counter. Counters are never written to disk, so only an undo is staged, in case the
+    /// current batch fails.
     pub(super) fn increment_counter(
         &mut self,
         counter: impl Fn(&mut Counters) -> &mut u64 + Send + 'static,

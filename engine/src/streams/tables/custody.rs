@@ -2,10 +2,13 @@
 //!
 //! Each entry is kept in two places: its stream's list, which is written to the record, and the node-wide
 //! custody index. A spent entry leaves memory at the next admission or take, and leaves its record when that
-//! is next written. An absent carrier never causes a removal.
+//! is next written. Mail stays in custody even if a carrier does not return it, because another carrier may
+//! still have it.
 //!
 //! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
 //! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
+//! `stage_unwritten` does that for a change to memory alone, and `depend_on` delays the result until a record
+//! is durable.
 
 use super::*;
 use crate::streams::custody::CustodyCounters;
@@ -19,6 +22,7 @@ pub(super) type DepartureCounter = fn(&mut CustodyCounters) -> &mut u64;
 impl Tables {
     /// Removes every spent entry from memory and returns them. The custody limit bounds their number.
     pub fn expire_custody(&mut self, now: WallMs, staging: &mut Staging<'_, Self>) -> Vec<HeldDelivery> {
+        // The custody index is ordered by spent time.
         let expired: Vec<_> = self.custody.iter().take_while(|held| now > held.entry.spent).collect();
         for held in &expired {
             let (_, undo) = self.leave_custody(*held, |custody| &mut custody.expired);
@@ -45,7 +49,8 @@ impl Tables {
             let (key, undo) = self.leave_custody(held, |custody| &mut custody.taken);
             staging.stage(key, undo);
             let decision = Decision::Taken { sequence, digest: *digest };
-            let (record, staged) = (Some(key.name), Some(staging.batch()));
+            let record = Some(key.name);
+            let staged = Some(staging.batch());
             return TransitionOutcome { record, decision, staged, charge: None, result: Ok(held) };
         }
         // The mail is not in custody. The refusal waits for the stream's record, in case an earlier take of
@@ -60,7 +65,7 @@ impl Tables {
         error_outcome(Some(record), error.id(), error)
     }
 
-    /// Empties custody after a drain pass that read nothing. Only an injected bug calls this.
+    /// Empties custody after a pass over the inbox that read nothing. Only an injected bug calls this.
     pub fn drop_unread(&mut self, staging: &mut Staging<'_, Self>) -> Vec<HeldDelivery> {
         let dropped: Vec<_> = self.custody.iter().collect();
         for held in &dropped {
@@ -77,6 +82,7 @@ impl Tables {
         arriving: &ArrivingTransaction<'_>,
     ) -> bool {
         let ArrivingTransaction { sequence, digest, introducer, .. } = *arriving;
+        // This injected bug overlooks mail in custody once the window has moved past it.
         if self.config.bugs.has(Bug::CustodyNeedsReplay) && receiver.window.accepted(sequence) != Some(digest)
         {
             return false;
@@ -96,15 +102,19 @@ impl Tables {
         }
         let in_stream = self.receivers.get(arriving.stream).map_or(0, |receiver| receiver.custody.len());
         // The node has a limit, and so has each stream, because its entries must fit in one record.
-        let node_use_and_limit = (self.custody.len(), self.tuning.custody_entries.get());
-        let stream_use_and_limit = (in_stream, CUSTODY_MAX_ENTRIES);
-        let reached =
-            [node_use_and_limit, stream_use_and_limit].into_iter().find(|(held, limit)| held >= limit);
-        let Some((held, limit)) = reached else { return Ok(()) };
+        let node_limit = self.tuning.custody_entries.get();
+        let (held, limit) = if self.custody.len() >= node_limit {
+            (self.custody.len(), node_limit)
+        } else if in_stream >= CUSTODY_MAX_ENTRIES {
+            (in_stream, CUSTODY_MAX_ENTRIES)
+        } else {
+            return Ok(());
+        };
         self.increment_counter(|counters| &mut counters.custody.refused_full, staging);
         for delivery in self.custody.iter() {
             staging.depend_on(self.receivers[&delivery.stream].record_id.key);
         }
+        // Unless mail is taken, custody stays full until its earliest entry is spent.
         let until = self.custody.earliest_spent().expect("custody is full");
         Err(Refusal::RelayCustodyFull {
             stream: *arriving.stream,

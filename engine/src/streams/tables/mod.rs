@@ -7,8 +7,8 @@
 //! staged effect can be undone exactly, in case the batch fails. A transition that only reads a record
 //! declares that it *depends* on the record, so that its result waits until the record is durable.
 //!
-//! A *bad* or *unrestorable* record is one that was damaged or missing at the open. It is never used to serve
-//! its stream.
+//! A *bad* or *unrestorable* record is one that was damaged or missing when the store was opened. Its stream
+//! is refused.
 
 mod admit;
 mod counters;
@@ -100,6 +100,7 @@ pub(super) struct ReceiverStream {
 pub(super) struct TransitionOutcome<T, E> {
     /// The stream's record; `None` if a link's window decided and no record was used.
     pub(super) record: Option<RecordName>,
+    /// The result in the form in which events record it.
     pub(super) decision: Decision,
     /// The batch that will write the record; `None` if the transition wrote nothing.
     pub(super) staged: Option<BatchNumber>,
@@ -129,9 +130,9 @@ pub(super) struct Tables {
     /// record is.
     newest_streams: [Option<RecordKey>; 2],
     counters: Counters,
-    /// Changes in table use that have not been reported yet. It starts at 1, so that the restored state is
-    /// reported.
-    pending_changes: u64,
+    /// Receiver streams added or removed since the last [`TableUse`] report. It starts at 1, so that the
+    /// restored state is reported.
+    unreported_stream_changes: u64,
     /// The number of custody entries at the last report.
     reported_custody_len: usize,
 }
@@ -150,7 +151,7 @@ impl Tables {
             unrestorable: BTreeMap::new(),
             newest_streams: [None; 2],
             counters: Counters::default(),
-            pending_changes: 1,
+            unreported_stream_changes: 1,
             reported_custody_len: 0,
         }
     }
@@ -164,7 +165,8 @@ impl Tables {
         staging: &mut Staging<'_, Self>,
     ) -> Option<(RecordName, Refusal)> {
         let refuses_every_stream = self.config.bugs.has(Bug::BadRecordFailsTheStore);
-        // Computing a record's name is expensive, and the set is nearly always empty.
+        // Rule out the common cases first, because computing a record's name is expensive: there is no bad
+        // record, or the stream is in its table and so its record is good.
         if self.unrestorable.is_empty() || (!refuses_every_stream && self.contains_stream(table, stream)) {
             return None;
         }
@@ -188,7 +190,8 @@ impl Tables {
         self.stream_count(table) + self.unrestorable.len() < self.config.capacity
     }
 
-    /// Makes the result depend on the table's size, as the refusal of a new stream does.
+    /// Makes the result wait until the table's size is durable. The refusal of a new stream needs this,
+    /// because a failed batch could remove the streams that filled the table.
     fn depend_on_stream_count(&self, table: Table, staging: &mut Staging<'_, Self>) {
         if let Some(newest) = self.newest_streams[table as usize] {
             staging.depend_on(newest);
@@ -208,7 +211,7 @@ impl Tables {
         let stream = receiver.record_id.key.stream;
         let introducer = receiver.introducer;
         receiver.indexed_time = receiver.spent;
-        self.pending_changes += 1;
+        self.unreported_stream_changes += 1;
         self.charges.add(introducer);
         self.spent_index.insert(introducer, receiver.spent, stream);
         receiver.custody.iter().for_each(|entry| self.custody.insert(HeldDelivery { stream, entry: *entry }));
@@ -219,7 +222,7 @@ impl Tables {
     /// The inverse of [`Self::insert_receiver`].
     fn remove_receiver(&mut self, stream: &StreamKey) -> Option<Box<ReceiverStream>> {
         let receiver = self.receivers.swap_remove(stream)?;
-        self.pending_changes += 1;
+        self.unreported_stream_changes += 1;
         self.charges.remove(receiver.introducer);
         self.spent_index.remove(receiver.introducer, receiver.indexed_time, *stream);
         for entry in &receiver.custody {

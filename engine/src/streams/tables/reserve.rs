@@ -6,6 +6,8 @@
 //!
 //! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
 //! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
+//! `stage_unwritten` does that for a change to memory alone, and `depend_on` delays the result until a record
+//! is durable.
 
 use super::*;
 use crate::streams::Reservation;
@@ -20,9 +22,11 @@ impl Tables {
         count: NonZeroU64,
         staging: &mut Staging<'_, Self>,
     ) -> TransitionOutcome<Reservation, ReserveError> {
+        // This injected bug returns the result before the lease is durable.
         if self.config.bugs.has(Bug::LeaseWrittenAfterExposure) {
             staging.release_early();
         }
+        // If the record is damaged or missing, the lease is unknown and any sequence could be a repeat.
         if let Some((record, refusal)) = self.refuse_if_unavailable(Table::Sender, stream, staging) {
             return refusal_outcome(Some(record), refusal);
         }
@@ -30,6 +34,7 @@ impl Tables {
             Some(sender) => {
                 let key = sender.record_id.key;
                 let counter_before = sender.counter;
+                // This fails if the sequences would overflow.
                 let Some(reserved) = sender.counter.reserve(count, self.tuning.lease_length) else {
                     staging.depend_on(key);
                     self.increment_counter(|counters| &mut counters.sequence_exhausted, staging);
@@ -70,8 +75,9 @@ impl Tables {
                 (key, reserved)
             }
         };
-        let [first, last, lease] = [reserved.first, reserved.last, reserved.lease].map(Sequence);
-        let decision = Decision::Reserved { first, last, lease };
+        let first = Sequence(reserved.first);
+        let last = Sequence(reserved.last);
+        let decision = Decision::Reserved { first, last, lease: Sequence(reserved.lease) };
         let record = Some(key.name);
         let staged = reserved.writes.then_some(staging.batch());
         let result = Ok(Reservation { stream: *stream, first, last });

@@ -77,14 +77,15 @@ fn decode_record(name: RecordName, record: &Record) -> Result<DecodedRecord, Unr
 }
 
 impl Tables {
-    /// Loads the scan, rebuilding the charges and the spent index from the records. Returns the restored
-    /// records, each with the batch that last wrote it, and the records that could not be restored.
+    /// Inserts the stream of each record of the scan into its table. Returns the restored records, each with
+    /// the batch that last wrote it, and the records that could not be restored.
     pub fn restore(&mut self, scan: Scan) -> (Vec<(RecordKey, BatchNumber)>, Vec<BadStream>) {
         let mut bad: Vec<BadStream> = scan.bad.into_iter().map(BadStream::from).collect();
         let mut restored = Vec::with_capacity(scan.records.len());
-        for StoredRecord { name, record, generation } in scan.records {
+        for StoredRecord { name, record, generation: batch } in scan.records {
             match self.restore_record(name, &record) {
-                Ok(key) => restored.push((key, generation)),
+                Ok(key) => restored.push((key, batch)),
+                // This injected bug forgets the record, so that its stream starts again.
                 Err(Unrestorable::Value(_)) if self.config.bugs.has(Bug::UndecodableRecordDiscarded) => {}
                 Err(why) => {
                     let spells = record::parse_storage_key(&record.storage_key);

@@ -2,6 +2,10 @@
 //!
 //! Each change to the tables stages an [`Undo`]. If a batch fails, group commit applies them in reverse
 //! order. The [`StateDigest`] lets a checker confirm that this restored the previous state exactly.
+//!
+//! Three structures are derived from the receiver streams, and must stay consistent with them: the *charges*
+//! count each introducer's streams, the *spent index* orders streams by when they can be retired, and the
+//! *custody index* lists the mail in custody across all streams.
 
 use super::counters::CounterSelector;
 use super::custody::DepartureCounter;
@@ -112,6 +116,7 @@ impl State for Tables {
                     receiver.indexed_time = spent;
                 }
             }
+            // The arms that do nothing implement injected bugs.
             Undo::TakenIntoCustody { .. } if self.config.bugs.has(Bug::CustodyNotUndone) => {}
             Undo::TakenIntoCustody { stream } => {
                 let receiver = self.receivers.get_mut(&stream).expect(IN_ORDER);

@@ -62,6 +62,7 @@ impl Tables {
         };
         let index = &mut self.spent_index;
         let from_same_introducer = index.first_spent(Some(introducer), now, &mut reindex);
-        from_same_introducer.or_else(|| index.first_spent(None, now, &mut reindex))
+        let any_introducer = None;
+        from_same_introducer.or_else(|| index.first_spent(any_introducer, now, &mut reindex))
     }
 }
