@@ -36,8 +36,8 @@ pub struct Setup {
     pub kept: Box<dyn Any + Send>,
     /// The store's directory on each node's disk, below [`DATA_DIRECTORY`](crate::world::DATA_DIRECTORY).
     pub store_root: DiskPath,
-    /// The kinds of events that expose a result, such as a dispatch, which the node must still honour after a
-    /// crash. Crash sweeps use them.
+    /// The kinds of events that expose a result which the node must still honour after a crash, such as
+    /// passing a message to the application. Crash sweeps use them.
     pub gives_out: EventMask,
     /// The consumers of the run's events.
     pub readers: Readers,
@@ -191,12 +191,13 @@ pub trait Protection: Send + Sync + 'static {
         world.other_end_notices(node, connection);
     }
 
-    /// Called when a frame reaches the receiver's transport. By default it is delivered immediately.
+    /// Called when a frame reaches the receiver's transport. By default it is passed on to
+    /// [`Protection::received`] immediately.
     fn arrives(&self, world: &mut World, frame: Frame, duplicate: bool) {
         world.hand_on(frame, duplicate);
     }
 
-    /// Delivers a frame to its receiver.
+    /// Delivers a frame to its receiver. `duplicate` is true for an extra copy that the network made.
     fn received(&self, world: &mut World, frame: Frame, duplicate: bool);
 
     /// Called when a frame is lost in flight. The sender's transport abandons it at `given_up_at`.

@@ -65,6 +65,7 @@ fn can_occur(scenario: &Scenario, key: &Key) -> bool {
     // The value that means no fault is usually 0. For copies it is 1, and for the share of ordered channels
     // it is 1,000.
     let off_value = if key.path == "links.ordered_per_mille" { 1_000 } else { (*key.range.start()).max(0) };
+    // `draw` returns the key's distribution, and `bounds` its lowest and highest value.
     let is_always_off = scenario.draw(key).bounds() == (off_value, off_value);
     if is_always_off {
         return false;
@@ -115,7 +116,10 @@ impl Intensity {
 
     /// Scales a share per 1,000. Heavy divides the unaffected share by its factor.
     pub fn share(self, per_mille: u64) -> u64 {
-        self.scale(per_mille, 0, |per_mille| 1_000 - 1_000_u64.saturating_sub(per_mille) / self.heavy_factor)
+        self.scale(per_mille, 0, |per_mille| {
+            let unaffected = 1_000_u64.saturating_sub(per_mille);
+            1_000 - unaffected / self.heavy_factor
+        })
     }
 
     /// Scales a share per 1,000 that must not cover all cases. Heavy multiplies it, but does not raise it

@@ -13,6 +13,7 @@ impl Plan {
     pub fn to_json(&self) -> String {
         let mut text = String::new();
         let mut value = serde_json::to_value(self).expect("a plan serializes to JSON");
+        // Repeat 64-bit seeds as strings, because some JSON tools round large numbers.
         super::exact_seeds::add(value.as_object_mut().expect("a plan is an object"));
         write_value(&mut text, &value, 1);
         text + "\n"

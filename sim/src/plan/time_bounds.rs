@@ -14,7 +14,7 @@ const PASSES_OVER_BYTES: u64 = 6;
 /// file.
 const METADATA_OPERATIONS_PER_FILE: u64 = 4;
 
-/// A record, and the empty marker file beside it.
+/// A record, and the empty marker file by which the store notices that the record is missing.
 const FILES_PER_RECORD: u64 = 2;
 
 impl Profile {
@@ -41,13 +41,14 @@ impl Plan {
         let latency = self.profile.disk_latency;
         let Some(model) = self.disk_model() else { return latency };
         let in_flight = model.concurrent_files.map_or(CONCURRENT_FILES, NonZero::get) as u64;
-        // With fewer files at once, the same number of records takes more rounds.
+        // Callers assume `CONCURRENT_FILES` files at once. If the plan allows fewer, they take several
+        // rounds.
         let rounds = (CONCURRENT_FILES as u64).div_ceil(in_flight);
         // A queue that serves `depth` operations at once (0 is unlimited) splits each round further.
         let slowdown =
             |depth: u32| if depth == 0 { rounds } else { rounds * in_flight.div_ceil(depth.into()) };
-        let flush_ns = |percentiles: &Percentiles, minimum_ns: u64| {
-            let single_flush_ns = percentiles.highest_ns().unwrap_or(minimum_ns);
+        let flush_bound_ns = |percentiles: &Percentiles, default_ns: u64| {
+            let single_flush_ns = percentiles.highest_ns().unwrap_or(default_ns);
             if model.merge_flushes {
                 // A flush waits for the one in progress and is then merged into the next, so it takes two
                 // flush times.
@@ -64,8 +65,8 @@ impl Plan {
                 .saturating_mul(slowdown(model.queue_depth))
                 .saturating_add(model.flush_name_ns),
             transfer_ns: latency.transfer_ns.saturating_mul(slowdown(model.queue_depth)),
-            flush_ns: flush_ns(&model.flush, latency.flush_ns),
-            flush_directory_ns: flush_ns(&model.flush_directory, latency.flush_directory_ns),
+            flush_ns: flush_bound_ns(&model.flush, latency.flush_ns),
+            flush_directory_ns: flush_bound_ns(&model.flush_directory, latency.flush_directory_ns),
             jitter_per_mille: latency.jitter_per_mille,
         }
     }

@@ -4,8 +4,8 @@ use super::WITHHELD;
 use crate::tested::Topic;
 use bytes::Bytes;
 
-/// Builds a forgery from a genuine packet: one whose number is higher by the second argument, which may be 0,
-/// and whose authentication is invalid.
+/// `forge(genuine, ahead)` builds a packet whose authentication is invalid, and whose number is higher than
+/// that of `genuine` by `ahead`, which may be 0.
 pub type Forge = fn(&Bytes, u64) -> Bytes;
 
 /// The result of [`Program::abilities`](super::Program::abilities). By default, nothing is declared.

@@ -22,8 +22,8 @@ use std::sync::Arc;
 pub(super) struct ProgramMonitor {
     plan: Arc<Plan>,
     checkers: Checkers<Box<dyn Invariant>>,
-    /// Violations found in observations. They are reported with the next event, which gives them a line in
-    /// the timeline.
+    /// Violations found in observations, which are values that a node shows to the invariants without
+    /// recording an event. They are reported with the next event, which gives them a line in the timeline.
     unreported: Vec<Violation>,
     totals: RunTotals,
     /// Whether each message has been delivered, or why it was lost.
@@ -70,6 +70,7 @@ impl ProgramMonitor {
         match event.seen::<NodeEvent>() {
             Some(NodeEvent::Acted { message, intended_ns, sent_ns, .. }) => {
                 self.totals.arrived += 1;
+                // `dispatch` marks the message as delivered, and returns false if it already was.
                 let is_first_delivery = self.statuses.get_mut(message).is_some_and(DeliveryStatus::dispatch);
                 if is_first_delivery {
                     let SimTime(now_ns) = at;
@@ -79,12 +80,14 @@ impl ProgramMonitor {
             Some(NodeEvent::Refused { message, copy, why, .. }) => {
                 self.totals.arrived += 1;
                 *self.refusals_by_reason.entry(why).or_default() += 1;
+                // Refusing an attacker's replay loses no message.
                 if copy != REPLAYED {
                     self.record_loss(message, LossCause::REFUSED);
                 }
             }
             Some(_) => {}
             None => {
+                // A forgery belongs to no message, so it has an event type of its own.
                 if let Some(Forgery { stage: ForgeryStage::Refused(why), .. }) = event.seen() {
                     *self.refusals_by_reason.entry(why).or_default() += 1;
                 }

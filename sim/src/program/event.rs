@@ -64,6 +64,7 @@ impl Observation for NodeEvent {
         (Some(node), Some(life))
     }
 
+    /// The message that the event delivers to the application, if any.
     fn dispatched(&self) -> Option<MessageId> {
         let Self::Acted { message, .. } = *self else { return None };
         Some(message)
@@ -94,6 +95,7 @@ pub(super) struct MessageRoutes {
 }
 
 impl Subjects for MessageRoutes {
+    /// The route of the event's message, or an empty slice if it concerns none.
     fn of(&mut self, _: SimTime, event: &Event<'_>, _: &Names) -> &[Subject] {
         let message = match *event {
             // The workload requests a message. This is always the message's first event.

@@ -116,6 +116,7 @@ impl Guarantee {
     /// Samples the keys in `section` and stores the result in the plan, unless it is the default.
     pub fn generate(draft: &mut Draft, section: &Section) -> Self {
         let guarantee = Self::from_keys(|key| {
+            // `roll` samples the key, from a random stream named after it.
             if has_key(section, key) { draft.roll(key, &mut draft.dice(key.path, 0)) } else { key.default }
         });
         if guarantee != Self::default() {
@@ -158,7 +159,8 @@ fn has_key(section: &Section, key: &Key) -> bool {
     section.keys.iter().any(|other| other.path == key.path)
 }
 
-/// The keys that these invariants read, except those whose path one of `other_sections` already uses.
+/// The `[guarantee]` section for a program with these invariants. It has only the keys that they read, and
+/// omits any whose path the program already uses in `other_sections`.
 pub(super) fn section_for(invariants: &[About], other_sections: &[Section]) -> Section {
     let is_listed = |id| invariants.iter().any(|about| about.id == id);
     let mut keys = Vec::new();

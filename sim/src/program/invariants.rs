@@ -236,6 +236,7 @@ impl<J: Judge> Judged<J> {
             excused: 0,
         };
         call(&mut self.judge, &mut found);
+        // A judge can tolerate a deviation without having counted a case for it.
         let newly_checked = found.counts.cases.checked - checked_before;
         let excused = found.excused.min(newly_checked);
         self.counts.cases.checked -= excused;

@@ -28,9 +28,11 @@ use serde::de::DeserializeOwned;
 use std::any::Any;
 use std::task::{Poll, Waker};
 
-/// Why a message is not sent if the simulator numbers the program's packets, and has used the highest number
-/// of the declared width. Its number and rank are those of a withheld message, so fingerprints do not
-/// distinguish the two.
+/// The cause of an unsent message when the simulator numbers the program's packets and has run out of
+/// numbers.
+///
+/// The first two arguments, the cause's number and its rank among causes, are those of a withheld message, so
+/// that fingerprints do not distinguish the two.
 pub(crate) const NUMBERS_USED_UP: LossCause = LossCause::new(6, 8, "numbers-used-up");
 
 /// The refusal reason of a packet that its receiver [challenges](Peer::challenge).
@@ -90,7 +92,8 @@ impl Peer {
     /// This node's signing key, which is the same in every boot.
     pub fn key_pair(&self) -> KeyPair {
         let seed = self.node.shared().with(|world| world.plan.seed);
-        key_pair(seed, self.id(), 0)
+        let account_key_number = 0;
+        key_pair(seed, self.id(), account_key_number)
     }
 
     /// The public identity (DID) that belongs to a node's [`key_pair`](Self::key_pair).

@@ -18,11 +18,11 @@ use crate::units::REPLAYED;
 
 /// A value that a node passes to [`TestedTopics`] with `World::observe`. Invariants do not see it.
 pub(crate) enum TopicReport {
+    /// The topic has reached the program.
     #[cfg_attr(
         not(feature = "external"),
         expect(dead_code, reason = "only an external program reports this")
     )]
-    /// The topic has reached the program.
     Tried(Topic),
     /// The topic cannot be tested with this program, or with the way in which it is run.
     Unavailable(Topic),
@@ -89,8 +89,8 @@ impl TestedTopics {
             }
             _ => {}
         }
-        // A new packet was refused after a forgery. If the run passes, the refusal was excused although the
-        // forgery may have caused it, so the run does not show that forgeries block nothing.
+        // If a node refuses a new packet after a forgery, the forgery may be the cause. The run can still
+        // pass because the refusal is excused, but then it does not show that forgeries are harmless.
         if let Some(NodeEvent::Refused { message, node, in_order: true, why, .. }) = event.seen::<NodeEvent>()
             && why != CHALLENGE
             && self.nodes[node.index()].has_decided_forgery
@@ -101,7 +101,8 @@ impl TestedTopics {
     }
 
     fn record_crash(&mut self, node: NodeId, kind: Death) {
-        // With a server, only its disk holds the state, and it does so for every node.
+        // A server holds the state of all nodes. Its crash counts for each of them, and only its power
+        // failures can lose data.
         let is_server = self.server == Some(node);
         let loses_data = kind == Death::Power && (is_server || self.server.is_none());
         self.nodes[node.index()].has_missed_server = false;

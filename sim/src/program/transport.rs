@@ -325,7 +325,7 @@ pub(super) fn packet_decided(world: &mut World, node: NodeId, packet: Packet, ve
     let transport = world.protection_state_mut::<Transport>();
     transport.inboxes[node.index()].undecided_packets.remove(&packet.frame);
     if is_accepted && packet.is_authentic() {
-        // A crash of either the node or its server can make it forget the packet.
+        // A crash of either the node or its server can lose the acceptance, so either triggers a replay.
         for keeper in [node].into_iter().chain(transport.server) {
             transport.recently_accepted.record(keeper, || (packet.from, packet.capture()));
         }
@@ -351,6 +351,7 @@ pub(super) fn node_became_ready(world: &mut World, node: NodeId) {
             world.observe(node, &TopicReport::Unavailable(topic));
         }
     }
+    // Attackers replay only after a planned crash, and only during the period with faults.
     if !world.is_exposed_by_crash(node) {
         return;
     }
@@ -430,7 +431,9 @@ pub(super) fn send_packet(world: &mut World, from: NodeId, message: &Message, by
     let number = route.packets_sent;
     route.packets_sent += 1;
     let sent = Arc::new(Sent { message: *message, sender: from, number, at: now, tampering: None });
-    if let Some(slot @ None) = transport.recorded.get_mut(&(from, to, number)) {
+    if let Some(slot) = transport.recorded.get_mut(&(from, to, number))
+        && slot.is_none()
+    {
         *slot = Some(CapturedPacket { sent: Arc::clone(&sent), bytes: bytes.clone() });
     }
     forgeries::send_if_armed(world, &sent, &bytes);
@@ -460,8 +463,8 @@ pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, to
         return;
     }
     let Sent { message, sender, number, .. } = *packet.sent;
-    // If a copy has overtaken the packet, this would retry an accepted message. Only a program that declares
-    // retries can detect that.
+    // If the node has already accepted a copy that overtook the packet, a retry would deliver the message
+    // again. Only a program that declares retries can detect that, so other senders do not retry.
     let transport = world.protection_state::<Transport>();
     if transport.accepted_as_copy.contains(&(node, message.id))
         && !transport.abilities[sender.index()].retries
@@ -512,8 +515,9 @@ pub(super) fn frame_arrived(world: &mut World, frame: Frame, duplicate: bool) {
     let transport = world.protection_state_mut::<Transport>();
     let highest_arrived = &mut transport.routes.entry((sent.sender, to)).or_default().highest_arrived;
     let is_forged = sent.tampering == Some(Tampering::Forged);
+    // A forgery counts as an attacker's packet.
     let copy = if is_forged { REPLAYED } else { copy };
-    // Not a replay, a retransmission, a network duplicate or a retry by the application.
+    // An original is not a replay, a retransmission, a network duplicate or a retry by the application.
     let is_original = copy == sent.message.first_copy && !duplicate && !sent.message.is_repeat;
     let in_order = is_original && *highest_arrived < Some(sent.number);
     // The number of a redirected packet belongs to another route, and a forgery must not displace the genuine

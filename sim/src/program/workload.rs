@@ -265,8 +265,8 @@ pub(super) struct TimedBurst {
     burst: Burst,
 }
 
-/// The bursts from one node to another that start during the period with faults. Attackers pick their
-/// packets.
+/// The bursts from one node to another that start during the period with faults. Attacks are aimed at the
+/// packets of these bursts.
 pub(super) struct RouteBursts {
     pub from: NodeId,
     pub to: NodeId,
@@ -295,7 +295,9 @@ pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<Route
         draft.actions.push(Action { id: ActionId(0), at_us, node, act });
     }
     for (purpose, key) in [("bursts", &LOAD.bursts), ("after-quiesce", &LOAD.after_quiesce_bursts)] {
-        for mut dice in draft.occurrence_streams(key, draft.count(key, purpose), purpose) {
+        // `purpose` names the random streams.
+        let burst_count = draft.count(key, purpose);
+        for mut dice in draft.occurrence_streams(key, burst_count, purpose) {
             let (node, to) = draft.busy_link(&mut dice);
             let burst = Burst {
                 to,
@@ -346,9 +348,8 @@ pub(crate) fn has_replays(scenario: &crate::plan::Scenario) -> bool {
 
 /// Generates the replays of `[load]`.
 pub(super) fn generate_replays(draft: &mut Draft, routes: &[RouteBursts]) {
-    for mut dice in
-        draft.occurrence_streams(&LOAD.replays, draft.faults_of(&LOAD.replays, "replays"), "replay")
-    {
+    let replay_count = draft.faults_of(&LOAD.replays, "replays");
+    for mut dice in draft.occurrence_streams(&LOAD.replays, replay_count, "replay") {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
             return draft.report_unused(&[LOAD.replays.path], "set load.bursts");
         };
@@ -357,7 +358,7 @@ pub(super) fn generate_replays(draft: &mut Draft, routes: &[RouteBursts]) {
         let first_us = bursts.iter().map(|timed| timed.start_us).min().unwrap_or_default();
         let mut at_us = dice.between(first_us, draft.chaos_us - 1);
         let mut number = dice.below(bursts.iter().map(|timed| u64::from(timed.burst.count)).sum());
-        // With steady traffic, the time of each replay is given.
+        // With steady traffic, the stream comes with an `aim`, which fixes the time of the replay.
         if let Some(aim) = dice.aim {
             at_us = aim.at_us;
             // The older half of the messages has been sent by then, even if arrivals are random.
@@ -370,6 +371,7 @@ pub(super) fn generate_replays(draft: &mut Draft, routes: &[RouteBursts]) {
             number = packet.number;
             at_us = (packet.sent_us + after_us).min(draft.chaos_us - 1);
             let applied_ms = at_us.saturating_sub(packet.sent_us) / 1_000;
+            // Report it if the end of the period with faults has shortened the delay.
             draft.adjusted(&LOAD.replay_after_ms, after_us / 1_000, applied_ms, LONGER_CHAOS);
         }
         let manner = if draft.chance(&LOAD.altered_per_mille, &mut dice) {

@@ -4,7 +4,8 @@
 //! the fault period grows if `time.fit_faults` is set. [`conflict`] rejects a scenario that no run can hold.
 //!
 //! A [`Series`] is all the occurrences of one kind of fault or burst. It is *placed* if, with steady traffic,
-//! its occurrences fall within the measured time.
+//! its occurrences fall within the measured time. A key can differ between seeds, so lengths are computed
+//! from the `bounds` of its distribution, which `Scenario::draw` returns.
 
 use super::Series;
 use super::keys::{SeriesKeys, Target};
@@ -20,7 +21,8 @@ const MAX_FITTED_US: u64 = 30 * 86_400_000_000;
 /// The most faults or bursts of one kind that a rate may produce in a run.
 const MAX_OCCURRENCES: u64 = 20_000;
 
-/// The most faults or bursts of one kind in a run, if each affected node or link is counted separately.
+/// The most *strikes* of one kind in a run. An occurrence has one strike for each node or link that it
+/// affects.
 const MAX_STRIKES: u64 = 1_000_000;
 
 /// A measured time that had to be lengthened gets another 1/8, so that it includes the recovery from the last
@@ -57,6 +59,7 @@ impl Series<'_> {
         if self.period_ms().is_some() || self.max_count() <= max_concurrent {
             return self.length_us();
         }
+        // The starts are evenly staggered, so that at most `max_concurrent` occurrences overlap.
         let last_start_us = self.length_us().saturating_mul(self.max_count() - 1) / max_concurrent;
         last_start_us.saturating_add(self.length_us())
     }
@@ -89,8 +92,8 @@ fn needed_duration_us(scenario: &Scenario, requested_us: u64) -> u64 {
     if needed_us > requested_us {
         fitted_us = needed_us.saturating_add(needed_us / AFTERMATH_DIVISOR);
     }
-    // Counts are rounded up, which distorts the rarest rate the most unless the time is a multiple of its
-    // interval.
+    // A rate is rounded up to a whole number of occurrences, which distorts the rarest series the most. Make
+    // the time a multiple of that series' interval, so that its rate is exact.
     let rarest = placed_series(scenario).max_by_key(Series::interval_us);
     rarest.map_or(fitted_us, |series| series.round_up_to_intervals(fitted_us))
 }
@@ -177,6 +180,7 @@ pub fn fit_given_durations(scenario: &mut Scenario, is_given: impl Fn(&str) -> b
 impl Draft {
     /// Applies `time.fit_faults`. Call it before generating anything.
     pub(in crate::plan) fn fit_faults(&mut self) {
+        // Sample the key from its own random stream.
         let is_enabled = self.roll::<u8>(&FIT.fit_faults, &mut self.dice(FIT.fit_faults.path, 0)) != 0;
         if !is_enabled {
             return;
@@ -195,8 +199,8 @@ impl Draft {
         faults.retain(|series| series.duration_keys().any(|path| path == DOWNTIME_KEY));
         let down_us = faults.first().map_or(0, |series| series.max_value_at(DOWNTIME_KEY));
         let crash_count: u64 = faults.iter().map(Series::max_count).sum();
-        // A fault starts in the first 90 % of the fault period, so it fits if it needs no more than the last
-        // 10 %.
+        // A fault starts in the first 90 % of the fault period (`chaos_us`), so it fits if it needs no more
+        // than the last 10 %.
         if longest_us > self.chaos_us / 10 {
             // The crashes of one node strike one after the other, so their downtimes may add up.
             let added_us = longest_us.max(down_us.saturating_mul(crash_count)).min(MAX_FITTED_US);

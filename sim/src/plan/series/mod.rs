@@ -49,8 +49,8 @@ impl<'a> Series<'a> {
     /// The series that `key` counts, or `None` if it does not count faults or bursts.
     fn new(scenario: &'a Scenario, key: &'static Key) -> Option<Self> {
         let section_keys = SeriesKeys::for_path(key.path)?;
-        // A key counts faults if swarm testing scales it and it has the range of a count. `[load]` is the
-        // workload.
+        // An unlisted key counts faults if swarm testing scales it (it has a `kind`) and it has the range of
+        // a count. The keys of `[load]` count the workload instead.
         let counts_faults = key.kind.is_some() && key.range == COUNT && !key.path.starts_with("load.");
         let group = match KIND_GROUPS.iter().find(|group| group.count_keys.contains(&key.path)) {
             Some(listed) => listed,
@@ -115,7 +115,8 @@ impl<'a> Series<'a> {
 
     /// The highest value that a key can have in any seed, but at least 0.
     fn max_value(&self, key: &Key) -> u64 {
-        let (_, max) = self.scenario.draw(key).bounds();
+        let distribution = self.scenario.draw(key);
+        let (_, max) = distribution.bounds();
         max.max(0).cast_unsigned()
     }
 

@@ -31,9 +31,9 @@ impl Timing {
     /// `count` evenly spaced starts in the window, shifted by a random offset. A rate adds starts in the
     /// warm-up.
     ///
-    /// `cycle_us` is the time after which the traffic repeats. It is given only if the scenario has no other
-    /// series, and keeps the offset small. Otherwise any offset that fits is possible, so that series overlap
-    /// only by chance.
+    /// If this is the scenario's only series, the caller passes `cycle_us`, the time after which the traffic
+    /// repeats, and the offset is small (see [`EARLY_DIVISOR`]). With `None`, any offset that fits is
+    /// possible, so that several series overlap only by chance.
     pub fn even_starts(&self, count: u64, cycle_us: Option<u64>, dice: &mut Dice) -> Vec<u64> {
         if count == 0 {
             return Vec::new();
@@ -48,7 +48,8 @@ impl Timing {
             // Round up to whole cycles, so that the start is equally likely at every point of the traffic's
             // pattern.
             Some(cycle_us) => {
-                (max_offset_us / EARLY_DIVISOR).max(1).next_multiple_of(cycle_us).min(max_offset_us)
+                let early_us = (max_offset_us / EARLY_DIVISOR).max(1);
+                early_us.next_multiple_of(cycle_us).min(max_offset_us)
             }
             None => max_offset_us,
         };
@@ -63,8 +64,8 @@ impl Timing {
         in_warmup.chain(in_window).collect()
     }
 
-    /// Independent starts: a Poisson process with `count` expected in the window for a rate, otherwise
-    /// exactly `count`.
+    /// Independent starts. A rate is a Poisson process, with `count` starts expected in the window. A fixed
+    /// count gives exactly `count` uniform starts.
     pub fn independent_starts(&self, count: u64, dice: &mut Dice) -> Vec<u64> {
         let Range { start, end } = self.window_us;
         let mut starts = Vec::new();
@@ -80,8 +81,10 @@ impl Timing {
                     starts.push((at_ns / 1_000).min(self.last_start_us()));
                 }
             }
-            _ => starts
-                .extend((0..count).map(|_| start + random_fraction_of(self.last_start_us() - start, dice))),
+            _ => {
+                let start_range_us = self.last_start_us() - start;
+                starts.extend((0..count).map(|_| start + random_fraction_of(start_range_us, dice)));
+            }
         }
         starts.sort_unstable();
         starts

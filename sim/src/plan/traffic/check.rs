@@ -13,7 +13,8 @@ pub(crate) fn schedule_of(action: &Action) -> Option<Schedule> {
     action.act.options().ok().flatten()
 }
 
-/// How many nodes a plan may have beyond the limit of a scenario: each sender, and a relay for it.
+/// How many nodes a plan may have beyond the usual limit: two for each sender of steady traffic, which may
+/// need a relay.
 pub(crate) fn extra_nodes(plan: &Plan) -> usize {
     let max_senders = *TRAFFIC.senders.range.end() as usize;
     let senders = plan.actions.iter().filter_map(schedule_of).take(max_senders).count();

@@ -83,6 +83,7 @@ impl Traffic {
         };
         // The mean time between two messages of one sender, which has an equal part of the total rate.
         let interval_ns = match total_rate {
+            // A closed loop has no interval.
             0 => 0,
             _ => (u128::from(senders) * NS_PER_S * Notation::ONE as u128).div_ceil(total_rate.into()),
         };
@@ -141,6 +142,7 @@ impl Traffic {
         } else {
             "raise the rate or traffic.duration_ms"
         };
+        // Report it if some senders were left out.
         draft.adjusted(&TRAFFIC.senders, self.senders, senders.len() as u64, remedy);
         if !senders.is_empty() {
             draft.steady = Some(self.steady(receiver, &senders));
@@ -179,12 +181,13 @@ impl Draft {
     pub(crate) fn add_node(&mut self) -> NodeId {
         let index = self.scenario.nodes as usize + self.more.len();
         let node = NodeId(index as u16);
-        // An extra node that is listed under its own id copies no other node.
+        // For each added node, `more` lists the node whose cores and clock it copies. Its own id means none.
         self.more.push(node);
         node
     }
 
-    /// Links a node to the receiver of the traffic, as a spoke, so that link faults affect the traffic.
+    /// Links a node to the receiver of the traffic, which is the first hub. Link faults prefer a hub's
+    /// neighbours (its *spokes*), so the node becomes one of them.
     pub(crate) fn add_spoke(&mut self, node: NodeId, receiver: NodeId) {
         self.link(node, receiver);
         if let Some(hub) = self.hubs.first_mut() {
@@ -213,6 +216,7 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     if !is_used(scenario) {
         return None;
     }
+    // The highest value that a key can have in any seed.
     let max_value = |key: &Key| {
         let (_, max) = scenario.draw(key).bounds();
         u128::from(max.unsigned_abs())

@@ -16,7 +16,7 @@ use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
 use std::fmt;
 use std::sync::Arc;
 
-/// Distinguishes the random link behaviour of a forgery from that of the genuine packet.
+/// Makes the random delay and loss of a forgery independent of those of the genuine packet.
 const SALT: u64 = u64::MAX - 2;
 
 /// Identifies [`Forgery`] among the kinds of event.

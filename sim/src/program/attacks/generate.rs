@@ -32,8 +32,8 @@ crate::section! {
     }
 }
 
-/// Pairs of how far a forgery's number is ahead and the weight of that choice. They cover the upcoming
-/// numbers, one within a typical window, and two beyond it.
+/// How far a forgery's number is ahead of the genuine one, as `(distance, weight)`. The distances cover the
+/// next few numbers, one within a typical window, and two beyond it.
 const FORGED_AHEAD: [(u64, u32); 6] = [(0, 3), (1, 1), (2, 1), (40, 1), (5_000, 1), (1_000_000, 2)];
 
 // The range of a sender's timeout.
@@ -150,7 +150,9 @@ fn arm_at_packets(
     routes: &[RouteBursts],
     attack: impl Fn(NodeId, &mut Dice) -> Attack,
 ) {
-    for mut dice in draft.each(draft.count(key, key.path), key.path) {
+    let attack_count = draft.count(key, key.path);
+    // Each attack has its own random stream.
+    for mut dice in draft.each(attack_count, key.path) {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
             return draft.report_unused(&[key.path], "set load.bursts");
         };

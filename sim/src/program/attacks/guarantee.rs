@@ -2,6 +2,9 @@
 //!
 //! With group scope, a packet is redirected to a node other than its receiver. With a horizon, it is replayed
 //! to its receiver shortly before the horizon ends.
+//!
+//! The replays are added to a [`Draft`], the plan under construction, whose period with faults ends at
+//! `chaos_us`. [`Dice`] is a seeded random stream.
 
 use super::Attack;
 use crate::plan::check::MAX_RUN_US;
@@ -22,6 +25,7 @@ pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, rout
     if guarantee.scope == Scope::Node && horizon_us == 0 {
         return;
     }
+    // The value of `load.replays` in this seed, after swarm scaling.
     let packet_count = draft.faults_of(&LOAD.replays, "replays");
     // Each packet has its own random stream.
     for mut dice in draft.each(packet_count, "guarantee") {

@@ -18,7 +18,7 @@ const OLDEST_KEPT: usize = 4;
 /// The number of packets that are kept for each sender, which covers a window of 4,096.
 const CAPACITY: usize = 4_200;
 
-/// Distinguishes the random link behaviour of these replays from that of other frames with the same number.
+/// Makes the random delay and loss of these replays independent of other frames with the same number.
 const SALT: u64 = 1 << 62;
 
 /// Which of each sender's accepted packets are replayed.
@@ -41,7 +41,7 @@ impl ReplaySelection {
         let mut indices: SortedSet<usize> = (length.saturating_sub(self.latest as usize)..length).collect();
         if self.older {
             indices.extend(0..length.min(OLDEST_KEPT));
-            // The latest packet has age 0.
+            // A packet's age is the number of packets after it. Add the ages around each window size.
             let windows = (0..=CAPACITY.ilog2()).map(|power| 1_usize << power);
             let ages = windows.flat_map(|window| [window - 1, window, window + 1]);
             indices.extend(ages.filter_map(|age| length.checked_sub(age + 1)));

@@ -31,6 +31,7 @@ pub(in crate::program) fn copy_if_armed(world: &mut World, to: NodeId, original:
         return;
     };
     let Armed { target, .. } = world.protection_state_mut::<Transport>().races.remove(index);
+    // Record the copy's arrival for the timeline. `life` is the target's boot number.
     let life = world.life(target);
     world.see(&NodeEvent::Noted {
         message: original.id(),

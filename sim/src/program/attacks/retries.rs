@@ -64,7 +64,8 @@ impl Retries {
     }
 }
 
-/// Whether a packet's sender waits for its result, and may try again.
+/// Whether a packet's sender waits for its result, and may try again. Nobody waits for a network duplicate or
+/// an attacker's replay, whose copy number exceeds [`MAX_RETRIES`].
 fn can_retry(transport: &Transport, packet: &Packet) -> bool {
     transport.abilities[packet.sent.sender.index()].retries && !packet.duplicate && packet.copy < MAX_RETRIES
 }
@@ -77,7 +78,7 @@ pub(in crate::program) fn store_reply(world: &mut World, packet: &Packet, bytes:
     }
 }
 
-/// Makes the random choice, which depends only on the seed and the packet.
+/// Decides at random whether a reply causes a retry. The choice depends only on the seed and the packet.
 fn reply_causes_retry(seed: u64, packet: &Packet) -> bool {
     let sent = &packet.sent;
     // The sender, the receiver and the packet's number, packed into one word.

@@ -76,6 +76,8 @@ pub(in crate::program) struct AcceptedAsGuaranteed {
     pending: SortedMap<MessageId, Route>,
     boots: SortedMap<NodeId, BootHistory>,
     forgeries: ForgeryLog,
+    /// If the nodes are replicas that share a server: which messages they have passed to it, and the faults
+    /// that they met.
     server_requests: ServerRequests,
     /// Refusals that are right only if another replica, which is still deciding a copy, accepts it.
     postponed: Vec<Refusal>,
@@ -155,7 +157,7 @@ impl Judge for AcceptedAsGuaranteed {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         self.forgeries.track(found.at, event);
         self.track(event);
-        self.check(event, found);
+        self.check_decision(event, found);
         self.server_requests.end_request(event);
         self.check_postponed(found);
     }
@@ -175,6 +177,7 @@ impl AcceptedAsGuaranteed {
                 // Another replica accepted the message, so the refusal was right.
                 found.checked();
             } else if self.server_requests.is_in_doubt(refusal.message) {
+                // A fault interrupted the other replica, so the server may have recorded the message.
                 found.skipped();
             } else {
                 found.checked();
@@ -184,7 +187,7 @@ impl AcceptedAsGuaranteed {
     }
 
     /// Judges the event if it refuses a new packet that arrived in order.
-    fn check(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+    fn check_decision(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(NodeEvent::Refused { message, node, copy, in_order: true, why, .. }) =
             event.seen::<NodeEvent>()
         else {

@@ -36,8 +36,8 @@ struct Arrival {
     disk_operations: u64,
 }
 
-/// The packets of one message that a node has taken. It may decide them in any order, so all count from the
-/// first.
+/// The packets of one message that a node has taken. It may decide them in any order, so they all count as
+/// taken at the time of the first.
 #[derive(Clone, Copy, Debug)]
 struct Undecided {
     first_taken_at: SimTime,
@@ -64,7 +64,8 @@ impl LatestAct {
     /// has lost.
     fn subject(&self, message: MessageId, found: &Found<'_>) -> ViolationSubject {
         let Arrival { at, disk_operations } = self.arrival;
-        // What faults did to the node's files in all boots, from the arrival on.
+        // What faults did to the node's files in any boot, from the arrival on. Undoing a disk operation that
+        // preceded the arrival cannot have lost this message.
         let mut effects = found.view.effects(self.node, Life(0));
         effects.retain(|effect| {
             effect.at >= at && effect.undone_operation.is_none_or(|undone| undone > disk_operations)
@@ -82,8 +83,11 @@ impl ActedOnce {
         }
     }
 
-    /// Counts one packet as decided `now`, and returns when the program took it. The program may have read
-    /// its clock at any time between the two, so a horizon runs from taking one packet to deciding the next.
+    /// Removes one packet from `undecided`, and returns when the program took it, or `now` if that is
+    /// unknown.
+    ///
+    /// The program may read its clock at any time between taking a packet and deciding it. To allow for that,
+    /// a horizon runs from taking one packet to deciding the next.
     fn release_packet(&mut self, node: NodeId, message: MessageId, now: SimTime) -> SimTime {
         let Some(undecided) = self.undecided.get_mut(&(node, message)) else { return now };
         let first_taken_at = undecided.first_taken_at;
@@ -124,6 +128,7 @@ impl ActedOnce {
         if earlier.is_renewed {
             text += &format!(" that a duplicate renewed at t={}", earlier.horizon_start);
         }
+        // The violation is at this node, but its cause is whatever made the earlier node forget its act.
         found.did_wrong(node, text);
         let subject = earlier.subject(message, found);
         found.explain(if horizon_ms > 0 { subject.with_clocks(earlier.at) } else { subject });

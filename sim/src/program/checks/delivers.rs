@@ -74,11 +74,13 @@ pub(in crate::program) struct Delivers {
     expected_refusals: &'static [&'static str],
     /// The stored record without which a sender withholds its messages, if the program has one.
     lease: Option<RecordName>,
+    /// The time of quiescence, and each node's readiness and restarts since then.
     recovery: Recovery,
     /// For this long after quiescence, a message may still fail because of an earlier disk error.
     settling_ns: u64,
     messages: SortedMap<MessageId, NewMessage>,
     forgeries: ForgeryLog,
+    /// Excuses the refusals of replicas whose calls to a shared server met a fault.
     server_requests: ServerRequests,
 }
 
@@ -148,8 +150,8 @@ impl NewMessage {
         self.fate == Fate::Refused { reason: WITHHELD }
     }
 
-    /// Whether the sender's or the receiver's clock was so far ahead that the clock, or a timestamp taken
-    /// from it, may still have been in the future.
+    /// Whether the sender's or the receiver's clock had been so far ahead that, when the message was sent,
+    /// that clock or a timestamp taken from it may still have been ahead of true time.
     fn may_be_skewed(&self, view: &dyn View, quiesced_at: SimTime) -> bool {
         let elapsed_ms = (self.sent_at.0 - quiesced_at.0) / 1_000_000;
         let ahead_ms = |node| view.clock_span(node, SimTime(0), self.sent_at).ahead_ms;
@@ -160,6 +162,7 @@ impl NewMessage {
 /// Whether the record is intact, and only a transient read error kept this boot from loading it.
 fn is_readable_again(view: &dyn View, node: NodeId, record: &LoadedRecord) -> bool {
     let effects = view.effects_on(node, FileId::Record(record.name), Life(0));
+    // A correct program withstands an avoidable cause, such as a power failure, so that is no lasting damage.
     let is_harmless = |cause: EffectCause| cause == EffectCause::ReadError || !cause.is_unavoidable();
     record.damage.iter().chain(&effects).all(|effect| is_harmless(effect.cause))
         && matches!(view.visible_image(node, record.name), RecordImage::Whole { .. })
@@ -186,10 +189,10 @@ impl Judge for Delivers {
         let Some(quiesced_at) = self.recovery.quiesced_at else { return };
         // The retry decides the fate of a challenged message.
         if let Some(NodeEvent::Noted { message, what: RETRY_REQUESTED, .. }) = event.seen::<NodeEvent>()
-            && let Some(NewMessage { fate: fate @ Fate::Refused { .. }, .. }) =
-                self.messages.get_mut(&message)
+            && let Some(challenged) = self.messages.get_mut(&message)
+            && matches!(challenged.fate, Fate::Refused { .. })
         {
-            *fate = Fate::Unresolved;
+            challenged.fate = Fate::Unresolved;
         }
         match *event {
             // The workload requests a message.
@@ -261,6 +264,7 @@ impl Delivers {
         let suspects: &[NodeId] = if message.is_withheld() { &[from] } else { &[from, to] };
         let is_damaged = match self.lease {
             Some(name) if message.is_withheld() => {
+                // A fault has damaged the lease, and reading it again would not help.
                 let lease = view.loaded_record(from, name);
                 lease.is_bad() && !lease.damage.is_empty() && !is_readable_again(view, from, &lease)
             }

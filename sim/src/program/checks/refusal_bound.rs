@@ -96,6 +96,7 @@ impl Judge for RefusalBound {
                 counted(decided, "new message"),
                 Notation::Decimal.format(self.max_micropercent),
             );
+            // The violation belongs to no single node, and has no faults to list as its cause.
             found.violation(None::<NodeId>, text);
             found.attach_explanation(Explanation::new("the refused messages".to_owned(), Vec::new()));
         }

@@ -182,7 +182,7 @@ fn a_horizon_runs_from_taking_the_packet_and_restarts_with_each_act() {
 #[test]
 fn only_a_timely_duplicate_at_the_acting_node_renews_the_horizon() {
     let guarantee = json!({ "horizon_ms": 100, "horizon_from": "last-seen", "scope": "group" });
-    let holds = |refusing_node, refused_at_ms| {
+    let may_act_again_after_refusal = |refusing_node, refused_at_ms| {
         holds::<ActedOnce>(
             &guarantee,
             &[
@@ -196,10 +196,11 @@ fn only_a_timely_duplicate_at_the_acting_node_renews_the_horizon() {
             ],
         )
     };
-    // Only the first refusal extends the horizon past the second act at 160 ms.
-    assert!(!holds(RECEIVER, 80));
-    assert!(holds(OTHER_NODE, 80));
-    assert!(holds(RECEIVER, 120));
+    // A refusal at 80 ms extends the horizon past the second act at 160 ms. One at another node, or after the
+    // horizon has ended, does not.
+    assert!(!may_act_again_after_refusal(RECEIVER, 80));
+    assert!(may_act_again_after_refusal(OTHER_NODE, 80));
+    assert!(may_act_again_after_refusal(RECEIVER, 120));
 }
 
 #[test]
@@ -219,7 +220,8 @@ fn only_new_packets_in_order_must_be_accepted() {
     // Another node accepted a copy first, which justifies the refusal only with group scope.
     let overtaken = [AtNode(OTHER_NODE), Act(REPLAY), AtNode(RECEIVER), RefuseInOrder(FIRST)];
     assert!(holds::<AcceptedAsGuaranteed>(&json!({ "scope": "group" }), &overtaken));
-    assert!(!holds::<AcceptedAsGuaranteed>(&json!({ "horizon_ms": 5 }), &overtaken));
+    let with_node_scope = json!({ "horizon_ms": 5 });
+    assert!(!holds::<AcceptedAsGuaranteed>(&with_node_scope, &overtaken));
 }
 
 #[test]

@@ -111,7 +111,7 @@ impl ObservedGuard {
         }
     }
 
-    /// Takes the processor time of one signature, which can delay the guard.
+    /// Occupies a simulated processor for the time of one signature, which can delay the guard's verdicts.
     pub async fn charge_signature(&self) {
         self.busy_tasks.fetch_add(1, Ordering::Relaxed);
         self.peer.host().charge(Work { signatures: 1, ..Work::default() }).await;
@@ -127,6 +127,7 @@ impl ObservedGuard {
     ) -> Verdict {
         let Envelope { sequence, stamped, .. } = *envelope;
         let started = self.peer.host().monotonic_now();
+        // At worst, every other busy task gets a processor before this one.
         let max_signature_operations = self.busy_tasks.fetch_add(1, Ordering::Relaxed) + 1;
         let call = Call { provenance, sequence, stamped, connection, started, max_signature_operations };
         let verdict = self.await_verdict(call, self.guard.receive(envelope, connection)).await;
@@ -165,6 +166,7 @@ impl ObservedGuard {
     pub async fn issue(&self, count: NonZeroU64) -> Result<Issued, IssueError> {
         let call_id = self.next_call_id.fetch_add(1, Ordering::Relaxed);
         let mut issue = pin!(self.guard.issue(count));
+        // Announce the call at each poll, so that the model can tell which call a reservation belongs to.
         let result = poll_fn(|context| {
             self.peer.observe(&Step::Issuing { call_id, count: count.get() });
             issue.as_mut().poll(context)

@@ -21,11 +21,14 @@ pub(super) const MAX_SEQUENCE: u64 = 20;
 /// Generates a record's version, regime and highest sequence, or no record.
 fn generate_value(random: u64) -> Option<Bytes> {
     const CHOICES: u64 = 32;
+    // Versions.
     const LEGACY: u8 = 0;
     const CURRENT: u8 = 1;
+    // Regimes.
     const UNPROVEN: u8 = 0;
     const DURABLE: u8 = 1;
     const MIGRATING: u8 = 2;
+    // Neither a version nor a regime.
     const UNKNOWN: u8 = 9;
     // The remainder selects the kind of record, and the quotient its highest sequence.
     let highest = (random / CHOICES % (MAX_SEQUENCE + 1)) as u8;
@@ -47,6 +50,7 @@ fn generate_value(random: u64) -> Option<Bytes> {
 /// [`Peer::gives_up`].
 pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'static str> {
     let peers = (0..config.inherited_peers).map(NodeId).filter(|peer| config.inherits(node.id(), *peer));
+    // One key for each spelling of each peer's name.
     let keys = peers.flat_map(|peer| storage_keys(node.account_of(peer)));
     let mut records = Vec::new();
     for (index, storage_key) in (0..).zip(keys) {

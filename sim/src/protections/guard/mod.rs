@@ -22,7 +22,7 @@ use crate::plan::Scenario;
 use crate::plan::generator::clocks::TOLERANCE_MS;
 use crate::program::has_replays;
 use crate::program::prelude::*;
-use crate::program::settle_time::work_ms;
+use crate::program::settle_time;
 use crate::protections::probes::PROBER;
 use bytes::Bytes;
 use format::{CURRENT_VERSION, LEGACY_VERSION};
@@ -100,19 +100,20 @@ impl Config {
         peer != node && peer.0 < self.inherited_peers
     }
 
-    /// Whether `node` makes probes to its own guard.
+    /// Whether `node` sends probes to its own guard.
     fn is_probed(&self, node: NodeId) -> bool {
         node == PROBER && (self.probes > 0 || self.probe_floods == 1)
     }
 
-    /// An upper bound on the peers with a durable counter that a node knows from outside the workload.
+    /// An upper bound on the peers with a durable counter that a node knows from probes and inherited
+    /// records.
     fn unobserved_peers(&self, node: NodeId) -> usize {
         let probed = if self.is_probed(node) { probes::MAX_SENDERS } else { 0 };
         probed + usize::from(self.inherited_peers)
     }
 
-    /// The most messages that a node verifies for each one of the workload, counting the probes that can
-    /// precede it.
+    /// An upper bound on the messages that a node verifies per workload message: that message, and the probes
+    /// that can be queued before it.
     const fn load_factor(&self) -> u64 {
         if self.probes > 0 || self.probe_floods == 1 { 1 + probes::MAX_CONCURRENT } else { 1 }
     }
@@ -152,8 +153,9 @@ impl Program for Guard {
         const RECORDS_PER_MESSAGE: u64 = 4;
         let config: Config = plan.config.read_validated();
         let records = RECORDS_PER_MESSAGE + u64::from(config.probe_floods) * probes::FLOOD_RECORDS;
-        let copies_ms = u64::from(config.copies - 1) * config.again_ms;
-        work_ms(plan, messages.saturating_mul(config.load_factor()), records).saturating_add(copies_ms)
+        let resending_ms = u64::from(config.copies - 1) * config.again_ms;
+        let messages_with_probes = messages.saturating_mul(config.load_factor());
+        settle_time::work_ms(plan, messages_with_probes, records).saturating_add(resending_ms)
     }
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
@@ -177,6 +179,7 @@ impl Program for Guard {
         Some(Box::new(metrics::GuardInstrument::new(plan.config.read_validated())))
     }
 
+    /// Runs one boot of a node.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(node::run(peer))
     }

@@ -92,10 +92,12 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
         config.crypto = peer.crypto();
     }
     if settings.is_legacy(peer.id(), peer.life()) {
+        // `semantics` is the version of the records that the guard writes.
         config.semantics = LEGACY_VERSION;
     }
     settings.limits.override_limits(&mut config.limits);
     if settings.is_misconfigured(peer.life()) {
+        // The peer age must exceed this sum, so the guard must refuse to open.
         config.limits.max_peer_age_ms = settings.limits.max_age_ms + settings.limits.max_skew_ms;
     }
     config
@@ -105,9 +107,8 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
 /// does not open, the process exits and restarts.
 pub(super) async fn run(peer: Peer) {
     let settings: Config = peer.config();
-    if peer.life() == Life(0)
-        && let Err(reason) = inherited::write_records(&peer, &settings).await
-    {
+    let is_first_boot = peer.life() == Life(0);
+    if is_first_boot && let Err(reason) = inherited::write_records(&peer, &settings).await {
         return peer.gives_up(reason);
     }
     let config = guard_config(&peer, &settings);
@@ -153,6 +154,7 @@ impl Node {
         let host = self.peer.host();
         self.guard.charge_signature().await;
         let stamped = host.wall_now();
+        // The guard ignores the kind and the payload, apart from their signature.
         let kind = 1;
         let content = (kind, vec![0; message.bytes as usize].into());
         let signed = Envelope::sign(&self.keys, (sequence, stamped), content, NETWORK, self.peer.crypto());
@@ -201,6 +203,7 @@ impl Node {
         // Logs refer to a message by its signer and sequence.
         let name = |node_of: NodeLookup<'_>| format!("{}#{sequence}", signer.named(node_of));
         self.peer.alias(message, AliasKind::Sequence(sequence.0), name);
+        // A loopback changes only the connection, and leaves the envelope intact.
         let is_forged = tampering.is_some_and(|tampering| tampering != Tampering::Loopback);
         let provenance = Provenance { message: Some(message), signer, is_forged };
         match self.guard.receive(&envelope, connection, provenance).await {

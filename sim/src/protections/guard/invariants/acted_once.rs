@@ -17,21 +17,22 @@ pub(super) struct ActedOnce {
 }
 
 impl ActedOnce {
-    /// Whether the message looks fresh again only because the wall clock lost time, after the guard had
-    /// remembered it for as long as it must.
+    /// Whether the guard may have forgotten the message as specified, while it still looked fresh only
+    /// because the wall clock had lost time.
     fn is_fresh_again(&self, decision: &Decision, earlier: Acceptance, found: &Found<'_>) -> bool {
         let config = self.history.config;
         let clocks = found.view.clock_span(decision.node, earlier.arrived_at, found.at);
         let elapsed_ns = found.at.0 - earlier.arrived_at.0;
-        // The guard measures its waits on the monotonic clock.
+        // The guard measures its waits on the monotonic clock, which can have advanced by this much.
         let monotonic_ns = clocks.most_elapsed_ns(elapsed_ns);
         // How far the wall clock can have fallen behind the monotonic clock.
         let lost_ns = clocks.lost_ms.saturating_mul(1_000_000).saturating_add(monotonic_ns - elapsed_ns);
         // After damage or an upgrade, only a quarantine protects the earlier messages. Otherwise the guard
         // keeps their sequences until the sender expires as idle.
-        let forgets_after_quarantine = decision.damaged_at > Some(earlier.at)
-            || config.earlier_lives > 0
-            || config.inherits(decision.node, decision.signed.sender);
+        let was_damaged_since = decision.damaged_at > Some(earlier.at);
+        let has_upgrades = config.earlier_lives > 0;
+        let forgets_after_quarantine =
+            was_damaged_since || has_upgrades || config.inherits(decision.node, decision.signed.sender);
         let remembered_ns = if forgets_after_quarantine {
             config.limits.quarantine_ns()
         } else {
@@ -61,6 +62,7 @@ impl Judge for ActedOnce {
         let Some(decision) = self.history.event(event, found) else { return };
         count_coverage(&decision, found);
         found.checked();
+        // Only an acceptance can violate this invariant.
         let Decision { node, life, record, message, signed, refusal: None, .. } = decision else { return };
         if signed.sender == node {
             let did = format!("acted on message {message}, which is its own");

@@ -38,7 +38,7 @@ impl CommitCost {
     /// If `operation` is a flush, deducts it from the node's allowance.
     fn check_flush(&mut self, node: NodeId, life: Life, operation: DiskOperation, found: &mut Found<'_>) {
         let Some(allowance) = self.allowances.get_mut(&(node, life)) else { return };
-        let (remaining, excess) = match operation {
+        let (remaining, excess_text) = match operation {
             DiskOperation::Flush => (&mut allowance.files, "more files than its batches have records"),
             DiskOperation::FlushDirectory => {
                 (&mut allowance.directories, "a directory more than once per batch")
@@ -49,7 +49,7 @@ impl CommitCost {
         if *remaining == 0 {
             found.violation_about(
                 ViolationSubject::new(node, format!("the store of {node}")),
-                format!("flushed {excess}"),
+                format!("flushed {excess_text}"),
             );
         }
         *remaining = remaining.saturating_sub(1);
@@ -65,6 +65,7 @@ impl CommitCost {
         }
         let waited_ns = now.0 - call.started.0;
         let processor_ns = call.max_signature_operations * self.signature_ns * MAX_CLOCK_RATE;
+        // Look up the node's pauses only if the processor time does not explain the wait.
         let paused_ns = || found.view.clock_span(node, SimTime(0), found.at).paused_ns * MAX_CLOCK_RATE;
         if waited_ns > processor_ns && waited_ns > processor_ns + paused_ns() {
             let did = format!(

@@ -32,9 +32,9 @@ pub(super) struct DurableFirst {
 }
 
 impl DurableFirst {
-    /// Whether a power failure now could leave the record without the sequence. Also counts the case. It is
-    /// skipped, and the result is false, if an unavoidable fault has destroyed a version that covered the
-    /// sequence.
+    /// Counts one case, and returns whether a power failure now could leave a record that does not cover the
+    /// sequence. If an unavoidable fault has destroyed a version that covered it, the case is skipped and the
+    /// result is false.
     fn is_at_risk(&self, found: &mut Found<'_>, record: GuardRecord, life: Life, sequence: u64) -> bool {
         let record_version = self.config.record_version(record.node, life);
         let covers_sequence =
@@ -47,7 +47,8 @@ impl DurableFirst {
         }
         let is_excused =
             record.effects(found.view, life).iter().any(|effect| effect.destroyed(covers_sequence));
-        found.checked_if(!is_excused)
+        found.checked_if(!is_excused);
+        !is_excused
     }
 }
 
@@ -74,8 +75,8 @@ impl Judge for DurableFirst {
         }
         let Some(NodeEvent::Acted { message, node, life, .. }) = event.seen::<NodeEvent>() else { return };
         let SignedMessage { sender, sequence, stamped, signed_at } = self.signed[&message];
-        // If the commit took so long that the message is stale now, the same batch may have dropped its
-        // sequence.
+        // A stale message needs no record. If the commit took so long that the message is stale now, the same
+        // batch may already have dropped its sequence.
         let stale_after = WallMs(stamped.0 + self.config.limits.max_age_ms);
         if found.view.wall_clock(node, found.at).is_some_and(|now| now > stale_after) {
             return found.skipped();

@@ -69,8 +69,8 @@ pub(super) struct Decision {
     pub disk_failed: bool,
     /// The ready time of the latest boot that found `record` damaged by a fault.
     pub damaged_at: Option<SimTime>,
-    /// Whether the receiver must compare the sequence with an earlier or later counter of the sender that has
-    /// already reached it.
+    /// Whether another counter of the sender has already reached this sequence, and the receiver cannot tell
+    /// the two counters apart.
     pub overlaps_other_counter: bool,
     /// Whether an upgrade may have quarantined the sender until all previously accepted messages are stale.
     pub may_be_in_upgrade_quarantine: bool,
@@ -108,6 +108,7 @@ pub struct History {
     receivers: FxHashMap<NodeId, Receiver>,
     /// An upper bound on the processor time for one message.
     message_work_ns: u64,
+    /// The name of each node's record in its peers' stores, by node index.
     record_names: Vec<RecordName>,
 }
 
@@ -159,7 +160,8 @@ struct Sequences {
     highest_accepted: Option<u64>,
     /// Accepted or still undecided. The verdicts of one batch are reported in any order.
     maybe_accepted: FxHashSet<u64>,
-    /// The highest sequence so far, after each addition to `maybe_accepted`.
+    /// One entry per addition to `maybe_accepted`: the highest sequence added up to then. It never decreases,
+    /// so a binary search finds when a sequence was overtaken.
     running_highest: Vec<u64>,
 }
 
@@ -267,8 +269,9 @@ impl History {
         // An attacker's connection never declares a durable counter.
         let declares_durable = signed.legacy_boot.is_none() && !is_replayed;
 
-        // Could an upgrade or an eviction affect the verdict?
-        let may_have_upgrades = checks_counters || (config.earlier_lives > 0 && !is_legacy);
+        // Could an upgrade, or the sender's eviction as a dormant peer, affect the verdict?
+        let has_legacy_boots = config.earlier_lives > 0;
+        let may_have_upgrades = checks_counters || (has_legacy_boots && !is_legacy);
         let arrived_at = receiver.messages.get(&message).map_or(at, |copies| copies.arrived_at);
         // A quarantine can end within a batch, whose verdicts are reported in any order, so compare arrivals.
         let arrived_after_quarantine =
@@ -282,8 +285,8 @@ impl History {
         let separates_counters = checks_counters && !may_meet_old_sequences;
         let overlaps_other_counter = receiver.overlaps_other_counter(&signed, is_legacy, separates_counters);
 
-        // When can the sender's quarantine have begun? These refusals leave its record unchanged, so they
-        // start none.
+        // Find the latest time at which the sender's quarantine can have begun. The refusals listed here
+        // leave the sender's record unchanged, so they start no quarantine.
         let reached_record = !matches!(refusal, Some("stale" | "future" | "full" | "not-durable"));
         let may_start_quarantine = checks_counters && reached_record && declares_durable;
         if may_start_quarantine
@@ -342,6 +345,8 @@ impl History {
             sequences.maybe_accepted.remove(&signed.sequence);
         }
         if refusal.is_none() {
+            // The acceptance shows that any upgrade quarantine is over, unless the sender may still have to
+            // declare its durable counter.
             if !is_legacy && (declares_durable || !checks_counters) {
                 receiver.quarantine_ended_at.entry(signed.sender).or_insert(at);
             }
@@ -349,7 +354,8 @@ impl History {
             copies.is_accepted = true;
             copies.last_acceptance = Some(Acceptance { at, life, arrived_at: copies.arrived_at });
         }
-        // This arrival took no entry in the table. Forget the sender unless it has other arrivals.
+        // A message that is refused as `full` takes no entry in the peer table. Undo the count of its
+        // arrival, and forget the sender if it has no other.
         if refusal == Some("full")
             && let Some(arrivals) = receiver.arrivals_by_sender.remove(&signed.sender)
             && arrivals > 1
@@ -396,7 +402,7 @@ impl Receiver {
         }
     }
 
-    /// Records that a copy has arrived. `now_ms` is the receiver's wall clock, and `is_legacy` its release.
+    /// Records that a copy has arrived. `now_ms` and `is_legacy` describe the receiver.
     fn record_arrival(
         &mut self,
         message: MessageId,
@@ -427,8 +433,11 @@ impl Receiver {
         *self.arrivals_by_sender.entry(signed.sender).or_default() += 1;
     }
 
-    /// Records that a sender has shown a durable counter. If a legacy record has quarantined it at boot, the
-    /// guard notices the counter only after that quarantine, and then starts a second one.
+    /// Records that a sender has declared a durable counter, which starts a quarantine.
+    ///
+    /// A legacy record may already have quarantined the sender at boot. The guard then notices the counter
+    /// only after that boot quarantine, and starts a second one. `clocks` bounds the receiver's drift and
+    /// pauses, and so the true time at which the boot quarantine ends.
     fn record_durable_counter(
         &mut self,
         sender: NodeId,
@@ -438,8 +447,9 @@ impl Receiver {
         clocks: ClockSpan,
     ) {
         let may_restart = arrived_at <= self.ready_at.plus_ns(clocks.longest_ns(quarantine_ns));
-        let may_have_waited = decided_at >= self.ready_at.plus_ns(clocks.shortest_ns(quarantine_ns));
-        if may_have_waited || !self.migrations.contains_key(&sender) {
+        let boot_quarantine_may_be_over =
+            decided_at >= self.ready_at.plus_ns(clocks.shortest_ns(quarantine_ns));
+        if boot_quarantine_may_be_over || !self.migrations.contains_key(&sender) {
             self.migrations.insert(sender, MigrationQuarantine { since: decided_at, may_restart });
         }
     }
@@ -450,8 +460,8 @@ impl Receiver {
     }
 
     /// Whether another counter of the sender has reached this sequence. If `separates_counters`, only
-    /// counters of the same kind (in-memory or durable) count. `is_legacy` is the receiver's release.
-    /// Arrivals under its other release are ignored, because an upgrade discards them.
+    /// counters of the same kind (in-memory or durable) count. Only arrivals under the release that the
+    /// receiver runs now (`is_legacy`) count, because an upgrade discards the others.
     fn overlaps_other_counter(&self, signed: &Signed, is_legacy: bool, separates_counters: bool) -> bool {
         let counters_of_sender = (signed.sender, None)..=(signed.sender, Some(Life(u32::MAX)));
         self.counters.range(counters_of_sender).any(|(&(_, legacy_boot), sequences)| {

@@ -25,10 +25,13 @@ use std::any::Any;
 
 const RECEIVER: NodeId = NodeId(1);
 const HOUR_NS: u64 = 3_600_000_000_000;
+/// Accepted as the peer's new highest sequence.
 const ADVANCE: Decision = Decision::Accepted(Place::Advance);
+/// Accepted below the highest sequence.
 const LATE: Decision = Decision::Accepted(Place::Late);
-const FAIL: Step = Fail { digest: 1 };
 const REPLAY: Decision = Decision::Refused { reason: "replay" };
+/// A failed batch. Its digest is arbitrary, but the same each time.
+const FAIL: Step = Fail { digest: 1 };
 
 /// A node with an empty disk.
 struct FakeNode {
@@ -126,6 +129,7 @@ impl Harness {
                 self.report(&GuardEvent::Judged { transition, from: peer, sequence, decision, staged: None });
             }
             CloseBatch => {
+                // Any length means that the record is written, not removed.
                 let length = Some(3);
                 self.commit(CommitEvent::BatchClosed { batch, transitions: 1, records: &[(record, length)] })
             }
@@ -226,6 +230,7 @@ fn a_failed_batch_is_undone_exactly() {
 
 #[test]
 fn a_late_message_is_not_written() {
+    // Sequence 6 raises the highest sequence and so changes the record, but sequence 4 does not.
     let followed_by_batch = |verdict| [Durable, verdict, CloseBatch];
     assert_distinguishes(
         &followed_by_batch(Verdict(6, ADVANCE)),
@@ -236,7 +241,8 @@ fn a_late_message_is_not_written() {
 
 #[test]
 fn an_idle_peer_expires_after_exactly_its_maximum_age() {
-    // The maximum age is one hour. A verdict at that time must first report the peer as expired.
+    // The maximum age is one hour. From then on, a verdict is wrong unless the guard has first reported the
+    // peer as expired, which this history never does.
     let kept_for = |ns| [Durable, WaitNs(ns), Verdict(6, ADVANCE)];
     assert_distinguishes(&kept_for(HOUR_NS - 1), &kept_for(HOUR_NS), "idle peers");
 }
@@ -255,6 +261,7 @@ fn a_third_penalty_quarantines_unless_the_first_has_worn_off() {
 
 #[test]
 fn a_new_sequence_is_a_replay_only_if_the_filter_matches_it() {
+    // The filter holds only sequence 5, and gives no false positive for 4.
     assert_distinguishes(&[Verdict(4, LATE)], &[Verdict(4, REPLAY)], "expects \"accepted late\"");
 }
 

@@ -1,9 +1,7 @@
 //! The records of a guard's store, and what faults did to them.
 //!
 //! The invariants use [`GuardRecord`] to decide whether a fault excuses a violation, and to explain those
-//! that remain. An *image* is one possible content of a record on disk. An *effect* is the simulator's note
-//! of what one fault did to one file. A record's *marker* is a second file, which lets the store notice that
-//! the record is missing.
+//! that remain. An [`Effect`] is the simulator's note of what one fault did to one file.
 
 use crate::accounts::account;
 use crate::invariants::{Effect, EffectKind, FileId, RecordImage, View};
@@ -42,7 +40,8 @@ impl GuardRecord {
         Self { node, name, peer: Some(peer) }
     }
 
-    /// Whether `image` covers the sequence. `None` if a guard that writes `record_version` cannot use it.
+    /// Whether `image`, one possible content of this record, keeps the sequence from being issued or accepted
+    /// again. `None` if a guard that writes `record_version` cannot use it.
     pub fn covers(&self, image: &RecordImage, sequence: u64, record_version: u32) -> Option<bool> {
         match image {
             RecordImage::Absent => Some(false),
@@ -64,7 +63,8 @@ impl GuardRecord {
         self.effects(view, since).iter().any(|effect| effect.destroyed(protects))
     }
 
-    /// Whether the record or its marker has suffered an effect that a correct guard cannot avoid.
+    /// Whether the record or its marker has suffered an effect that a correct guard cannot avoid. The marker
+    /// is a second file, which lets the store notice that the record is missing.
     pub fn has_fault_effect(&self, view: &dyn View, since: Life) -> bool {
         let on_marker = view.effects_on(self.node, FileId::Marker(self.name), since);
         self.effects(view, since).iter().chain(&on_marker).any(|effect| effect.cause.is_unavoidable())
@@ -77,6 +77,7 @@ impl GuardRecord {
             effects
         };
         let effects_on_file = |file| recent(view.effects_on(self.node, file, Life(0)));
+        // A new version of the record is first written to a temporary file.
         let mut failed_writes = recent(view.effects(self.node, Life(0)));
         failed_writes.retain(|effect| {
             matches!(effect.kind, EffectKind::Failed(_))

@@ -1,4 +1,5 @@
-//! Lets several invariants share one [`History`].
+//! Lets several invariants share one [`History`], which pairs each verdict of a guard with the events before
+//! it. Each event is then recorded once instead of once per invariant.
 
 use super::history::{Decision, History};
 use crate::program::prelude::*;

@@ -84,6 +84,7 @@ impl Judge for Standings {
         let Some(now) = found.view.monotonic_clock(node, found.at) else { return found.skipped() };
         let peers = self.reputations.entry(node).or_default();
         if peers.len() == MAX_PEERS && !peers.contains_key(&peer) {
+            // Evict the peer with the best standing, and among those the one that recovers first.
             let (&least_penalised, _) = peers
                 .iter()
                 .min_by_key(|(_, reputation)| (reputation.standing(now.0), reputation.recovered_at_ns))

@@ -31,6 +31,7 @@ struct FakeDisks {
     effect: Option<Effect>,
 }
 
+/// The end of the lease, and the highest sequence in each peer's record.
 const COVERED: u64 = 50;
 
 /// The timestamp of every message.
@@ -43,7 +44,7 @@ fn record_up_to(highest: u64) -> FileVersion {
     FileVersion::Content(frame::encode(BatchNumber(1), BatchNumber(0), &record))
 }
 
-/// The effect of a fault that replaced the version `lost` of a record by `left`.
+/// The effect of a fault that replaced the version `lost` of a record by the version `left`.
 fn rollback(cause: EffectCause, lost: FileVersion, left: FileVersion) -> Option<Effect> {
     Some(Effect {
         number: 1,
@@ -94,7 +95,7 @@ impl View for FakeDisks {
     }
 }
 
-/// One step of a history. A message is identified by its ordinal.
+/// One step of a history. A message is identified by its ordinal, for which the tests mostly use 10 and 11.
 #[derive(Clone, Copy)]
 enum Step {
     /// The sender signs a message with this sequence.
@@ -178,7 +179,7 @@ fn check_history(effect: Option<Effect>, steps: &[Step]) -> Findings {
             let life = Life(incarnation);
             let copy = 0;
             let id = |ordinal| MessageId { action: ActionId(0), ordinal };
-            let mut observe = |seen: &dyn Observation| emit(now, &Event::Seen { event: seen });
+            let mut observe = |event: &dyn Observation| emit(now, &Event::Seen { event });
             let wall_clock_at = |age_s: u64| WallMs(SIGNED_AT_MS + age_s * 1_000);
             let arrived = |message, node, age_s| Observed::Arrived {
                 message: id(message),
@@ -369,7 +370,7 @@ fn a_refusal_needs_a_true_reason() {
 
 #[test]
 fn unavoidable_deviations_are_tolerated_and_counted() {
-    // Message 11 overtakes message 10.
+    // Message 11 overtakes message 10. `taken-for-copy` is a false positive of the Bloom filter.
     let overtaking = [signs(10), signs(11), Accepts(11)];
     for (deviation, fault, steps) in [
         (

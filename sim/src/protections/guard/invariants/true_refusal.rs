@@ -34,8 +34,10 @@ impl TrueRefusal {
         } else {
             decision.busy_ns + clocks.paused_ns
         };
-        let judged_ms = decision.arrived_ms + clocks.most_elapsed_ns(queued_ns) / 1_000_000;
-        judged_ms + SLACK_MS > decision.signed.stamped_ms + limits.max_age_ms || decision.was_clock_set
+        // The receiver's clock may have run fast while the message was queued.
+        let latest_judged_ms = decision.arrived_ms + clocks.most_elapsed_ns(queued_ns) / 1_000_000;
+        let stale_after_ms = decision.signed.stamped_ms + limits.max_age_ms;
+        latest_judged_ms + SLACK_MS > stale_after_ms || decision.was_clock_set
     }
 
     /// Whether inherited records, probes or an eviction could justify a refusal. Such refusals are left to
@@ -72,8 +74,8 @@ impl Judge for TrueRefusal {
         let Decision { node, message, signed, arrived_ms, previous_acceptance, highest_before_boot, .. } =
             decision;
         let now_ms = found.view.wall_clock(node, found.at).map_or(arrived_ms, |wall| wall.0);
-        // An overtaken message is looked up in the Bloom filter. After a false positive, its copies get one
-        // too.
+        // Only an overtaken message is looked up in the Bloom filter. If its first copy was a false positive,
+        // so are the later ones.
         let may_be_false_positive = !decision.is_accepted_or_pending
             && decision.is_overtaken
             && (decision.is_only_copy || decision.was_refused_as_replay);
@@ -83,8 +85,8 @@ impl Judge for TrueRefusal {
         // The sender may have reused the sequence if a fault lost its lease.
         let is_sequence_reused = || {
             let lease = GuardRecord::lease(signed.sender);
-            signed.legacy_boot.is_none()
-                && lease.has_lost(found.view, Life(0), signed.sequence, CURRENT_VERSION)
+            let has_durable_counter = signed.legacy_boot.is_none();
+            has_durable_counter && lease.has_lost(found.view, Life(0), signed.sequence, CURRENT_VERSION)
         };
         let is_justified = match reason {
             "full" => decision.other_senders >= limits.max_peers,
@@ -95,6 +97,7 @@ impl Judge for TrueRefusal {
             "future" => signed.stamped_ms > now_ms + limits.max_skew_ms,
             "replay" | "floor" if previous_acceptance.is_some() => true,
             "replay" | "floor" if is_sequence_reused() => return found.tolerated("number-used-again"),
+            // A legacy sender restarts its counter at each boot, and so repeats sequences.
             "replay" | "floor" if decision.overlaps_other_counter => {
                 return found.tolerated("counted-from-one-again");
             }
@@ -110,7 +113,8 @@ impl Judge for TrueRefusal {
             "floor" if may_have_left_filter => return found.tolerated("taken-for-copy"),
             "not-durable" => decision.disk_failed,
             "quarantined" => {
-                decision.damaged_at == Some(decision.ready_at) || decision.may_be_in_upgrade_quarantine
+                let this_boot_read_damage = decision.damaged_at == Some(decision.ready_at);
+                this_boot_read_damage || decision.may_be_in_upgrade_quarantine
             }
             // An attacker's connection does not show the sender's kind of counter.
             "unproven" => decision.is_replayed,

@@ -50,8 +50,8 @@ impl WaitEnds {
         self.boots.get(&node).copied().unwrap_or_default()
     }
 
-    /// Starts, extends or ends an outage. Only new messages count, up to the boot's first acceptance of the
-    /// sender.
+    /// Starts, extends or ends an outage. Only the first copy of a message counts, and only until this boot
+    /// first accepts a message of the sender.
     fn track_outage(&mut self, at: SimTime, decision: &Decision) {
         let Decision { node, signed, refusal, is_only_copy, ready_at, .. } = *decision;
         let boot = self.current_boot(node);
@@ -75,6 +75,7 @@ impl WaitEnds {
         let boot = self.current_boot(receiver);
         let is_accepted = end == OutageEnd::SenderAccepted;
         let length_ns = if is_accepted { at.0 - outage.since.0 } else { 0 };
+        // `add_row` merges this into the boot's row. `figures` has the titles of the columns.
         let row = [
             Cell::Count(is_accepted.into()),
             Cell::Count(outage.refused_messages),
@@ -113,15 +114,16 @@ impl Judge for WaitEnds {
         self.track_outage(at, &decision);
         let Decision { node, signed, refusal, is_replayed, quarantined_since, .. } = decision;
         let is_blocked = matches!(refusal, Some("quarantined" | "unsupported")) && !is_replayed;
-        // Measure up to the arrival, because a slow disk can delay the refusal.
-        let waited_ns = decision.arrived_at.0.saturating_sub(quarantined_since.0);
         // An inherited record can really be unsupported, and an evicted sender starts a new quarantine at an
         // unknown time.
         let may_be_permanent =
             refusal == Some("unsupported") && self.history.config.inherits(node, signed.sender);
-        if !is_blocked || !found.checked_if(!may_be_permanent && !decision.may_be_evicted) {
+        let can_judge = !may_be_permanent && !decision.may_be_evicted;
+        if !is_blocked || !found.checked_if(can_judge) {
             return;
         }
+        // Measure up to the arrival, because a slow disk can delay the refusal.
+        let waited_ns = decision.arrived_at.0.saturating_sub(quarantined_since.0);
         let clocks = found.view.clock_span(node, quarantined_since, at);
         if waited_ns > clocks.longest_ns(self.history.config.limits.quarantine_ns()) {
             let did = format!("still quarantines {} after {} s", signed.sender, waited_ns / 1_000_000_000);

@@ -23,8 +23,9 @@ const OFFENDERS: u32 = 4_097;
 /// the floor.
 const FILTER_MESSAGES: u64 = 16_004;
 
-/// Sequences at which verdicts can change once the filters are filled: the first sequences, the floor, and
-/// the middle and the end of the older filter. Only even sequences fill them, so each filter spans 16,000.
+/// Sequences at which verdicts can change once the filters are filled. Only even sequences fill them, so each
+/// filter spans 16,000. In order, these are the first sequences, the floor (the end of the discarded filter),
+/// and the middle and the end of the older of the two remaining filters.
 const BOUNDARIES: [u64; 4] = [MARGIN, 16_000, 24_000, 32_000];
 
 /// How far on each side of a boundary the sequences are tried.
@@ -52,8 +53,9 @@ pub(super) async fn fill_peer_table(node: &Peer, guard: &ObservedGuard) {
     deliver(node, guard, messages).await;
 }
 
-/// Each offender sends one forgery, and the last one displaces the first. Two more forgeries then quarantine
-/// the second offender, but not the first.
+/// Overflows the reputation table. Each offender sends one forgery, and the last displaces offender 0.
+/// Offenders 1 and 0 then send two more each. Three penalties quarantine a peer, so only offender 1 must be
+/// quarantined.
 pub(super) async fn fill_reputations(node: &Peer, guard: &ObservedGuard) {
     let header = (Sequence(1), node.host().wall_now());
     let kind_and_payload = (0, Bytes::new());

@@ -27,7 +27,7 @@ pub(super) enum Reply {
 /// A reply that has been computed but not released.
 struct PendingReply {
     reply: Reply,
-    /// The stored record from which it was computed.
+    /// The stored record from which it was computed. The engine must report it as a dependency of the reply.
     source_record: Option<RecordName>,
     /// Whether a write was pending when it was computed. If so, it must not be released until that write is
     /// durable.
@@ -63,8 +63,7 @@ pub(super) struct Commits {
 impl Commits {
     /// Registers the reply of the current transition.
     pub fn register_reply(&mut self, tables: &Tables, reply: Reply, source_record: Option<RecordName>) {
-        // If nothing has changed since the batch in flight closed, this reply needs no later batch. It waits
-        // for that one.
+        // If no record has changed since the batch in flight closed, this reply waits only for that batch.
         if let Some(last) = &mut self.in_flight_through
             && tables.dirty.is_empty()
         {
@@ -90,7 +89,8 @@ impl Commits {
         for &(name, length) in records {
             let is_written = length.is_some();
             self.in_flight_records.push(name);
-            if tables.dirty.binary_search(&name).is_ok() {
+            let has_changed = tables.dirty.binary_search(&name).is_ok();
+            if has_changed {
                 let must_exist = name == lease_record || tables.peers.contains_key(&name);
                 if is_written != must_exist {
                     let did = if is_written { "kept the obsolete" } else { "removed the live" };
@@ -107,6 +107,7 @@ impl Commits {
                 }
             }
         }
+        // Every changed record must be in the batch.
         self.in_flight_records.sort_unstable();
         match tables.dirty.drain(..).find(|name| self.in_flight_records.binary_search(name).is_err()) {
             Some(name) => Err(format!("omitted the changed record {} from its batch", name.short())),

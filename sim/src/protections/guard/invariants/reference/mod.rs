@@ -5,6 +5,9 @@
 //!
 //! This file routes each node's events to the model of its current [`Phase`]: `restore` while the guard opens
 //! its store, and `running` afterwards. After a mismatch, the node is not checked again until its next boot.
+//!
+//! A store can have several records of one peer, under different spellings of its name. The *canonical*
+//! record is the one that the current release writes, and the model identifies the peer by it.
 
 mod commits;
 mod filter;
@@ -81,6 +84,7 @@ impl RecordNames {
     /// Registers the spellings of a peer, and returns its canonical record.
     fn add_spellings(&mut self, peer: Did) -> RecordName {
         let records: Vec<_> = storage_keys(peer).iter().map(|key| record_name(key)).collect();
+        // The canonical key comes first.
         let canonical = records[0];
         self.canonical.extend(records.iter().map(|record| (*record, canonical)));
         canonical
@@ -136,7 +140,7 @@ impl Context<'_> {
         record.subject(self.view, SimTime(0))
     }
 
-    /// What a mismatch in this step of a call is about.
+    /// The subject of a mismatch in this step of a call to the guard.
     fn subject_of_step(&self, step: &Step) -> ViolationSubject {
         match step {
             Step::Decided(call, _) => match call.provenance.message {
@@ -167,13 +171,14 @@ enum Phase {
 }
 
 impl Phase {
+    /// Applies a disk result, a commit event or a report of the engine to the model.
     fn event(&mut self, event: &Event<'_>, context: &Context<'_>) -> Result<(), Finding> {
         match (&mut *self, *event) {
             (Self::Running(guard), Event::Commit { life, event, .. }) => {
                 guard.on_commit_event(event, life, context).map_err(|mismatch| (None, mismatch))?;
             }
-            // The cleanup after a failed batch removes files that may not exist, which does not explain the
-            // failure.
+            // The cleanup after a failed batch removes files that may not exist. That error is expected, so
+            // it must not count as a disk error that justifies a failed batch.
             (
                 _,
                 Event::DiskAnswered {

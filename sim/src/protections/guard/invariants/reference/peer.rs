@@ -60,7 +60,8 @@ impl PeerModel {
         self.accepted.last().copied().unwrap_or(self.restored_floor)
     }
 
-    /// Two filters are kept, so the floor covers everything before the last rotation but one.
+    /// The highest sequence at the second-last rotation. Only two filters are kept, so the floor must exclude
+    /// the sequences of all earlier ones.
     pub fn floor(&self) -> u64 {
         self.highest_at_rotations.iter().nth_back(1).copied().unwrap_or(self.restored_floor)
     }

@@ -44,7 +44,8 @@ fn describe_restored(peer: Option<RestoredPeer>) -> String {
 /// A guard that is opening its store.
 #[derive(Default)]
 pub(super) struct Startup {
-    /// The integers in each record, or `None` if it is damaged or missing.
+    /// The integers in each record, or `None` if it is damaged or missing. A peer's record holds its version,
+    /// regime and highest sequence. The lease holds its version and end.
     records: SortedMap<RecordName, Option<Vec<u64>>>,
     /// The peers that the engine has reported as restored, by record.
     pub reported: SortedMap<RecordName, RestoredPeer>,
@@ -58,6 +59,7 @@ fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> 
     let mut is_history_lost = false;
     let mut is_unsupported = false;
     for record in records {
+        // A damaged record is treated as an empty one, and reaches the last arm.
         match *record.unwrap_or_default() {
             [stored_version, regime, sequence] if stored_version == version => {
                 match highest_by_regime.get_mut(regime as usize) {
@@ -148,11 +150,12 @@ impl Startup {
         Ok(Tables::new(limits, peers, lease_end.map(|end| Lease { used: end, end }), now_ns))
     }
 
-    /// Groups the records by the canonical record of their peer.
+    /// Groups the records of a peer, which has one for each spelling of its name, under its canonical record.
     fn records_by_peer(&self, names: &RecordNames) -> SortedMap<RecordName, Vec<RecordName>> {
         let mut by_peer: SortedMap<_, Vec<_>> = SortedMap::new();
         for (name, content) in &self.records {
-            // Damage can make the key illegible, and then the record counts as a peer of its own.
+            // If damage has made a record's key illegible, the guard cannot tell whose it is, and reports it
+            // as a peer of its own. The model follows that report.
             let is_anonymous = content.is_none() && self.reported.contains_key(name);
             let peer = match names.canonical.get(name) {
                 Some(canonical) if !is_anonymous => canonical,

@@ -50,8 +50,8 @@ pub(super) struct RunningGuard {
     is_lease_unread: bool,
     /// The end of the latest lease that a caller has seen become durable.
     durable_lease_end: u64,
-    /// The transition of a reservation within that lease. It needs no write, so its release must be the next
-    /// commit event.
+    /// The transition of a reservation that the durable lease already covers. It needs no write, so its
+    /// release must be the next commit event.
     immediate_release: Option<u64>,
     /// The peers that the current transition has reported as expired.
     expired_peers: Vec<RecordName>,
@@ -82,7 +82,8 @@ fn wrong_verdict(call: &Call, actual: Decision, expected: impl std::fmt::Display
     format!("judged {call} as \"{actual}\"; the model expects \"{expected}\"")
 }
 
-/// A refusal must name the message and the right party, and report misconduct only for a forgery.
+/// A refusal must name the message's sequence and the right peer, and report misconduct only for a forgery.
+/// The right peer is the signer, except that a forgery or a loopback is attributed to the connection.
 fn check_refusal(call: &Call, refused: &Refused) -> Result<(), Mismatch> {
     let is_forged = refused.reason.id() == "invalid-signature";
     let is_loopback = refused.reason.id() == "own" && refused.peer == call.connection.peer;
@@ -146,6 +147,7 @@ impl RunningGuard {
                 self.predict_after_lease_read(context)?;
                 self.check_reservation([first.0, last.0, lease.0], context.names.lease)?;
             }
+            // The guard has lowered the peer's reputation.
             GuardEvent::Scored { peer, .. } => {
                 if self.unpenalised_forger.take() != Some(peer) {
                     return Err(format!("penalised peer {} without an invalid signature", peer.short()));
@@ -156,7 +158,7 @@ impl RunningGuard {
         Ok(())
     }
 
-    /// Checks a refusal that did not come from the peer table: an early refusal, or a failed batch.
+    /// Checks a `Dropped` report: a refusal before the peer table was consulted, or after a failed batch.
     fn check_dropped(&mut self, reason: &'static str, context: &Context<'_>) -> Result<(), Mismatch> {
         let actual = Decision::Refused { reason };
         self.released_verdict = Some(actual);
@@ -186,7 +188,8 @@ impl RunningGuard {
 
         let signer = call.provenance.signer;
         let name = context.names.record_of(signer);
-        // A relay's connection proves nothing about the signer's counter.
+        // `shown` is the kind of counter that the connection's peer declares. If that peer is only a relay,
+        // it proves nothing about the signer's counter.
         let advertised = match call.connection.shown {
             Some(_) if call.connection.peer != signer => Some(Shown::Unproven),
             declared => declared,
@@ -226,8 +229,9 @@ impl RunningGuard {
         )
     }
 
-    /// Predicts the result of a call that had to read the lease first. The first such call takes it from the
-    /// disk.
+    /// If the boot failed to read the lease, a call reads it again before it reserves, so the prediction made
+    /// at the start of the call is out of date. Predicts again, and first loads the lease from the disk if
+    /// the model still lacks it.
     fn predict_after_lease_read(&mut self, context: &Context<'_>) -> Result<(), Mismatch> {
         let Some(IssueCall { call_id, count }) = self.current_issue_call else { return Ok(()) };
         if !self.is_lease_unread {
@@ -243,7 +247,7 @@ impl RunningGuard {
                 return Err("reserved a sequence although its lease is malformed".to_owned());
             };
             self.tables.lease = Some(Lease { used: end, end });
-            // A failed batch does not make the guard forget what it has read.
+            // A failed batch does not make the guard forget what it has read, so the change is permanent.
             self.tables.committed_changes += 1;
         }
         self.reservations.insert(call_id, self.tables.next_sequences(count));
@@ -349,7 +353,8 @@ impl RunningGuard {
             // A call that reserves nothing still waits for the pending batch, and fails with it.
             Err(IssueError::NotDurable(_)) if expected.is_err() => return Ok(()),
             Err(IssueError::NotDurable(_)) => return self.commits.on_failure_returned(),
-            // The lease that the call has read is unknown, because it reserved nothing.
+            // The call may have read a lease that is used up. The model loads the lease only at a
+            // reservation, so it cannot tell.
             Err(IssueError::Exhausted { .. }) if self.is_lease_unread && expected.is_err() => return Ok(()),
             Err(error) => Err(error.id()),
         };

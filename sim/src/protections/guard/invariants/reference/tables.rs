@@ -32,7 +32,8 @@ enum Change {
     Extended { previous: Lease },
 }
 
-/// The end of the lease and each peer's highest sequence.
+/// The end of the lease and each peer's highest sequence. Tables with different summaries have different
+/// states.
 pub(super) type Summary = (Option<u64>, Vec<(RecordName, u64)>);
 
 pub(super) struct Tables {
@@ -60,8 +61,9 @@ impl Tables {
         lease: Option<Lease>,
         now_ns: u64,
     ) -> Self {
-        // A record with a declared counter but no sequence is that of a dormant peer. Such peers start as
-        // dormant up to the limit, those with a proven regime first.
+        // A dormant peer's record has a declared counter but no sequence. Such peers start as dormant up to
+        // the limit: first those that have proved their counter durable, then those that were still
+        // migrating.
         let mut free_dormant_slots = limits.max_dormant_peers;
         for regime in [Regime::Durable, Regime::Migrates] {
             for peer in peers.values_mut() {
@@ -139,6 +141,7 @@ impl Tables {
 
     fn is_full(&self) -> bool {
         let limit = self.limits.max_peers;
+        // The first comparison only avoids counting the dormant peers.
         self.peers.len() >= limit && self.peers.len() - self.dormant_count() >= limit
     }
 
@@ -225,7 +228,8 @@ impl Tables {
         self.journal.push_back((self.transition, Change::Replaced { name, previous }));
     }
 
-    /// Adds all records of a peer to the next batch. Its previous status must be in the journal.
+    /// Adds a peer's record, and any under other spellings of its name, to the next batch. Returns its status
+    /// for further changes. The caller must have journalled the previous status.
     fn mark_dirty(&mut self, name: RecordName) -> &mut PeerStatus {
         let status = &mut self.peers.get_mut(&name).expect("the peer was just changed").status;
         self.dirty.push(name);
