@@ -56,9 +56,9 @@ impl Protection for UnknownProtection {
         Box::pin(std::future::pending())
     }
 
-    fn act(&self, _: &mut World, _: u32, _: u32) {}
+    fn act(&self, _: &mut World, _action_index: u32, _ordinal: u32) {}
 
-    fn received(&self, _: &mut World, _: Frame, _: bool) {}
+    fn received(&self, _: &mut World, _: Frame, _duplicate: bool) {}
 
     fn check(&self, _: &Plan) -> Result<(), PlanError> {
         if self.id == crate::protection::EXTERNAL_ID {

@@ -84,8 +84,8 @@ impl Config {
     fn engine_config(&self, peer: &Peer) -> ReceiptsConfig {
         let mut bugs = peer.bugs();
         if self.timing.is_receipt_after_handler() {
-            // The engine has this ordering only as an injected bug. As a setting, the invariants allow for
-            // it.
+            // The engine offers this ordering only as an injected bug. The invariants read the key, and
+            // accept the ordering if it is set.
             bugs = bugs.with(Bug::ReceiptAfterHandler);
         }
         let mut engine_config = ReceiptsConfig { bugs, ..ReceiptsConfig::default() };
@@ -146,6 +146,7 @@ impl Program for Receipts {
         "deferred-queue-full",
     ];
 
+    /// An upper bound on the time to handle `messages` messages.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         let Config { handler_ms, handlers, timing, faults, .. } = plan.config.read_validated();
         let sequential_handlers = if handlers == 0 { 1 } else { messages.div_ceil(handlers.into()) };
@@ -154,6 +155,7 @@ impl Program for Receipts {
         handler_ms.saturating_mul(sequential_handlers).saturating_add(stall_ms)
     }
 
+    /// The keys that have no effect in `scenario`, each with the change that would give it one.
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         // `draw` is the distribution of the key's values. Handlers hang only in runs that do not limit them.
         let (fewest_handlers, _) = scenario.draw(&RECEIPTS.handlers).bounds();
@@ -167,6 +169,7 @@ impl Program for Receipts {
         Some(Box::new(metrics::ReceiptsInstrument::new(plan.config.read_validated())))
     }
 
+    /// The code that a node runs during one boot.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(node::run(peer))
     }

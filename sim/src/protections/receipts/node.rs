@@ -2,9 +2,10 @@
 //!
 //! Messages travel as packets, which attackers can replay. A packet is the sender's node id in two big-endian
 //! bytes, followed by the frame. Receipts and the notices of openings travel as control messages, which
-//! attackers cannot replay. A message has two ids: the workload's [`MessageId`], and the engine's *wire id*.
-//! The simulator counts a message's copies from 0 and the engine counts its attempts from 1, so `copy` is
-//! `attempt - 1`.
+//! attackers cannot replay.
+//!
+//! A message has two ids: the workload's [`MessageId`], and the engine's *wire id*. The simulator counts a
+//! message's copies from 0 and the engine counts its attempts from 1, so `copy` is `attempt - 1`.
 //!
 //! The device records only what the application or the wire can observe, as a [`note`] for the invariants.
 
@@ -201,17 +202,57 @@ impl Device {
             Ok(received) => {
                 self.peer.note(id, attempt - 1, note::TAKEN);
                 if received == Received::Recorded {
-                    self.state()
-                        .arrived
-                        .get_mut(&key)
-                        .expect("the entry was just inserted")
-                        .unhandled
-                        .push_back(packet);
+                    let mut state = self.state();
+                    let arrived = state.arrived.get_mut(&key).expect("the entry was just inserted");
+                    arrived.unhandled.push_back(packet);
                 } else {
                     self.peer.refuse(packet, note::COPY);
                 }
             }
         }
+    }
+
+    /// Sends one attempt of a message as a packet, unless the write is made to fail.
+    fn write_attempt(
+        &self,
+        id: engine::MessageId,
+        copy: u32,
+        frame: &[u8],
+    ) -> BoxFuture<'static, Result<(), Cause>> {
+        let mut sent = self.state().sent[&id];
+        sent.copy = copy;
+        if let Some(failure) = self.faults.failed_write() {
+            // Record why this copy never arrives.
+            self.peer.withhold(&sent);
+            return failure;
+        }
+        let bytes = [&self.peer.id().0.to_be_bytes()[..], frame].concat();
+        self.peer.send(&sent, bytes.into());
+        ready(Ok(())).boxed()
+    }
+
+    /// Sends a receipt or a notice after the time that its signature takes, unless the write is made to fail.
+    fn write_answer(
+        &self,
+        to: Did,
+        id: engine::MessageId,
+        copy: u32,
+        frame: Bytes,
+    ) -> BoxFuture<'static, Result<(), Cause>> {
+        let ArrivedMessage { sender, workload_id, .. } = self.state().arrived[&(to, id)];
+        if let Some(failure) = self.faults.failed_write() {
+            self.peer.note(workload_id, copy, note::ANSWER_FAILED);
+            return failure;
+        }
+        let peer = self.peer.clone();
+        async move {
+            peer.host().charge(CpuWork { signatures: 1, ..CpuWork::default() }).await;
+            peer.note(workload_id, copy, note::ANSWERED);
+            // `tell` sends a control message.
+            peer.tell(sender, frame);
+            Ok(())
+        }
+        .boxed()
     }
 
     /// Takes the message's next packet whose handler has not started.
@@ -234,37 +275,12 @@ fn random_purpose(MessageId { action, ordinal }: MessageId) -> u64 {
 
 impl engine::Device for Device {
     fn send(&self, to: Did, frame: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
-        // A message is sent at once. The rest of this function sends an answer: a receipt or a notice.
-        let (id, copy) = match Frame::decode(&frame) {
-            Ok(Frame::Message { message, attempt }) => {
-                let mut sent = self.state().sent[&message.id];
-                sent.copy = attempt - 1;
-                if let Some(failure) = self.faults.failed_write() {
-                    self.peer.withhold(&sent);
-                    return failure;
-                }
-                let bytes = [&self.peer.id().0.to_be_bytes(), &frame[..]].concat();
-                self.peer.send(&sent, bytes.into());
-                return ready(Ok(())).boxed();
-            }
-            Ok(Frame::Receipt { id, attempt }) => (id, attempt - 1),
-            Ok(Frame::OpeningArrived { id }) => (id, 0),
-            Err(malformed) => return ready(Err(malformed.into())).boxed(),
-        };
-        let ArrivedMessage { sender, workload_id, .. } = self.state().arrived[&(to, id)];
-        if let Some(failure) = self.faults.failed_write() {
-            self.peer.note(workload_id, copy, note::ANSWER_FAILED);
-            return failure;
+        match Frame::decode(&frame) {
+            Ok(Frame::Message { message, attempt }) => self.write_attempt(message.id, attempt - 1, &frame),
+            Ok(Frame::Receipt { id, attempt }) => self.write_answer(to, id, attempt - 1, frame),
+            Ok(Frame::OpeningArrived { id }) => self.write_answer(to, id, 0, frame),
+            Err(malformed) => ready(Err(malformed.into())).boxed(),
         }
-        let peer = self.peer.clone();
-        async move {
-            peer.host().charge(CpuWork { signatures: 1, ..CpuWork::default() }).await;
-            peer.note(workload_id, copy, note::ANSWERED);
-            // `tell` sends a control message.
-            peer.tell(sender, frame);
-            Ok(())
-        }
-        .boxed()
     }
 
     fn handle(&self, from: Did, message: engine::Message) -> BoxFuture<'static, Handled> {
@@ -306,6 +322,7 @@ impl engine::Device for Device {
         }
     }
 
+    /// Logs that the engine has abandoned a message. The write fails as often as a handler does.
     fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
         let Some(packet) = self.take_packet(attempt.peer, attempt.message) else {
             return ready(Ok(())).boxed();

@@ -76,6 +76,7 @@ async fn replace_signers(peer: &Peer) {
         KEEPS_REJECTED,
         RegistryConfig { max_entries, ..RegistryConfig::default() },
     );
+    // Signer 2 replaces signer 0, whose message expires first.
     let signers_and_certificates = [(0, NEWER), (1, NEWER), (2, NEWER), (1, OLDER), (2, OLDER), (0, OLDER)];
     for (index, (signer, number)) in (0..).zip(signers_and_certificates) {
         let message =
@@ -102,6 +103,7 @@ async fn flood(target: Target) {
         submit(number, expires_at_s).await;
     }
     target.peer.host().sleep(Duration::from_secs(lifetime_s + 1)).await;
+    // All ids have expired, so a new message must find room.
     submit(too_many, saturating_u32(wall_s(&target.peer))).await;
 }
 
@@ -234,10 +236,12 @@ impl Prober<'_> {
         let mut certificate =
             self.dice.pick(recent).copied().unwrap_or(Certificate { signer: [0; 32], number: 1 });
         match self.dice.below(8) {
+            // Another signer, who starts with a low number.
             0..2 => {
                 flip_bit(self.dice, &mut certificate.signer);
                 certificate.number = self.dice.below(2);
             }
+            // An older certificate, a newer one, or one at the edge of an integer width.
             2 => certificate.number = certificate.number.wrapping_sub(1),
             3..5 => certificate.number = certificate.number.wrapping_add(2),
             5 => certificate.number = near_integer_limit(self.dice, u64::BITS).wrapping_add(1),
@@ -254,6 +258,7 @@ impl Prober<'_> {
         let until_edge_ms = edge_ms.saturating_sub(self.target.peer.host().wall_now().0);
         let pause_ms = match self.dice.below(10) {
             0..2 if until_edge_ms <= MAX_WAIT_MS => until_edge_ms,
+            // This arm also takes the cases above if the edge is too far away.
             0..6 => self.dice.below(300),
             _ => 0,
         };

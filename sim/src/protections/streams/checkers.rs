@@ -72,14 +72,17 @@ impl MonitorChecker {
             plan.config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
         let skips_link_local = DURABLE_WINDOW_INVARIANTS.contains(&invariant)
             || (namespace_limits_rate && invariant == OriginRate::ID);
-        let event_kinds = if monitor.begin(plan) { monitor.reads() } else { EventMask::NONE };
+        let applies_to_plan = monitor.begin(plan);
+        let event_kinds = if applies_to_plan { monitor.reads() } else { EventMask::NONE };
         Self { monitor, event_kinds, skips_link_local, findings: Found::new(invariant) }
     }
 
-    /// Reports and explains the pending violations, and moves the excused cases from checked to skipped.
-    /// `checked_before` is the count before the event.
+    /// Reports the violations that the monitor has just found. Each gets an explanation from the history of
+    /// its *subject*, the record that it concerns. `checked_before` is the number of checked cases before the
+    /// event.
     #[cold]
     fn report(&mut self, checked_before: u64, now: &Now<'_>, violations: &mut Vec<Violation>) {
+        // A case that ended in a tolerated deviation is *excused*, and counts as skipped instead of checked.
         let cases = &mut self.findings.cases;
         let excused = std::mem::take(&mut self.findings.excused).min(cases.checked - checked_before);
         cases.checked -= excused;
@@ -103,6 +106,7 @@ fn subject_of_event(node: NodeId, now: &Now<'_>) -> Option<Subject> {
 
 impl Checker for MonitorChecker {
     type Event<'a> = Event<'a>;
+    /// The time of the event, and the shared model.
     type Context<'a> = Now<'a>;
     type Observation<'a> = AuditResult;
 
@@ -195,6 +199,7 @@ impl StreamsMonitor {
             model: SharedModel::new(Arc::clone(plan), names.clone()),
             collector: Collector::default(),
             checkers: Checkers::new(invariants.chain(counters)),
+            // This audit checks nothing. `with_audit` replaces it.
             audit: Audit::new(&InvariantSelection::None),
         }
     }
@@ -237,6 +242,7 @@ impl ledger::Monitor for StreamsMonitor {
 
     /// Stores a value that the world passes to the model without recording an event.
     fn observation(&mut self, _: SimTime, node: NodeId, value: &dyn Any, _: &dyn View) {
+        // Either the budget with which a node opened its store, or the quota charge that is expected next.
         if let Some(budget) = value.downcast_ref::<OpenedWithBudget>() {
             self.model.budget.opened(node, budget);
         } else if let Some(charge) = value.downcast_ref::<DueCharge>() {

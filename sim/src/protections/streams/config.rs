@@ -2,7 +2,9 @@
 //! sampled from them.
 //!
 //! The released [`Config`] cannot gain fields, so later settings are stored beside it in `config.options`.
-//! `draft.roll` samples a scenario key from `dice`, a seeded random stream.
+//!
+//! A `draft` is a plan that is being generated. `draft.dice(purpose, index)` returns a seeded random stream,
+//! and `draft.roll` samples a scenario key from it.
 
 // `specified` holds the production values, as the manual specifies them.
 use super::model::specified;
@@ -34,7 +36,7 @@ pub struct Config {
     pub delegation_lifetime_ms: u64,
     /// Lifetime of a transaction (its `ttl_ms`).
     pub transaction_lifetime_ms: u64,
-    /// Clock tolerance sigma, in milliseconds.
+    /// Maximum difference between any two clocks, in milliseconds.
     pub clock_tolerance_ms: u64,
     /// The rate limits of each origin, or `None` for no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -230,6 +232,7 @@ fn pick_nodes_without_store(draft: &plan::Draft) -> BTreeSet<NodeId> {
     }
     let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
     dice.shuffle(&mut nodes);
+    // Cap the request at the number of nodes. If it was higher, the report suggests more nodes.
     let count = draft.limit_and_report(key, requested, nodes.len() as u64, MORE_NODES);
     nodes.into_iter().take(count as usize).collect()
 }

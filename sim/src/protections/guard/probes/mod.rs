@@ -89,7 +89,8 @@ fn relay_name(number: u32) -> Did {
 
 /// The arguments of one call.
 enum Input {
-    /// For `Guard::receive`, which verifies the signature.
+    /// For `Guard::receive`, which verifies the signature. The provenance gives the invariants the true
+    /// signer, and whether the envelope is forged.
     Signed(Box<Envelope>, Connection, Provenance),
     /// For `Guard::judge`, which assumes that the message is authentic.
     Verified(Message),
@@ -116,6 +117,7 @@ impl Prober {
         match self.dice.below(20) {
             0..2 => self.issue().await,
             2 => self.guard.clean_up().await,
+            // Read the reputation ("standing") of the recent relays.
             3..5 => {
                 for relay in self.relay.saturating_sub(OBSERVED_RELAYS)..=self.relay {
                     self.guard.observe_standing(relay_name(relay));
@@ -194,10 +196,10 @@ impl Prober {
         let stamped = self.generate_timestamp();
         let Sender { name, is_durable, .. } = self.senders[sender];
         // A sender occasionally declares the other kind of counter, which is a downgrade or an upgrade.
-        let is_shown_durable = self.dice.per_mille(if is_durable { 900 } else { 5 });
-        let shown = if is_shown_durable { Shown::Durable } else { Shown::Unproven };
-        let message =
-            Message { from: name, sequence, stamped, shown: self.asks_for_counter.then_some(shown) };
+        let declares_durable = self.dice.per_mille(if is_durable { 900 } else { 5 });
+        let declared_counter = if declares_durable { Shown::Durable } else { Shown::Unproven };
+        let shown = self.asks_for_counter.then_some(declared_counter);
+        let message = Message { from: name, sequence, stamped, shown };
         let input = match self.senders[sender].keys.clone() {
             Some(keys) => self.sign(&keys, message),
             None => Input::Verified(message),
@@ -232,6 +234,7 @@ impl Prober {
         let content = (kind, payload.into());
         let crypto = self.peer.crypto();
         let mut envelope = Envelope::sign(keys, (sequence, stamped), content, NETWORK, crypto);
+        // A name is "0x" and 40 hex digits, and is the same peer in either case.
         let upper_case_digits = one_of(dice, &[0, 0, 7, 40]);
         envelope.from["0x".len()..][..upper_case_digits].make_ascii_uppercase();
         let is_forged = dice.per_mille(300);
@@ -242,6 +245,7 @@ impl Prober {
             // A connection from the node to itself.
             0 => self.peer.account_of(self.peer.id()),
             1..4 => relay_name(self.relay),
+            // Most forgeries come through a relay, so that the signer is not soon banned for them.
             4..16 if is_forged => relay_name(self.relay),
             _ => signer,
         };

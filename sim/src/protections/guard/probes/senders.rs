@@ -1,4 +1,5 @@
-//! The senders that a prober imitates, their sequences, and their inherited records.
+//! The senders that a prober imitates, their sequences, and their *inherited* records: those that are already
+//! in the store when the probed node first starts.
 //!
 //! In a `match` on `dice.below(N)`, the width of an arm's range is its probability out of N.
 
@@ -93,12 +94,14 @@ impl Sender {
     pub fn record_verdict(&mut self, sequence: u64, verdict: &Verdict, now: MonotonicNs) {
         match verdict.as_ref().map_err(|refused| &refused.reason) {
             Ok(place) => {
-                if *place == Place::Advance {
+                let is_new_highest = *place == Place::Advance;
+                if is_new_highest {
                     self.highest = sequence;
                 }
                 self.last_accepted = sequence;
                 self.accepted_at = now;
             }
+            // A refusal at or below the floor reveals the floor.
             Err(Refusal::Seen(Seen::Floor { floor })) => self.highest = self.highest.max(floor.0),
             Err(_) => {}
         }
@@ -110,12 +113,14 @@ impl Sender {
 pub(in crate::protections::guard) fn inherited_records(node: &Peer) -> Vec<Record> {
     const LEGACY: u64 = format::LEGACY_VERSION as u64;
     const CURRENT: u64 = format::CURRENT_VERSION as u64;
+    // Valid regimes are numbered from 0, so this is also the first invalid one.
     const REGIMES: u64 = 3;
     let dice = &mut probes::boot_dice(node, "inherited records");
     let lease_version = dice.below(CURRENT + 1);
     let lease_end = near_integer_limit(dice, u64::BITS - 1);
     let lease = [lease_version, lease_end];
     let mut records = vec![Record { storage_key: LEASE_KEY.into(), value: format::encode(&lease) }];
+    // A peer's record is a version, a regime and its highest sequence. Each spelling of a name may get one.
     for storage_key in sender_names().flat_map(storage_keys) {
         let highest = near_integer_limit(dice, u64::BITS);
         let regime = dice.below(REGIMES);

@@ -87,6 +87,7 @@ impl EachAttemptOnce {
         let others_since = self.nodes.entry(node).or_default().record_arrival((message, copy));
         let runs = self.messages.entry((node, message)).or_default();
         let is_new = others_since.is_none();
+        // The seen table evicts an attempt once `capacity` others have been seen after it.
         let is_forgotten = others_since.is_some_and(|others| others >= self.capacity);
         runs.is_latest_copy_new = is_new;
         if is_new || is_forgotten {
@@ -170,19 +171,20 @@ impl Retries {
     /// More equal gaps than this are not a coincidence, because jitter has 65,536 possible values.
     const MAX_EQUAL_GAPS: u32 = 4;
 
-    /// Describes the violation, if any, in a retry that is sent now. `copy` is also the number of the
-    /// previous attempt, counted from 1, which was sent at `previous_at`.
+    /// Describes the violation, if any, in a retry that is sent now. `earlier_attempts` have preceded it, the
+    /// last at `previous_at`.
     fn check_retry(
         &mut self,
         found: &Found<'_>,
         node: NodeId,
-        copy: u32,
+        earlier_attempts: u32,
         previous_at: SimTime,
     ) -> Option<String> {
         let gap_ns = found.at.0 - previous_at.0;
         let gap_ms = gap_ns / 1_000_000;
-        let Some(delay) = self.timing.retry_index_after(copy).map(|retry| RETRY_DELAYS[retry]) else {
-            return Some(format!("a message was sent {} times", copy + 1));
+        let Some(delay) = self.timing.retry_index_after(earlier_attempts).map(|retry| RETRY_DELAYS[retry])
+        else {
+            return Some(format!("a message was sent {} times", earlier_attempts + 1));
         };
         let is_on_time_for = |window_ms: u64| {
             let min_gap_ns = window_ms * 1_000_000 + delay.as_nanos() as u64;
@@ -195,12 +197,13 @@ impl Retries {
         if !is_on_time_for(introduction_window_ms) && !is_on_time_for(ordinary_window_ms) {
             return Some(format!("a message was sent again after {gap_ms} ms"));
         }
-        // Many retries repeat a gap by chance, so the allowance grows with the number of distinct gaps.
+        // Without jitter, first retries all have the same gap. Among many retries some repeat a gap by
+        // chance, so the allowance grows with the number of distinct gaps.
         const DISTINCT_GAPS_PER_EXTRA_REPEAT: u32 = 256;
         let distinct_gaps = self.first_retry_gaps_ns.len() as u32;
         let allowed = Self::MAX_EQUAL_GAPS + distinct_gaps / DISTINCT_GAPS_PER_EXTRA_REPEAT;
         let equal_gaps = self.first_retry_gaps_ns.entry(gap_ns).or_default();
-        let is_first_retry = copy == 1;
+        let is_first_retry = earlier_attempts == 1;
         *equal_gaps += u32::from(is_first_retry);
         // Report a gap as it crosses the allowance, not at every later repeat.
         if *equal_gaps == allowed + 1 {

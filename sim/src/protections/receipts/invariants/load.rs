@@ -84,50 +84,15 @@ impl LoadFalls {
         let may_be_forgotten = duplicate && self.accepted_messages.len() as u64 > self.seen_capacity;
         self.is_disabled |= is_late || may_be_forgotten;
     }
-}
 
-impl Judge for LoadFalls {
-    const ID: &'static str = "receipts/load-falls";
-    const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "After all faults have ended, the backlog shrinks at any node that handles messages faster than new ones arrive.";
-    const POINTS: &'static [&'static str] = &[LOAD_FELL];
-
-    fn begin(&mut self, plan: &Plan) {
-        self.timing = plan.config.read_validated();
-        // A receipt that waits for a slow handler is as good as lost.
-        self.is_disabled = self.timing.is_receipt_after_handler();
-        self.shortest_window_ns = u64::MAX;
-        self.max_signing_ns = plan.profile.costs.signature_ns.saturating_mul(plan.config.number("waits"));
-        self.seen_capacity = plan.config.number("seen_capacity");
-    }
-
-    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+    /// Updates the receiver's backlog, and checks it if the run has settled.
+    fn check_step(&mut self, current: ReceiverStep, found: &mut Found<'_>) {
+        let ReceiverStep { step, node, message, .. } = current;
         let now = found.at;
-        match *event {
-            // All faults have ended.
-            Event::Quiesced => {
-                self.faults_ended_at = Some(now);
-                self.widen_bounds(ClockSpan::default());
-            }
-            // A frame without a message is a receipt or a notice.
-            Event::FrameLost { message: None, .. } => self.is_disabled |= self.faults_ended_at.is_some(),
-            Event::FrameSent { frame, from, .. } => {
-                self.in_flight.insert(frame, now);
-                if self.faults_ended_at.is_some() {
-                    self.widen_bounds(found.view.clock_span(from, now, now));
-                }
-            }
-            Event::FrameDelivered { frame, duplicate, .. } => self.record_delivery(now, frame, duplicate),
-            Event::Died { node, .. } => drop(self.nodes.remove(&node)),
-            _ => {}
-        }
-        if let Some(NodeEvent::Noted { what: note::ANSWER_FAILED, .. }) = event.seen::<NodeEvent>() {
-            self.is_disabled |= self.faults_ended_at.is_some();
-        }
-        let Some(ReceiverStep { step, node, message, .. }) = receiver_step(event) else { return };
         let load = self.nodes.entry(node).or_default();
         let settled_at = self.faults_ended_at.map(|ended_at| ended_at.plus_ns(self.longest_send_ns));
         let is_settled = settled_at.is_some_and(|settled_at| settled_at < now);
+        // Until the run has settled, each step clears this below. The first step after that fixes it.
         let initial_backlog = *load.initial_backlog.get_or_insert(load.backlog);
         let minute = self.minutes.entry(now.0 / (60 * SECOND_NS)).or_default();
         match step {
@@ -170,6 +135,51 @@ impl Judge for LoadFalls {
             self.is_disabled = true;
         }
         minute.final_backlog = self.nodes.values().map(|load| load.backlog).sum();
+    }
+}
+
+impl Judge for LoadFalls {
+    const ID: &'static str = "receipts/load-falls";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "After all faults have ended, the backlog shrinks at any node that handles messages faster than new ones arrive.";
+    const POINTS: &'static [&'static str] = &[LOAD_FELL];
+
+    fn begin(&mut self, plan: &Plan) {
+        self.timing = plan.config.read_validated();
+        // A receipt that waits for a slow handler is as good as lost.
+        self.is_disabled = self.timing.is_receipt_after_handler();
+        self.shortest_window_ns = u64::MAX;
+        // Allow for a burst of as many signatures as a sender can have sends waiting.
+        self.max_signing_ns = plan.profile.costs.signature_ns.saturating_mul(plan.config.number("waits"));
+        self.seen_capacity = plan.config.number("seen_capacity");
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        let now = found.at;
+        match *event {
+            // All faults have ended.
+            Event::Quiesced => {
+                self.faults_ended_at = Some(now);
+                self.widen_bounds(ClockSpan::default());
+            }
+            // A frame without a message is a receipt or a notice.
+            Event::FrameLost { message: None, .. } => self.is_disabled |= self.faults_ended_at.is_some(),
+            Event::FrameSent { frame, from, .. } => {
+                self.in_flight.insert(frame, now);
+                if self.faults_ended_at.is_some() {
+                    self.widen_bounds(found.view.clock_span(from, now, now));
+                }
+            }
+            Event::FrameDelivered { frame, duplicate, .. } => self.record_delivery(now, frame, duplicate),
+            Event::Died { node, .. } => drop(self.nodes.remove(&node)),
+            _ => {}
+        }
+        if let Some(NodeEvent::Noted { what: note::ANSWER_FAILED, .. }) = event.seen::<NodeEvent>() {
+            self.is_disabled |= self.faults_ended_at.is_some();
+        }
+        if let Some(step) = receiver_step(event) {
+            self.check_step(step, found);
+        }
     }
 
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {

@@ -1,5 +1,8 @@
 //! Gives the probed engine just enough work to exceed each default limit. The reference model checks that
 //! each limit is enforced, and not early.
+//!
+//! Every message arrives on a connection that proves its sender, and its [`Script`] selects what its handler
+//! does.
 
 use super::{Binding, Prober, Script};
 use groundhog_engine::receipts::Kind;

@@ -103,7 +103,8 @@ struct Prober {
     receipts: Arc<ObservedReceipts>,
     /// The attempts of earlier probes, in both directions.
     earlier_attempts: Vec<Attempt>,
-    /// Sends that expected no receipt. The model could not tell two of them with the same key apart.
+    /// The recipient and id of each send that expected no receipt. The prober never repeats one, because the
+    /// model could not distinguish the two.
     sends_without_receipt: SortedSet<(Did, MessageId)>,
     /// The number of fresh message ids so far.
     id_count: u32,
@@ -154,6 +155,7 @@ impl Prober {
     fn fresh_attempt(&mut self, kind: Kind) -> Attempt {
         self.id_count += 1;
         let mut message = MessageId(numbered_id(self.id_count));
+        // Adjust the id until it selects the requested kind.
         while kind_of(message) != kind {
             message.0[KIND_BYTE] += 1;
         }
@@ -194,7 +196,8 @@ impl Prober {
 
     /// Passes a copy of a message to the engine. Its payload makes the handler follow `script`.
     fn deliver_message(&mut self, attempt: Attempt, binding: Binding, script: Script) {
-        // The first copy has an empty payload, which reads as tag 0.
+        // The payload is the script, and a tag by which the model recognises this copy. The first copy tests
+        // an empty payload instead, which reads as tag 0.
         let body = if self.copy_count == 0 {
             Bytes::new()
         } else {
@@ -229,6 +232,7 @@ impl Prober {
         let body_bytes = one_of(&mut self.dice, &[0, 1, 300]);
         let body = vec![filler; body_bytes].into();
         let random = self.dice.bits() as u16;
+        // Each of the two retries gets no jitter, the maximum, or a random amount.
         let jitter_choices = [0, u16::MAX, random];
         let jitter =
             Jitter([one_of(&mut self.dice, &jitter_choices), one_of(&mut self.dice, &jitter_choices)]);

@@ -31,9 +31,11 @@ impl Judge for HandledOnce {
             return;
         }
         let Some(earlier) = decision.previous_handling else { return };
+        // The clock has passed the expiry, and was then set back to before it.
         let is_valid_again = decision.may_be_forgotten() && decision.now_s <= decision.expires_at_s;
+        let has_restarted = earlier.life != decision.life;
         match earlier.state {
-            _ if earlier.life != decision.life => found.tolerated("handled-again-after-restart"),
+            _ if has_restarted => found.tolerated("handled-again-after-restart"),
             IdState::Free => found.tolerated("handled-again-after-rejection"),
             IdState::Reserved if is_valid_again => found.tolerated("handled-again-after-clock-step"),
             IdState::Running | IdState::Reserved => {
@@ -41,8 +43,11 @@ impl Judge for HandledOnce {
                 let first_at = earlier.at;
                 let meanwhile =
                     if earlier.state == IdState::Running { ", whose handler was still running" } else { "" };
-                let did = format!("handled message {message} again (first t={first_at}){meanwhile}");
-                found.violation_about(ViolationSubject::message(node, message).with_clocks(first_at), did);
+                let description = format!("handled message {message} again (first t={first_at}){meanwhile}");
+                found.violation_about(
+                    ViolationSubject::message(node, message).with_clocks(first_at),
+                    description,
+                );
             }
         }
     }

@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 #[derive(Clone, Copy, Debug)]
 pub struct Decision {
     pub node: NodeId,
+    /// The node's incarnation, that is, its boot number.
     pub life: Life,
     pub message: MessageId,
     /// The refusal reason, or `None` if the handler started.
@@ -116,12 +117,14 @@ impl SharedHistory {
 /// rejected ids.
 #[derive(Debug, Default)]
 struct History {
+    /// The number of observed events so far. A handle that has read more must apply its event.
     events_applied: u64,
     /// The decision in the last event.
     latest_decision: Option<Decision>,
     config: Config,
     registries: SortedMap<RegistryKey, RegistryHistory>,
-    /// The `Checked` event that precedes the next decision.
+    /// The facts about the next decision. A server records them as a `Checked` event just before it acts on
+    /// or refuses the message.
     checked: Option<Observed>,
 }
 
@@ -139,7 +142,7 @@ struct RegistryHistory {
     highest_clock_s: u64,
     /// The latest handling of each message.
     handled: FxHashMap<MessageId, Handled>,
-    /// The reserved ids, each after its expiry in seconds, so that they are ordered by expiry.
+    /// The expiry in seconds and the id of each reserved message, so that the first to expire comes first.
     held_ids: SortedSet<(u32, MessageId)>,
     /// Messages that were refused because the registry was full.
     refused_as_full: FxHashSet<MessageId>,

@@ -81,9 +81,9 @@ impl Judge for Limit {
         let Decision { node, message, other_held_ids, entry_limit, .. } = decision;
         if decision.refusal.is_none() && other_held_ids >= entry_limit {
             let other_ids = counted(other_held_ids as u64, "other id");
-            let did =
+            let description =
                 format!("handled message {message} with {other_ids} reserved; its limit is {entry_limit}");
-            found.violation_about(ViolationSubject::message(node, message), did);
+            found.violation_about(ViolationSubject::message(node, message), description);
         }
     }
 

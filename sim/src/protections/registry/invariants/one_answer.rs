@@ -58,8 +58,8 @@ impl Judge for OneAnswer {
         found.checked();
         let answered_submission = self.unanswered.get_mut(&(node, message)).and_then(Vec::pop);
         if answered_submission.is_none() {
-            let did = format!("gave an extra answer, {answer}, to message {message}");
-            found.violation_about(ViolationSubject::message(node, message), did);
+            let description = format!("gave an extra answer, {answer}, to message {message}");
+            found.violation_about(ViolationSubject::message(node, message), description);
         }
         let by_policy = self.results.entry((node, message)).or_default();
         let results = if releases { &mut by_policy.releasing } else { &mut by_policy.keeping };
@@ -71,6 +71,7 @@ impl Judge for OneAnswer {
         let mut first_overdue = None;
         for (&(node, message), submissions) in &self.unanswered {
             for &decided_at in submissions {
+                // The longest that the handler's sleep can take, given the node's clock drift and pauses.
                 let longest_ns =
                     found.view.clock_span(node, decided_at, found.at).longest_ns(self.handler_ns);
                 // A more recent submission may still be in its handler, so it counts as skipped.
@@ -81,8 +82,11 @@ impl Judge for OneAnswer {
             }
         }
         if let Some((node, message, decided_at)) = first_overdue {
-            let did = format!("never answered message {message}, received at t={decided_at}");
-            found.violation_about(ViolationSubject::message(node, message).with_clocks(decided_at), did);
+            let description = format!("never answered message {message}, received at t={decided_at}");
+            found.violation_about(
+                ViolationSubject::message(node, message).with_clocks(decided_at),
+                description,
+            );
         }
     }
 

@@ -58,13 +58,14 @@ impl Judge for MatchesModel {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        // The reports of a probed registry are observations.
+        // A probed registry's reports arrive here, because they are not recorded as events.
         if let Some(RegistryEvent::Forgotten { id }) = value.downcast_ref() {
             self.reported_expired.push(*id);
         }
         let Some(call) = value.downcast_ref::<Call>() else { return };
         let reported_expired = std::mem::take(&mut self.reported_expired);
         let model = self.registries.entry((node, call.registry)).or_default();
+        // A diverged model cannot judge the call, which then counts as skipped.
         if !found.checked_if(!model.has_diverged) {
             return;
         }
@@ -131,6 +132,7 @@ impl RegistryModel {
         let point = match step {
             Step::Decided(admission, verdict) => self.check_decision(config, message, *admission, verdict)?,
             Step::Ended { handler, returned } => {
+                // The registry must return its handler's result. Both are `None` after a cancellation.
                 if let (Some(expected), Some(returned)) = (handler, returned) {
                     compare_verdicts(message, returned, expected)?;
                 }
@@ -212,9 +214,10 @@ impl RegistryModel {
         certificate: Option<Certificate>,
         now_s: u64,
     ) -> Result<(), NotReserved> {
-        // The smallest entry that is still valid. All entries before it have expired.
-        let first_valid = (u32::try_from(now_s).unwrap_or(u32::MAX), engine::MessageId([0; 32]));
-        while let Some(&(_, expired)) = self.reserved.first().filter(|oldest| **oldest < first_valid) {
+        let clamped_now_s = u32::try_from(now_s).unwrap_or(u32::MAX);
+        while let Some(&(expiry_s, expired)) = self.reserved.first()
+            && expiry_s < clamped_now_s
+        {
             self.reserved.pop_first();
             self.expired.push(expired);
             if self.running.remove(&expired) {

@@ -25,7 +25,8 @@ impl Judge for TrueRefusal {
         let Decision { node, message, expires_at_s, now_s, other_held_ids, entry_limit, .. } = decision;
         // An id that the registry forgot before its clock went back counts as new.
         let is_reserved = decision.is_reserved() && !decision.may_be_forgotten();
-        if reason == "full" && !is_reserved && other_held_ids < entry_limit && decision.clock_went_back() {
+        let is_full_despite_room = reason == "full" && !is_reserved && other_held_ids < entry_limit;
+        if is_full_despite_room && decision.clock_went_back() {
             // The registry may still hold ids that had expired before the clock went back.
             return found.skipped();
         }
@@ -42,10 +43,10 @@ impl Judge for TrueRefusal {
         };
         if !is_justified {
             let evidence = if is_reserved { "it has handled it before" } else { "it has never handled it" };
-            let did = format!(
+            let description = format!(
                 "refused message {message} as {reason}: {evidence}, and holds {other_held_ids} of {entry_limit} other ids"
             );
-            found.violation_about(ViolationSubject::message(node, message), did);
+            found.violation_about(ViolationSubject::message(node, message), description);
         }
     }
 }

@@ -66,13 +66,16 @@ impl Client {
         let Config { valid_for_s, certificate_messages, tries, again_ms, late_copies, .. } = self.config;
         let host = self.peer.host();
         let expires_at_s = host.wall_now().0 / 1_000 + valid_for_s;
+        // Spend the simulated CPU time of one signature.
         host.charge(Work { signatures: 1, ..Work::default() }).await;
         let crypto = self.peer.crypto();
+        // The client changes to its next certificate after every `certificate_messages` messages.
         let certificate = number / certificate_messages;
         let signed = Submission::sign(crypto, &self.keys, number, expires_at_s as u32, certificate);
         let signed = Submission { releases_rejected, ..signed };
         // Sometimes a forged copy goes first. It must not reserve the real message's id.
-        if signed.id_word(IdWord::Forgery) % 1_000 < self.config.forged_per_mille {
+        let random = signed.id_word(IdWord::Forgery);
+        if random % 1_000 < self.config.forged_per_mille {
             let forged = Submission { signature: Signature([0; 64]), ..signed };
             self.peer.send(&message, forged.encode(message.bytes));
         }
@@ -89,9 +92,9 @@ impl Client {
         }
         // Send duplicates from the message's last valid second on, to race with its expiry.
         for copy in 0..late_copies {
-            let due_ms =
-                (expires_at_s * 1_000 + copy * LATE_COPY_INTERVAL_MS).saturating_sub(host.wall_now().0);
-            host.sleep(Duration::from_millis(due_ms)).await;
+            let due_at_ms = expires_at_s * 1_000 + copy * LATE_COPY_INTERVAL_MS;
+            let wait_ms = due_at_ms.saturating_sub(host.wall_now().0);
+            host.sleep(Duration::from_millis(wait_ms)).await;
             self.peer.send(&message, signed.encode(message.bytes));
         }
     }

@@ -97,7 +97,7 @@ pub(crate) struct Server {
 struct Application {
     peer: Peer,
     config: Config,
-    /// The number of handler runs for each message and registry.
+    /// The number of handler runs, by message and `releases_rejected`.
     handler_runs: Arc<Mutex<SortedMap<(MessageId, bool), u64>>>,
 }
 
@@ -163,6 +163,7 @@ impl Application {
         let node = self.peer.id();
         let life = self.peer.life();
         let releases = submission.releases_rejected;
+        // `see` records an event for the invariants.
         self.peer.see(&Observed::Answered { message: workload_id, node, life, releases, answer });
         let number = submission.number.to_be_bytes();
         // The answer travels as a control message, which the client reads in `read_answers`.
@@ -191,6 +192,7 @@ impl Application {
         });
     }
 
+    /// Verifies the signature, after its simulated CPU time and a pseudo-random delay.
     async fn authenticate(&self, submission: &Submission) -> Result<Certificate, ()> {
         let host = self.peer.host();
         host.charge(Work { verifications: 1, ..Work::default() }).await;
@@ -209,8 +211,9 @@ impl Application {
         // Separate parts of this word decide whether to reject, how often, and whether to panic.
         let random = submission.id_word(IdWord::Rejection);
         let is_rejected = random % 1_000 < rejected_per_mille;
-        let rejections = if is_rejected { 1 + random / 1_000 % 2 } else { 0 };
-        let panics = random / 2_000 % 1_000 < panics_per_mille;
+        let one_or_two = 1 + (random / 1_000) % 2;
+        let rejections = if is_rejected { one_or_two } else { 0 };
+        let panics = (random / 2_000) % 1_000 < panics_per_mille;
         let earlier_runs = self.count_handler_run(submission);
         if earlier_runs >= rejections {
             return Ok(());

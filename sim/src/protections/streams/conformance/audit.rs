@@ -157,6 +157,7 @@ impl Auditor {
     pub fn call<T>(&self, engine_code: impl FnOnce() -> T) -> Option<T> {
         match catch_unwind(AssertUnwindSafe(engine_code)) {
             Ok(result) => Some(result),
+            // No invariant would report the panic, so it must not be swallowed.
             Err(panic) if !self.tally().is_selected => resume_unwind(panic),
             Err(_) => {
                 self.report_mismatch(format_args!("the engine panicked: {}", last_panic()));
@@ -189,9 +190,10 @@ impl Auditor {
 pub fn violated_by(component: Component, history: impl FnOnce(Auditor)) -> Vec<&'static str> {
     let audit = Audit::new(&InvariantSelection::All);
     history(audit.auditor(component, NodeId(0)));
-    let invariant =
-        |(AuditResult::Mismatch { invariant, .. } | AuditResult::Compared { invariant, .. })| invariant;
-    audit.take_mismatches().into_iter().map(invariant).collect()
+    let invariant_of = |result: AuditResult| match result {
+        AuditResult::Mismatch { invariant, .. } | AuditResult::Compared { invariant, .. } => invariant,
+    };
+    audit.take_mismatches().into_iter().map(invariant_of).collect()
 }
 
 #[cfg(test)]
@@ -210,6 +212,7 @@ mod tests {
         for (selection, reported) in [(InvariantSelection::All, 1), (InvariantSelection::None, 0)] {
             let audit = Audit::new(&selection);
             let mut mismatches = Vec::new();
+            // 0 matches the expected value, and 1 and 2 both differ from it.
             for actual in 0..3 {
                 audit.auditor(Component::Framing, NodeId(0)).compare("a number", actual, 0);
                 mismatches.extend(audit.take_mismatches());

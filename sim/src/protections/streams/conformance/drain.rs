@@ -42,11 +42,14 @@ impl DrainedMail {
     /// Records the result of a step that the engine reports for this mail.
     pub const fn note(&mut self, step: &Step<'_>) {
         self.attempt = match step {
+            // The mail has failed verification.
             Step::Rejected(_) => Attempt::Delete,
+            // Admission has refused it.
             Step::Answered { result: Err(error), .. } => match error {
                 AdmitError::Replay { .. } | AdmitError::Fork { .. } | AdmitError::Stale { .. } => {
                     Attempt::Delete
                 }
+                // Custody is full, or the engine could not start a task.
                 AdmitError::Refused(
                     Refusal::RelayCustodyFull { .. }
                     | Refusal::Unscheduled(_)
@@ -69,7 +72,8 @@ pub fn check_pass<'a>(
     let mut has_ended = false;
     for mail in mails {
         let is_attempted = mail.attempt != Attempt::None;
-        // Until the pass ends, it may skip only mail that awaits the application or may be postdated.
+        // Until the pass ends, it may skip only mail that awaits the application, or whose hold time may be
+        // ahead of the node's clock.
         if has_ended {
             auditor.compare("an attempt to deliver mail after custody was full", is_attempted, false);
         } else if !mail.awaits_application
@@ -88,6 +92,7 @@ mod tests {
     use crate::protections::streams::conformance::Component;
     use crate::protections::streams::conformance::audit::violated_by;
 
+    /// A mail that the pass has left in the inbox.
     fn left(attempt: Attempt) -> DrainedMail {
         DrainedMail { bytes: Bytes::new(), awaits_application: false, attempt, is_deleted: false }
     }

@@ -27,11 +27,13 @@ impl Form {
     /// Checks one step in the processing of a frame of this form.
     #[inline]
     pub fn check(self, step: &Step<'_>, auditor: &Auditor) {
-        // Returns the form that is implied if the engine has passed all checks up to `last_checked`. That
-        // contradicts only the defects that should have been found by then.
+        // Some steps show only that the frame has passed the checks up to `last_checked`. If its defect is
+        // among those, the engine has wrongly treated it as well-formed. A later defect is still to be found,
+        // so the step agrees with `self`.
         let implied_by_passing =
             |last_checked: Self| if self <= last_checked { Self::WellFormed } else { self };
         let implied = match step {
+            // An error that names no defect of form can arise only after the payload has been decoded.
             Step::Rejected(error) => {
                 Self::from_error(error).unwrap_or(implied_by_passing(Self::UndecodablePayload))
             }
@@ -70,6 +72,7 @@ mod tests {
         };
         let undecodable = DecodeError::NoMarker.into();
         let reassembly_full = Rejected::Full { limit: 1 }.into();
+        // A full reassembly buffer may hide a defect that is found after reassembly, but not an earlier one.
         assert!(reject(Form::UndecodablePayload, undecodable).is_empty());
         assert!(reject(Form::ChunkOfChunk, reassembly_full).is_empty());
         assert_eq!(reject(Form::WellFormed, undecodable), ["links/framing"]);

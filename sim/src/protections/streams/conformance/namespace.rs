@@ -95,6 +95,7 @@ impl NamespaceModel {
         let acted = self.acted.entry(origin).or_default();
         let (latest_incarnation, highest_number) = acted.last().copied().unwrap_or_default();
         if incarnation < latest_incarnation {
+            // The sender has restarted since it sent this payload.
             return Err("earlier-life");
         }
         if incarnation == latest_incarnation && highest_number.saturating_sub(number) >= WINDOW_SIZE {
@@ -115,6 +116,7 @@ mod tests {
     use super::super::audit::{Component, violated_by};
     use super::*;
 
+    /// Returns the violated invariants if an engine accepts payloads with these numbers from one origin.
     fn act_on(numbers: &[u64]) -> Vec<&'static str> {
         violated_by(Component::Namespace, |auditor| {
             let epoch = Epoch([1; 16]);
@@ -128,6 +130,7 @@ mod tests {
 
     #[test]
     fn acting_twice_or_below_the_window_is_a_violation() {
+        // After number 64, the window holds 1 to 64.
         assert!(act_on(&[64, 1]).is_empty());
         assert_eq!(act_on(&[64, 0]), ["streams/namespace-window"]);
         assert_eq!(act_on(&[64, 1, 1]), ["streams/namespace-window"]);

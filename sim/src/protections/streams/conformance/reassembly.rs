@@ -47,6 +47,7 @@ struct PeerModel {
 }
 
 impl PeerModel {
+    /// The cost of the peer's buffered chunks. `slot_cost_bytes` is the overhead of each.
     fn cost_bytes(&self, limits: &ReassemblyLimits) -> usize {
         self.partial
             .values()
@@ -89,20 +90,20 @@ impl ReassemblyModel {
         let expected =
             self.envelope_defect(envelope, now).unwrap_or_else(|| self.receive(peer, envelope, now));
         self.auditor.compare("the result of a chunk", outcome, expected);
-        let usage = (actual.peers(), actual.cost_bytes());
-        self.auditor.compare(
-            "reassembly's usage in peers and bytes",
-            usage,
-            (self.peers.len(), self.cost_bytes),
-        );
-        let usage = (actual.pending_of(&peer), actual.cost_bytes_of(&peer), actual.tombstones_of(&peer));
-        let model = self.peers.get(&peer);
-        let expected =
-            model.map(|model| (model.partial.len(), model.cost_bytes(&self.limits), model.completed.len()));
+
+        let total_usage = (actual.peers(), actual.cost_bytes());
+        let expected_total_usage = (self.peers.len(), self.cost_bytes);
+        self.auditor.compare("reassembly's usage in peers and bytes", total_usage, expected_total_usage);
+
+        let peer_usage = (actual.pending_of(&peer), actual.cost_bytes_of(&peer), actual.tombstones_of(&peer));
+        let expected_peer_usage = match self.peers.get(&peer) {
+            Some(model) => (model.partial.len(), model.cost_bytes(&self.limits), model.completed.len()),
+            None => (0, 0, 0),
+        };
         self.auditor.compare(
             "a peer's usage in messages, bytes and tombstones",
-            usage,
-            expected.unwrap_or_default(),
+            peer_usage,
+            expected_peer_usage,
         );
     }
 
@@ -122,9 +123,11 @@ impl ReassemblyModel {
     /// Applies a valid chunk to the model, and returns its outcome.
     fn receive(&mut self, peer: Did, envelope: &Envelope, now: WallMs) -> &'static str {
         let limits = self.limits;
+        // Take the peer out of the map, so that `self.peers` holds only the others until it is put back.
         let mut model = self.peers.remove(&peer).unwrap_or_default();
         let mut cost_of_others = self.cost_bytes - model.cost_bytes(&limits);
         let has_entries = model.expire(now);
+        // A peer whose entries have all expired counts as new.
         let is_new_peer = !has_entries;
         let peer_cost_with_chunk =
             model.cost_bytes(&limits) + envelope.chunk.data.len() + limits.slot_cost_bytes;
@@ -153,6 +156,7 @@ impl ReassemblyModel {
     /// Why the peer's earlier chunks rule this one out, if they do.
     fn conflict(&self, model: &PeerModel, envelope: &Envelope) -> Option<&'static str> {
         let key = (envelope.origin, envelope.id);
+        // A first chunk is checked against an empty message with its own header, which it always matches.
         let empty = empty_message(envelope);
         let existing = model.partial.get(&key);
         let message = existing.unwrap_or(&empty);
@@ -195,8 +199,8 @@ fn first_unmet<const N: usize>(requirements: [(bool, &'static str); N]) -> Optio
     requirements.into_iter().find(|(is_met, _)| !is_met).map(|(_, outcome)| outcome)
 }
 
-/// Splits a payload, even if the rules forbid it. The engine must produce the same chunks, or refuse in that
-/// case.
+/// Splits a payload into chunks, and checks the engine's [`cut`] against the result. If the chunk size is
+/// invalid or the payload is itself a chunk, the engine must refuse, but the chunks are still returned.
 pub fn split(payload: &Payload, chunk_bytes: usize, auditor: &Auditor) -> Vec<Chunk> {
     let pieces = payload.encoded().chunks(chunk_bytes).map(Bytes::copy_from_slice);
     let total = pieces.len() as u32;

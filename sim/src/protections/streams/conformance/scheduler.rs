@@ -36,7 +36,8 @@ impl LaneModel {
     }
 }
 
-/// An [`Outbound`] whose results are compared with a model.
+/// The engine's send queue of one connection, whose results are compared with a model. If the engine panics,
+/// `Auditor::call` reports that and returns `None`.
 #[derive(Debug)]
 pub struct CheckedOutbound<T> {
     outbound: Outbound<T>,
@@ -87,7 +88,9 @@ impl<T> CheckedOutbound<T> {
         let frame = self.auditor.call(|| self.outbound.next_frame())?;
         let expected = self.next_class().map(|class| {
             let number = self.lanes[class.index()].sent_transfers;
-            (TransferId { class, number }, class as u8 % self.channels)
+            // Each lane is pinned to one channel.
+            let channel = class as u8 % self.channels;
+            (TransferId { class, number }, channel)
         });
         let actual = frame.as_ref().map(|frame| (frame.transfer, frame.channel));
         self.auditor.compare_in_words("the next frame to send", actual, expected, |next| match next {
@@ -105,6 +108,7 @@ impl<T> CheckedOutbound<T> {
     /// The class whose lane must send next, or `None` if no lane may send.
     fn next_class(&self) -> Option<Class> {
         use Class::{Application, Control, E2e, Storage};
+        // The other lanes go round robin, starting after the one that was served last.
         let [first, second, third] = match self.last_served {
             Storage => [E2e, Application, Storage],
             E2e => [Application, Storage, E2e],

@@ -4,6 +4,9 @@
 //! The five are clock skew, a stalled lane, a crash during a batch, a flood and full custody. Each point
 //! requires a set of them. The points are counted from observed events, and only in plans with both
 //! a flood and a crash.
+//!
+//! The monitor tracks which conditions hold at each node. At each honest arrival, crash or refusal of mail,
+//! it counts every point whose conditions all hold.
 
 use crate::invariants;
 use crate::plan::FaultKind;
@@ -35,6 +38,7 @@ const MIN_SKEW_MS: u64 = 100;
 /// How long after an arrival its traffic, skew or flood counts as ongoing.
 const RECENT_NS: u64 = 100_000_000;
 
+/// Declares the points. Each entry is `id = required conditions, description;`.
 macro_rules! points {
     ($($id:literal = $conditions:expr, $description:literal;)*) => {
         pub(in crate::protections::streams) const POINTS: &[invariants::Point] = &[
@@ -159,8 +163,10 @@ impl Monitor for Combined {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
             Event::Seen(Observed::Arrived { node, message, wall, transaction, passage, .. }) => {
+                // Honest traffic is a message of the workload that is neither an attacker's replay nor mail.
                 let is_honest = message.is_some() && passage.copy != REPLAYED && !passage.is_from_inbox();
-                self.note_arrival(node, wall, now.names.node(&transaction.stream.origin), is_honest, now);
+                let origin = now.names.node(&transaction.stream.origin);
+                self.note_arrival(node, wall, origin, is_honest, now);
             }
             Event::Seen(Observed::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
                 if answer == Answer::Refused(CUSTODY_FULL) {
@@ -174,15 +180,17 @@ impl Monitor for Combined {
                 self.note_stalls(node, |stall| stall == Stall::Handler(node, transaction.stream.class), now);
             }
             Event::World(World::FrameSent { message: Some(_), from, to, channel, .. }) => {
-                // The number of channels matters only for a stalled handler.
+                // `Stall::channel` uses the number of channels only for handler stalls.
+                let unused_channel_count = usize::MAX;
                 let blocks_message = |stall: Stall| {
                     matches!(stall, Stall::Channel { .. })
-                        && stall.channel(from, to, usize::MAX) == Some(channel.into())
+                        && stall.channel(from, to, unused_channel_count) == Some(channel.into())
                 };
                 self.note_stalls(to, blocks_message, now);
             }
             Event::World(World::Died { node, .. }) => {
-                if now.batches.phases(node).next().is_some() {
+                let has_batch_in_progress = now.batches.phases(node).next().is_some();
+                if has_batch_in_progress {
                     self.count(node, CRASH, now);
                 }
                 // Only custody is durable.

@@ -1,7 +1,11 @@
 //! Coverage points of crashes and of clocks at boot.
 //!
-//! A crash counts once for the [phase](crate::protections::streams::model::batches) and each table of every
-//! batch in flight.
+//! There is a point for each kind of crash, table (sender or receiver) and
+//! [phase](crate::protections::streams::model::batches) of a batch. A crash reaches the points of every batch
+//! that it interrupts.
+//!
+//! `reads!` lists the events that the monitor receives. `now` is the model of the run at the current event,
+//! and `found` counts the points, which the parent module describes.
 
 use crate::plan::{ClockFault, FaultKind};
 use crate::protections::streams::invariants::prelude::*;
@@ -30,15 +34,18 @@ impl Monitor for Restarts {
                 let previous_boot_clock = state.clock_at_last_boot.replace(wall);
                 let node_plan = now.plan.nodes.get(node.index());
                 state.boot_clock_is_wrong = node_plan.is_some_and(|node| node.clock.wrong_at_boot_ms != 0);
-                found.reached_if(previous_boot_clock > Some(wall), Point::BootBeforeEarlierLife);
+                let is_before_previous_boot = previous_boot_clock.is_some_and(|previous| wall < previous);
+                found.reached_if(is_before_previous_boot, Point::BootBeforeEarlierLife);
             }
-            Event::World(World::Died { node, death, .. }) => {
+            Event::World(World::Died { node, death: crash_kind, .. }) => {
                 // `roles` counts the sender records (leases) and receiver records (windows) of the batch.
                 for (phase, roles) in now.batches.phases(node) {
-                    found.reached_if(roles.leases > 0, Point::of_crash(death, Table::Sender, phase));
-                    found.reached_if(roles.windows > 0, Point::of_crash(death, Table::Receiver, phase));
+                    found.reached_if(roles.leases > 0, Point::of_crash(crash_kind, Table::Sender, phase));
+                    found.reached_if(roles.windows > 0, Point::of_crash(crash_kind, Table::Receiver, phase));
                 }
-                found.reached_if(!now.ready.contains(&node), Point::DeathWhileOpening);
+                let is_opening_store = !now.ready.contains(&node);
+                found.reached_if(is_opening_store, Point::DeathWhileOpening);
+                // Whether any mail is certainly in custody, judged by the node's clock at its arrival.
                 let has_untaken_mail =
                     now.custody.of_node(node).any(|delivery| delivery.is_held(delivery.wall));
                 found.reached_if(has_untaken_mail, Point::DiedBeforeTaking);
@@ -64,14 +71,15 @@ impl Monitor for Restarts {
                 found.reached_if(std::mem::take(&mut self.at(node).has_left_ring), Point::Rejoined);
             }
             Event::Engine { node, event: Report::Commit(CommitEvent::BatchFailed { batch, .. }), .. } => {
-                found.reached_if(now.batches.failed_with_another(node), Point::FailedWithAnother);
+                let was_next_batch_gathering = now.batches.failed_with_another(node);
+                found.reached_if(was_next_batch_gathering, Point::FailedWithAnother);
                 // The view shows the store after the failure. A record's generation is the number of the
                 // batch that wrote it.
-                let has_landed = now.batches.records(node).iter().any(|(record, _)| {
+                let has_reached_disk = now.batches.records(node).iter().any(|(record, _)| {
                     let image = now.view.visible_image(node, *record);
                     matches!(image, RecordImage::Whole { generation, .. } if generation == batch.0)
                 });
-                found.reached_if(has_landed, Point::FailedBatchLanded);
+                found.reached_if(has_reached_disk, Point::FailedBatchLanded);
             }
             _ => {}
         }

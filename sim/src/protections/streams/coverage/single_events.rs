@@ -36,7 +36,9 @@ impl Monitor for SingleEvents {
             Event::Seen(event) => match event {
                 Observed::Link { event, .. } => return count_link_event(event, found),
                 Observed::Routed { hops, stale, .. } => {
+                    // `stale` is set if the route followed an outdated view of the ring.
                     found.reached_if(*stale, Point::StaleHop);
+                    // The fourth hop follows the third relay.
                     found.reached_if(*hops == 4, Point::RelayedThrice);
                     return;
                 }
@@ -54,9 +56,11 @@ impl Monitor for SingleEvents {
                 },
                 // Only an attacker's frames carry no workload message.
                 Observed::Relayed { message: None, .. } => Point::AdversaryRelayed,
+                // A member left the ring.
                 Observed::Left { hand_off: true, .. } => Point::LeftWithHandOff,
                 Observed::Left { .. } => Point::LeftWithoutHandOff,
                 Observed::HandedOff { mails: 1.., .. } => Point::MailHandedOff,
+                // A connection was closed, and `under_way` frames and queued messages were lost with it.
                 Observed::ConnectionRetired { freed: Freed { under_way: 1.., .. }, .. } => {
                     Point::RetiredUnderWay
                 }
@@ -76,6 +80,7 @@ impl Monitor for SingleEvents {
                     CustodyStall::Refused { .. } => Point::CustodyRefused,
                     CustodyStall::Over => Point::CustodyOver,
                 },
+                // A new stream was refused at this limit.
                 EngineEvent::LimitMet { introducer, limit, .. } => match limit {
                     // The claim is the slot's fair share of the pool, which two or more slots are using.
                     CapacityLimit::Claim { over_floor: 2.., .. } => Point::ClaimCut,
@@ -107,6 +112,7 @@ fn is_relayed_namespace_message(message: Option<MessageId>, now: &Now<'_>) -> bo
 
 fn count_link_event(event: &LinkEvent, found: &mut Found) {
     let point = match *event {
+        // The namespace has refused a payload.
         LinkEvent::Acted { refused: Some("already-acted"), .. } => Point::SecondActRefused,
         LinkEvent::Acted { refused: Some("other-epoch"), .. } => Point::OtherEpochRefused,
         LinkEvent::Referenced { .. } => Point::ReferenceSent,
@@ -114,6 +120,8 @@ fn count_link_event(event: &LinkEvent, found: &mut Found) {
         // The receiver answered that it has not cached a delegation.
         LinkEvent::Told { known: false, .. } => Point::ReferenceDisclaimed,
         LinkEvent::Dropped { .. } => Point::DroppedAfterAdmission,
+        // While taking a chunk, reassembly may expire partial messages, and evict (`overflowed`) tombstones,
+        // by which it remembers complete ones.
         LinkEvent::Chunk { outcome, expired, overflowed, .. } => {
             found.reached_if(outcome == CHUNK_COMPLETES, Point::ChunksReassembled);
             found.reached_if(expired > 0, Point::PartialExpired);

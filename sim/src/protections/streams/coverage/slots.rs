@@ -1,7 +1,8 @@
 //! Coverage points for slot charges and the eviction of quota records.
 //!
-//! Slot charges come from the shared slot model, whose `surely` counts the streams that are certainly charged
-//! to each introducer. A quota keeps one record per stream, and a limited number of records per class.
+//! Slot charges come from `now.slots`, the model of each node's slots. Its method `surely` maps each
+//! introducer to the number of streams that are certainly charged to it. A quota keeps one *record* (its
+//! token buckets) per stream, and a limited number of records per class.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::sorted::SortedSet;
@@ -29,8 +30,10 @@ impl Monitor for Slots {
                 let is_new = charge.refused.is_none() && streams.insert(stream);
                 let max_records = now.plan.config.quota.map_or(usize::MAX, |quota| quota.records as usize);
                 // More streams than records can have been charged only if a record was evicted.
-                found.reached_if(is_new && streams.len() > max_records, Point::QuotaVictim);
+                let has_evicted = is_new && streams.len() > max_records;
+                found.reached_if(has_evicted, Point::QuotaVictim);
             }
+            // A new connection's slot is *dirty* if an earlier connection's streams are still charged to it.
             Event::Seen(Observed::ConnectionAdmitted { node, slot, .. }) => {
                 let charged =
                     now.slots.get(node).and_then(|slots| slots.surely().get(&Introducer::Slot(slot)));
@@ -39,14 +42,16 @@ impl Monitor for Slots {
             // A new stream was admitted, which may have taken its slot above the floor.
             Event::Seen(Observed::Answered { node, answer: Answer::Verdict(VerdictKind::First), .. }) => {
                 let floor = u64::from(now.limits.floor);
-                let charged = now.slots.get(node).into_iter().flat_map(|slots| slots.surely());
-                let is_above_floor = |(introducer, charged): &(&Introducer, &u64)| {
-                    matches!(introducer, Introducer::Slot(_)) && **charged > floor
-                };
-                let slots_above_floor: SortedSet<_> =
-                    charged.filter(is_above_floor).map(|(introducer, _)| *introducer).collect();
+                let charges = now.slots.get(node).into_iter().flat_map(|slots| slots.surely());
+                let slots_above_floor: SortedSet<_> = charges
+                    .filter(|&(introducer, &streams)| {
+                        matches!(introducer, Introducer::Slot(_)) && streams > floor
+                    })
+                    .map(|(introducer, _)| *introducer)
+                    .collect();
                 let previously_above_floor = &mut self.at(node).slots_above_floor;
-                found.reached_if(!slots_above_floor.is_subset(previously_above_floor), Point::FloorCrossed);
+                let has_crossed_floor = !slots_above_floor.is_subset(previously_above_floor);
+                found.reached_if(has_crossed_floor, Point::FloorCrossed);
                 *previously_above_floor = slots_above_floor;
             }
             _ => {}

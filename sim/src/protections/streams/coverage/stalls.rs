@@ -1,4 +1,9 @@
 //! Coverage points for traffic that makes progress while another handler or channel is stalled.
+//!
+//! A *stall* is a fault that blocks one class's handler at a node, or one channel between two nodes.
+//!
+//! `reads!` lists the events that the monitor receives. `now` is the model of the run at the current event,
+//! and `found` counts the points, which the parent module describes.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::stalls::Stall;
@@ -15,9 +20,11 @@ pub struct Stalls {
 /// Whether another channel from `from` to `to` is stalled, and `channel` is not.
 fn bypasses_stall(now: &Now<'_>, from: NodeId, to: NodeId, channel: u8) -> bool {
     let channel_stalls = now.stalls.iter().filter(|(_, stall)| matches!(stall, Stall::Channel { .. }));
-    // The number of channels matters only for a stalled handler.
+    // `Stall::channel` returns the channel that a stall blocks between two nodes. It uses the number of
+    // channels only for handler stalls, which are left out here.
+    let unused_channel_count = usize::MAX;
     let mut stalled_channels =
-        channel_stalls.filter_map(|(_, stall)| stall.channel(from, to, usize::MAX)).peekable();
+        channel_stalls.filter_map(|(_, stall)| stall.channel(from, to, unused_channel_count)).peekable();
     stalled_channels.peek().is_some() && stalled_channels.all(|stalled| stalled != usize::from(channel))
 }
 
@@ -35,6 +42,7 @@ impl Monitor for Stalls {
             Event::Seen(Observed::Dispatched { node, transaction, .. }) => {
                 self.unhandled.at(node)[transaction.stream.class.index()] += 1;
             }
+            // A handler has finished. That counts if the stalled handler of another class has work waiting.
             Event::Seen(Observed::Handled { node, class, .. }) => {
                 let unhandled = self.unhandled.at(node);
                 unhandled[class.index()] = unhandled[class.index()].saturating_sub(1);
@@ -48,6 +56,7 @@ impl Monitor for Stalls {
                 });
                 found.reached_if(is_other_handler_blocked, Point::StalledHandlerPassed);
             }
+            // A frame counts if it bypasses a stall when it is sent, and arrives while a channel is stalled.
             Event::World(World::FrameSent { frame, from, to, channel, .. })
                 if bypasses_stall(now, from, to, channel) =>
             {

@@ -2,6 +2,9 @@
 //!
 //! A *store act* is a fault that edits a node's store, for example by removing or truncating a record. An act
 //! may have no effect, so it counts only when its node reports the expected effect.
+//!
+//! `reads!` lists the events that the monitor receives. `now` is the model of the run at the current event,
+//! and `found` counts the points, which the parent module describes.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::sorted::SortedSet;
@@ -66,11 +69,14 @@ impl Monitor for Stores {
             _ if now.acts.is_empty() => {}
             // A newly signed transaction leaves its sender.
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
-                let signed_before = std::mem::replace(self.has_signed.at(now.record()), true);
+                let sender_record = now.record();
+                let signed_before = std::mem::replace(self.has_signed.at(sender_record), true);
                 let repeats_sequence_zero = signed_before && transaction.sequence.0 == 0;
+                // `begun_again` counts the acts that were meant to reset the stream.
                 let stream_was_reset = || now.begun_again(node, &transaction.stream, Table::Sender) > 0;
                 found.reached_if(repeats_sequence_zero && stream_was_reset(), Point::SenderBeganAgain);
             }
+            // A receiver admits a transaction. `passage` describes how it arrived.
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) if answer.admits() => {
                 if passage.is_from_inbox() {
                     let ends_stall = std::mem::take(&mut self.nodes.at(node).was_removed_while_custody_full);
@@ -95,7 +101,9 @@ impl NodeStore {
             Report::Own(EngineEvent::CustodyStall { stall, .. }) => {
                 self.custody_is_full = !matches!(stall, CustodyStall::Over);
             }
-            Report::Own(EngineEvent::Retired { staged, .. }) => _ = self.retiring_batches.insert(staged),
+            Report::Own(EngineEvent::Retired { staged: batch, .. }) => {
+                _ = self.retiring_batches.insert(batch)
+            }
             Report::Commit(CommitEvent::BatchDurable { batch }) => _ = self.retiring_batches.remove(&batch),
             Report::Commit(CommitEvent::BatchFailed { batch, .. }) => {
                 found.reached_if(self.retiring_batches.remove(&batch), Point::RetirementUndone);
@@ -114,7 +122,9 @@ impl NodeStore {
         let Some((index, point)) = matched else { return };
         self.pending_acts.remove(index);
         found.reached(point);
-        if let (Point::RecordRemoved, Event::Engine { event: Report::Own(report), .. }) = (point, event)
+        // Remember which record is missing, so that `note_report` can count the refusals that it causes.
+        if point == Point::RecordRemoved
+            && let Event::Engine { event: Report::Own(report), .. } = event
             && let EngineEvent::Unrestorable { record, .. } = report
         {
             self.missing.insert(*record);

@@ -1,4 +1,6 @@
 //! Tests of the coverage points for store acts, which are faults that edit a node's store.
+//!
+//! Each test feeds scripted events to a fake [`Ledger`], and reads the coverage counts from its outcome.
 
 use super::*;
 use crate::plan::{Fault, When};
@@ -41,6 +43,7 @@ fn points_reached(act: StoreAct, events: &[Report<'_>]) -> Vec<(&'static str, u6
 
 #[test]
 fn an_act_counts_once_when_its_effect_is_observed() {
+    // The receiver reports that it could not load record 1, or that it refused a call for a missing record.
     let unrestorable =
         |reason| Report::Own(EngineEvent::Unrestorable { record: record(1), reason, spells: None });
     let refused = |record_number| {
@@ -63,6 +66,7 @@ fn an_act_counts_once_when_its_effect_is_observed() {
     };
     let events = [opened(1), opened(0), opened(0)];
     assert_eq!(points_reached(StoreAct::RemoveStore, &events), [("store/store-removed", 1)]);
+    // Clearing a record has no point for its effect on the next open.
     assert_eq!(points_reached(StoreAct::Clear { of: RECORD }, &[opened(0)]), []);
 }
 
@@ -71,7 +75,7 @@ fn a_sender_restart_counts_only_for_the_cleared_stream() {
     let sequence = 0;
     let digest_tag = 1;
     let first_transaction = transaction(SENDER, RECEIVER, sequence, digest_tag);
-    // The sender sends sequence 0 before and after the record `cleared` is cleared.
+    // The sender sends (`exposed`) sequence 0 before and after the record `cleared` is cleared.
     let restart_count = |cleared: RecordOf| {
         let mut ledger = ledger(SENDER, StoreAct::Clear { of: cleared });
         ledger.exposed(SENDER, &first_transaction);

@@ -70,6 +70,7 @@ impl AnswerModel {
             return Err(format!("wrote a receipt for message {id} that matches no unanswered copy"));
         };
         copies.writing.push(Pending { since: now, window });
+        // The write is due exactly when the copy arrived.
         match timing_error(now, since, since) {
             Some(error) if self.answers_at_once => Err(format!("wrote the receipt for message {id} {error}")),
             _ => Ok(()),

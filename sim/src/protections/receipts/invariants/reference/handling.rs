@@ -31,6 +31,8 @@ struct Job {
     deferred_until: Option<Duration>,
 }
 
+/// The jobs of one device. Methods that return a [`CheckResult`] yield the coverage point that a call has
+/// reached, or how the call differs from the model.
 #[derive(Default)]
 pub struct HandlerModel {
     queued: SortedMap<CopyTag, Job>,
@@ -39,10 +41,11 @@ pub struct HandlerModel {
     deferred_count: usize,
     /// The last time at which the number of running handlers fell from its limit.
     saturated_until: Duration,
-    /// The latest time at which any started handler became ready to start. Used to detect overtaking.
+    /// The highest `earliest_start` among the jobs that have started. A job that was due before this time and
+    /// starts only now has been overtaken.
     newest_started_ready_at: Duration,
-    /// How many handler slots were still free when that handler started. Earlier jobs may already have held
-    /// them, so this many may start after it.
+    /// How many handler slots were still free when that job started. Older jobs may have been granted these
+    /// slots without having run yet, so this many of them may still start after it.
     spare_slots: usize,
     /// The audit record that must be written next.
     pending_audit: Option<(Attempt, GaveUp)>,
@@ -56,7 +59,8 @@ impl HandlerModel {
 
     /// Queues a newly recorded copy.
     pub fn enqueue(&mut self, config: &Config, attempt: Attempt, message: &Message, now: Duration) {
-        // The handler follows the write of the receipt, which is given up after one window.
+        // The handler follows the write of the receipt, which is given up after one window. `mark_answered`
+        // makes it due earlier if the write ends sooner.
         let due = if config.timing.is_receipt_after_handler() {
             now
         } else {
@@ -133,7 +137,10 @@ impl HandlerModel {
             self.saturated_until = now;
         }
         let job = self.running.remove(&copy).expect("a handler ends once, after it started");
-        self.deferred_count -= usize::from(job.deferred_until.is_some());
+        // A deferred job leaves the queue here, and enters it again below if it is deferred once more.
+        if job.deferred_until.is_some() {
+            self.deferred_count -= 1;
+        }
         let capacity = config.deferred_capacity;
         let ceiling = Duration::from_millis(config.timing.deferred_ceiling_ms);
         let deadline = job.deferred_until.unwrap_or(now + ceiling);

@@ -90,6 +90,7 @@ impl Judge for MatchesModel {
         let Some(&ObservedCall { instance, ref call }) = value.downcast_ref::<ObservedCall>() else { return };
         let config = self.config.as_ref().expect("the run has begun");
         let model = self.devices.entry((node, instance)).or_insert_with(|| DeviceModel::new(config, node));
+        // A diverged model cannot judge the call, which then counts as skipped.
         if !found.checked_if(!model.has_diverged) {
             return;
         }
@@ -123,6 +124,7 @@ impl Judge for MatchesModel {
 
 /// The counters of a node's workload engine, or `None` if the node is not running.
 fn published_counters(node: NodeId, found: &Found<'_>) -> Option<Counters> {
+    // `asked` returns the state that a node publishes for the invariants.
     let state = found.view.asked(node)?;
     let counters = state.downcast::<Counters>().ok()?;
     Some(*counters)

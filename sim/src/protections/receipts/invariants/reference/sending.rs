@@ -112,7 +112,7 @@ impl SenderModel {
         let next_step = SendStep::Write { attempt: 1 };
         let send =
             ActiveSend { message: message.clone(), jitter, is_waiting, window: None, next_step, due_at: now };
-        let reason = if is_waiting && self.sends.contains_key(&(to, message.id)) {
+        let refusal = if is_waiting && self.sends.contains_key(&(to, message.id)) {
             NoPlace::AlreadyWaiting { message: message.id }
         } else if is_waiting && self.waiting == config.waits {
             NoPlace::WaitsFull { limit: config.waits }
@@ -121,7 +121,7 @@ impl SenderModel {
             self.sends.insert((to, message.id), send);
             return Ok(());
         };
-        let next_step = SendStep::Return(SendResult::Refused(reason));
+        let next_step = SendStep::Return(SendResult::Refused(refusal));
         self.pending_refusal = Some(ActiveSend { is_waiting: false, next_step, ..send });
         Ok(())
     }
@@ -180,7 +180,8 @@ impl SenderModel {
     /// The result of a write matters only to a send that expects no receipt.
     pub fn write_ended(&mut self, key: SendKey, result: WriteResult, now: Duration) {
         let Some(send) = self.sends.get_mut(&key) else { return };
-        if send.window.is_some() {
+        let expects_receipt = send.window.is_some();
+        if expects_receipt {
             return;
         }
         match result {
@@ -208,7 +209,7 @@ impl SenderModel {
         Err(Dropped::NobodyWaits(receipt))
     }
 
-    /// Checks the result of a send, and its time.
+    /// Checks the result of a send and its time, and returns the coverage point that it reaches, if any.
     pub fn end(&mut self, key: SendKey, result: SendResult, now: Duration) -> CheckResult {
         let send = self
             .pending_refusal

@@ -1,6 +1,7 @@
 //! Passing and violating call histories for the registry's reference model.
 //!
-//! The registry under test holds two ids, allows a lifetime of 50 s, and releases rejected ids.
+//! The registry under test holds two ids, allows a lifetime of 50 s, and releases rejected ids. A message
+//! is named after the second at which it expires, so `call(10, ..)` is a step of message 10.
 
 use super::*;
 

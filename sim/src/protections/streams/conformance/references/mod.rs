@@ -98,7 +98,8 @@ mod tests {
             for (seconds, key_number) in [(0, 0), (25, 0), (26, 0), (101, 1), (102, 1)] {
                 let now = MonotonicNs(seconds * 1_000_000_000);
                 let frame = sender.frame(&payload(key_number), now);
-                let resolution = resolver.on_arrival(peer, generation, &frame, now, || ());
+                let no_tag = || ();
+                let resolution = resolver.on_arrival(peer, generation, &frame, now, no_tag);
                 model.check(peer, generation, &frame, now, &resolution);
                 resolution.answers.iter().for_each(|answer| sender.answered(answer, now));
             }

@@ -15,8 +15,8 @@ use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
 use groundhog_engine::units::MonotonicNs;
 use smallvec::SmallVec;
 
-/// How long a delegation must be kept after its last use: the sender's lease and two delivery timeouts, of 25
-/// s each.
+/// How long a delegation must be kept after its last use: 25 s in which the sender may still refer to it, and
+/// two delivery timeouts of 25 s each.
 const RETENTION_NS: u64 = 75_000_000_000;
 
 /// The checked parts of a [`Resolution`].
@@ -103,10 +103,12 @@ impl ResolverModel {
         now: MonotonicNs,
     ) -> ResolutionSummary {
         let mut summary = ResolutionSummary::default();
+        // Only a link frame can refer to delegations. Any other frame passes unchanged.
         if !frame.starts_with(MARKER) {
             return summary;
         }
         let Connection { generation: newest, uses } = self.connections.entry(peer).or_default();
+        // A frame of a replaced connection is dropped, and a new connection starts with an empty table.
         if generation < *newest {
             return ResolutionSummary { is_dropped: true, ..summary };
         }
@@ -114,10 +116,12 @@ impl ResolverModel {
             *newest = generation;
             *uses = RecentUses::default();
         }
+        // `mentions` returns the frame's two delegations. Only an inline one has a stamp.
         for Mention { digest, stamp } in mentions(frame).into_iter().flatten() {
             let is_inline = stamp.is_some();
             let is_kept = uses.contains(digest) || (is_inline && make_room(uses, self.capacity, now));
             if is_kept {
+                // The time of the last use never decreases.
                 let latest = uses.by_digest.get(&digest).map_or(now, |last_use| now.max(*last_use));
                 uses.touch(digest, latest);
             }

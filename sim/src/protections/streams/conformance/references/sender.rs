@@ -45,13 +45,12 @@ impl CheckedSentReferences {
     /// Lets the engine encode `payload` as a link frame, and checks the form of both delegations in it.
     pub fn frame(&mut self, payload: &Payload, now: MonotonicNs) -> Bytes {
         let frame = self.auditor.call(|| self.table.frame(payload, now)).unwrap_or_default();
+        // The frame's two delegations, or `None` if it is malformed.
         let mentions = mentions(&frame);
         self.auditor.compare("validity of a sent link frame", mentions.is_some(), true);
         for Mention { digest, stamp } in mentions.into_iter().flatten() {
-            if !self.uses.contains(digest)
-                && self.uses.len() >= self.capacity
-                && let Some(evicted) = self.uses.evict_oldest()
-            {
+            let needs_room = !self.uses.contains(digest) && self.uses.len() >= self.capacity;
+            if needs_room && let Some(evicted) = self.uses.evict_oldest() {
                 self.lease_ends_ns.remove(&evicted);
             }
             self.uses.touch(digest, now);

@@ -95,6 +95,7 @@ impl Domain {
                 signature.0[..32] == hash && signature.0[32..] == hash.map(|byte| !byte)
             }
             Crypto::Ed25519 => {
+                // The engine verifies only its own `Statement`, so check that this has the specified bytes.
                 let statement = self.statement(claim);
                 let message_parts = &key_and_message[1..];
                 statement.as_bytes() == message_parts.concat()

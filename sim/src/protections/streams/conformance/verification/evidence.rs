@@ -3,6 +3,10 @@
 //!
 //! A fork is a second, different transaction with a sequence that is already used. The destination, as the
 //! *witness*, signs evidence that holds the digest that it had accepted and the whole incoming transaction.
+//!
+//! The [`Oracle`] is a node's independent verifier. It decodes the evidence as a [`WireEvidence`], and
+//! `Auditor::compare(subject, actual, expected)` reports each difference. A *seal* is a signature with its
+//! delegation, and a [`Claim`] is the content that it signs.
 
 use super::claims::Claim;
 use super::wire::WireEvidence;
@@ -44,19 +48,22 @@ impl Oracle {
             alter(&mut altered);
             self.check_third_party_verification(&altered, auditor);
         }
-        // Only the accepted transaction can complete the evidence, so the refused one must not.
+        // `complete` adds the transaction that has the accepted digest, so it must reject the refused one.
         let completed = evidence.complete(incoming.transaction(), self.domain.network_id, self.domain.crypto);
         auditor.compare("completion of fork evidence by the refused transaction", completed.is_ok(), false);
     }
 
     /// Compares the engine's verification of evidence with the specification's.
     fn check_third_party_verification(&mut self, evidence: &WireEvidence, auditor: &Auditor) {
-        let WireEvidence { incoming, witness, witnessed, .. } = evidence;
-        let is_valid = lifetime_defects(incoming, *witnessed).is_empty()
-            && self.seal_defects(&incoming.seal, &Claim::of_origin(incoming), *witnessed).is_empty()
-            && self.seal_defects(witness, &Claim::of_witness(evidence), *witnessed).is_empty()
+        let WireEvidence { incoming, witness, witnessed: witnessed_at_ms, .. } = evidence;
+        // The transaction and both seals must have been valid when the fork was witnessed. The witness must
+        // be the transaction's destination, and the two digests must differ.
+        let is_valid = lifetime_defects(incoming, *witnessed_at_ms).is_empty()
+            && self.seal_defects(&incoming.seal, &Claim::of_origin(incoming), *witnessed_at_ms).is_empty()
+            && self.seal_defects(witness, &Claim::of_witness(evidence), *witnessed_at_ms).is_empty()
             && self.delegator(&witness.delegation) == Some(incoming.destination)
             && evidence.accepted != evidence.incoming_digest();
+        // Valid evidence proves a fork: an origin, a sequence, and the accepted and the incoming digest.
         let expected = is_valid.then(|| {
             let origin = self.delegator(&incoming.seal.delegation);
             (origin, incoming.sequence, evidence.accepted, evidence.incoming_digest())

@@ -2,8 +2,11 @@
 //!
 //! [`Oracle::predict_frame`] returns the first [`Expected`] step. Each check consumes that prediction and
 //! replaces it with the next, until the engine *releases* the frame, which means that it has finished with
-//! it. An *envelope* is the transaction that carries one chunk of a long message. A *lookup* is a message
-//! that ends wherever its route does, instead of at the destination that it was signed for.
+//! it.
+//!
+//! An *envelope* is the transaction that carries one chunk of a long message. A *lookup* is a message that
+//! ends wherever its route does, instead of at the destination that it was signed for. The [`Route`] is the
+//! transport's decision to deliver a frame locally, to forward it, or to hold it as mail.
 
 use super::wire::{CHUNK, LOOKUPS, WirePayload, WireTransaction};
 use super::{ADMITTED, Auditor, Defects, Facts, Oracle, UNDECODABLE, expected_defect, unmet_requirements};
@@ -41,6 +44,7 @@ impl Oracle {
         };
         let mut defects = self.payload_defects(&payload, now.0);
         let transaction = payload.transaction;
+        // Mail ends at its holder, a lookup where it is routed locally, and all else at its destination.
         let ends_here = match route {
             Route::Hold => true,
             _ if LOOKUPS.contains(&transaction.kind()) || self.is_split_by_relay(&transaction) => {
@@ -48,7 +52,9 @@ impl Oracle {
             }
             _ => transaction.destination == self.account,
         };
-        defects.extend(unmet_requirements([(ends_here || route == Route::Forward, "other-destination")]));
+        if !ends_here && route != Route::Forward {
+            defects.push("other-destination");
+        }
         if !defects.is_empty() {
             Expected::Reject(defects)
         } else if !ends_here {
@@ -79,6 +85,7 @@ impl Oracle {
         };
         let transaction = &payload.transaction;
         let is_relayed_lookup = LOOKUPS.contains(&transaction.kind()) && self.is_split_by_relay(envelope);
+        // Each pair is a requirement, and the defect if it is not met.
         let mut defects = unmet_requirements([
             (transaction.kind() != CHUNK, "nested-chunk"),
             (transaction.envelope_fields() == envelope.envelope_fields(), "other-transaction"),
@@ -97,7 +104,7 @@ impl Oracle {
     /// Checks a step that the engine reports, and predicts the next one.
     pub fn check_step(&mut self, expected: &mut Expected, step: &Step<'_>, auditor: &Auditor) {
         match *step {
-            // `links/framing` checks the content of envelopes.
+            // A malformed chunk counts as having reached reassembly. `links/framing` checks that verdict.
             Step::Rejected(ReceiveError::Envelope(_)) => _ = expected.check_and_take(REASSEMBLED, auditor),
             Step::Rejected(error) => _ = expected.check_and_take(error.id(), auditor),
             Step::Admitting { message, .. } => {

@@ -2,7 +2,8 @@
 //! verdict.
 //!
 //! A mail has three signatures: the origin's, the last hop's and the holder's. All are verified as of the
-//! *hold time*, at which the holder stored the mail, however much later it is fetched.
+//! *hold time*, at which the holder stored the mail, however much later it is fetched. The [`Oracle`], a
+//! node's independent verifier, lists a mail's *defects*: the ids of all errors that the engine may return.
 
 use super::claims::Claim;
 use super::wire::{CUSTOM, WireMail, WirePayload};
@@ -43,6 +44,7 @@ impl Oracle {
             prediction = Err(defects);
         }
         let actual = verdict.err().unwrap_or(ADMITTED);
+        // The engine may name any one of the defects.
         let expected = match &prediction {
             Ok(_) => ADMITTED,
             Err(defects) => expected_defect(defects, actual),
@@ -58,10 +60,12 @@ impl Oracle {
         let mail = WireMail::decode(bytes).ok_or_else(|| vec![UNDECODABLE])?;
         let (payload, encoded) = WirePayload::decode(&mail.payload).ok_or_else(|| vec![UNDECODABLE])?;
         let transaction = &payload.transaction;
+        // Each pair is a requirement, and the defect if it is not met.
         let mut defects = unmet_requirements([
             (transaction.kind() == CUSTOM, "not-mail"),
             (transaction.destination == self.account, "not-destination"),
         ]);
+        // The engine has separate error ids for the holder's signature and delegation.
         for defect in self.seal_defects(&mail.holder, &Claim::of_holder(&mail), mail.held_at_ms) {
             defects.push(if defect == "bad-signature" { "holder-signature" } else { "holder-delegation" });
         }
