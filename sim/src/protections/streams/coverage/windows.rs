@@ -1,4 +1,7 @@
 //! Coverage points for how sequences advance in receivers' windows and senders' leases.
+//!
+//! The monitor keeps each stream's progress under the number of its record, `now.record()`, and calls
+//! `reached_if` to count each rare case that an event shows.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
@@ -44,7 +47,9 @@ impl Monitor for Windows {
                 }
                 if let Some(first_signers) = &mut self.first_signers {
                     let first_signer = *first_signers.entry((now.numbers.stream(), sequence)).or_insert(node);
+                    // `fates.life` is the node's current boot, or `None` while it is down.
                     let is_running = |node| now.fates.life(node).is_some();
+                    // Two running copies of a node have signed the same sequence.
                     found.reached_if(first_signer != node && is_running(first_signer), Point::TwoAtOnce);
                 }
             }
@@ -74,6 +79,7 @@ impl StreamProgress {
         if link.is_some() && verdict.dispatches() {
             found.reached(Point::LinkWindowUsed);
             let previous_link = std::mem::replace(&mut self.last_link, link);
+            // The stream has moved to a later connection, with a new window.
             found.reached_if(previous_link.is_some() && previous_link != link, Point::LinkGenerationEnded);
         }
         let highest = self.highest.unwrap_or(sequence);

@@ -73,7 +73,7 @@ pub enum LinkEvent {
 }
 
 impl LinkEvent {
-    /// The message that it is about.
+    /// The workload's message that the event concerns, if any.
     pub const fn message(&self) -> Option<MessageId> {
         match *self {
             Self::Acted { message, .. }

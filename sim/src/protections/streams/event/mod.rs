@@ -40,7 +40,7 @@ groundhog_engine::events! {
     /// The kinds of [`Observed`] event.
     ObservedKind;
 
-    /// A reservation was answered.
+    /// A sender's request for a sequence was answered, with the sequence or with the reason for a refusal.
     ReserveAnswered = 13 "reserve" {
         message: MessageId,
         node: NodeId,
@@ -48,7 +48,7 @@ groundhog_engine::events! {
         answer: Option<Sequence>,
         refusal: Option<&'static str>,
     };
-    /// A signature leaves the node that made it, for the first time.
+    /// A signed transaction leaves its sender for the first time.
     Exposed = 14 "sign" { message: MessageId, node: NodeId, life: Life, transaction: Transaction, };
     /// A relay forwards a message.
     Relayed = 18 "relay" { message: Option<MessageId>, node: NodeId, life: Life, };
@@ -87,7 +87,8 @@ groundhog_engine::events! {
         life: Life,
         transaction: Transaction,
     };
-    /// The transaction is dispatched: its handler starts.
+    /// The transaction is dispatched: its handler starts. `intended_ns` is when the workload asked to send
+    /// it, and `sent_ns` when it was sent. Both are `NO_LATENCY` for held mail.
     Dispatched = 23 "dispatch" {
         message: Option<MessageId>,
         node: NodeId,
@@ -97,7 +98,7 @@ groundhog_engine::events! {
         intended_ns: u64,
         sent_ns: u64,
     };
-    /// Its handler has finished.
+    /// The handler of a dispatched transaction has finished.
     Handled = 24 "handled" { message: Option<MessageId>, node: NodeId, life: Life, class: Class, };
     /// The node's engine gave a connection a slot. Recorded when the node registers the connection, at the
     /// latest before its next admission.
@@ -130,7 +131,8 @@ groundhog_engine::events! {
     /// Responsibility for a part of the ring moves to another member, with `mails` mails for absent members.
     /// This follows a join or an announced departure.
     HandedOff = 57 "hand-off" { from: NodeId, to: NodeId, mails: u32, };
-    /// A second runtime of the account of `of` is about to boot on `node`, with a copy of its disk.
+    /// `node` is about to boot as a second copy of the node `of`, with the same account and a copy of its
+    /// disk.
     SecondRuntime = 61 "second-runtime" { node: NodeId, of: NodeId, };
 }
 
@@ -233,7 +235,7 @@ impl<'a> Event<'a> {
         Self::read(event).expect("a run has one protection")
     }
 
-    /// The number of its kind.
+    /// The number that identifies the event's kind in event masks.
     #[inline]
     pub fn number(&self) -> u8 {
         match self {

@@ -15,7 +15,7 @@ use std::fmt;
 /// A signed transaction, identified by the fields that its signature covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transaction {
-    /// The true stream, keyed by delegator, regardless of the key that the engine uses.
+    /// The stream, with the delegating account as its origin, even if a buggy engine uses another key.
     pub stream: StreamKey,
     /// Its sequence.
     pub sequence: Sequence,

@@ -26,6 +26,7 @@ struct LaneProgress {
 
 struct DeliveredFrame {
     frame: FrameNumber,
+    /// The lane's sender, receiver and class.
     lane: StreamEndpoints,
     /// Its position in the lane's order of delivery, from 1.
     position: u64,
@@ -94,9 +95,10 @@ impl Monitor for ArrivalOrder {
                 }
             }
             Event::Seen(Observed::Arrived { node, message: Some(message), passage, .. }) => {
-                let violation =
-                    self.check_order(MessageCopy { message, copy: passage.copy, receiver: node }, findings);
-                findings.violation(node, violation);
+                let message_copy = MessageCopy { message, copy: passage.copy, receiver: node };
+                if let Some(description) = self.check_order(message_copy, findings) {
+                    findings.violation(node, description);
+                }
             }
             _ => {}
         }

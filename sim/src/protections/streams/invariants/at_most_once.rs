@@ -5,9 +5,8 @@
 //! `clock-excursion`.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! An *image* is one version of a record's file. A *digest word* is the first 64 bits of a digest.
 //!
-//! `now.record()` and `now.transaction()` are dense indices for the current event's record and transaction.
+//! `now.record()` and `now.transaction()` identify the current event's record and transaction.
 
 use super::excuses;
 use super::prelude::*;
@@ -25,7 +24,7 @@ pub const CLEARED_RECEIVER: &str = "cleared-receiver";
 /// The dispatch history of one transaction at its destination.
 #[derive(Default)]
 pub struct Dispatches {
-    /// The latest dispatch.
+    /// The time and boot of the latest dispatch.
     last_dispatch: Option<(SimTime, Life)>,
     /// Whether it arrived after the clock had passed its spent time and had been set back before that time.
     had_clock_excursion: bool,
@@ -39,6 +38,7 @@ pub type AtMostOnce = DenseMap<TransactionNumber, Dispatches>;
 /// that of the second.
 fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>) -> excuses::Excuse {
     let Subject { node, record, since: first_life } = subject;
+    // The model compares digests by their first 64 bits.
     let digest_word = DigestKey::word(&transaction.digest);
     // A version that is spent is retired before the admission, so it refuses nothing.
     let is_unspent = |image: &RecordImage| match read_record(image) {
@@ -51,6 +51,7 @@ fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>
     if life == first_life || now.bad_record(node, record).is_some() {
         return None;
     }
+    // The engine had no excuse if the record that it read at boot still held the transaction.
     if prevents_dispatch(&now.view.loaded_record(node, record).image) {
         return None;
     }
@@ -77,6 +78,7 @@ impl Monitor for AtMostOnce {
             }
             Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
                 let spent = spent(transaction);
+                // `is_past` is whether any earlier reading of the clock was past the spent time.
                 let is_excursion = *wall <= spent && now.lifespans.is_past(*node, spent);
                 self.at(now.transaction()).had_clock_excursion |= is_excursion;
             }
@@ -85,13 +87,15 @@ impl Monitor for AtMostOnce {
             Event::Seen(Observed::Dispatched { node, life, transaction, .. }) => {
                 findings.checked();
                 let history = self.at(now.transaction());
-                let Some((previous_time, since)) = history.last_dispatch.replace((now.at, *life)) else {
+                let Some((previous_time, previous_life)) = history.last_dispatch.replace((now.at, *life))
+                else {
                     return;
                 };
                 if history.had_clock_excursion {
                     return findings.tolerated(CLOCK_EXCURSION);
                 }
-                let subject = Subject { node: *node, record: now.numbers.name(now.record()), since };
+                let subject =
+                    Subject { node: *node, record: now.numbers.name(now.record()), since: previous_life };
                 let name = now.names.transaction(transaction);
                 let description = format!("{node} dispatched {name} twice (t={previous_time}, t={})", now.at);
                 findings.violation_unless_excused(

@@ -1,13 +1,12 @@
 //! `streams/available`: a stream is not refused as unavailable or for lack of room without cause, and a
 //! transaction is not refused as spent while it can still be delivered.
 //!
-//! Only damage that the open really met excuses an unavailable stream. This invariant ignores introducers, so
-//! it accepts a refusal for lack of room once the store has enough records to reach the smallest limit.
+//! An unavailable stream is excused only if a fault kept the node from restoring its record. This invariant
+//! ignores introducers, so it accepts a refusal for lack of room once the store has enough records to reach
+//! the smallest limit.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! An *open* is the reading of the store at boot. A record is *bad* if the node could not restore it at boot.
-//!
-//! `now.transaction()` is a dense index for the current event's transaction.
+//! A record is *bad* if the node could not restore it at boot.
 
 use super::excuses;
 use super::prelude::*;
@@ -72,7 +71,9 @@ impl Available {
             records += records_without_file(node, now);
         }
         let is_justified = records >= required;
-        if findings.checked_if(is_justified || !may_have_shrunk) && !is_justified {
+        let is_decidable = is_justified || !may_have_shrunk;
+        findings.checked_if(is_decidable);
+        if is_decidable && !is_justified {
             let description = format!(
                 "{node} refused a new stream for lack of room, but its store holds {records} records and no limit is reached before {required}"
             );
@@ -83,6 +84,7 @@ impl Available {
 
 /// The number of records that still count towards the node's tables although their files are gone.
 fn records_without_file(node: NodeId, now: &Now<'_>) -> u64 {
+    // What faults have done to the node's files in this boot.
     let effects = now.view.effects(node, now.life(node));
     let removed =
         effects.iter().filter(|effect| effect.kind == EffectKind::Removed).filter_map(changed_record);

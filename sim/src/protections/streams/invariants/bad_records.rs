@@ -4,8 +4,6 @@
 //!
 //! An *open* is the reading of the store at boot. A record is *bad* if the node could not restore it at boot.
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//!
-//! `now.transaction()` is a dense index for the current event's transaction.
 
 use super::available::UNAVAILABLE;
 use super::prelude::*;
@@ -26,11 +24,14 @@ pub type BadRecords = PerNode<Node>;
 
 /// Checks that the records which were bad at the previous open still are.
 fn check_still_bad(node: NodeId, now: &Now<'_>, findings: &mut Found) {
-    let Some((since, previously_bad)) = now.store(node).and_then(|store| store.open.previous.as_ref()) else {
+    let Some((previous_boot, previously_bad)) =
+        now.store(node).and_then(|store| store.open.previous.as_ref())
+    else {
         return;
     };
     for (record, bad) in previously_bad {
-        let subject = Subject { node, record: *record, since: *since };
+        let subject = Subject { node, record: *record, since: *previous_boot };
+        // A record that may have healed counts as skipped. `checked_if` returns its argument.
         if now.bad_record(node, *record).is_some() {
             findings.checked();
         } else if findings.checked_if(!may_have_healed(subject, bad, now)) {
@@ -50,15 +51,16 @@ fn check_still_bad(node: NodeId, now: &Now<'_>, findings: &mut Found) {
 /// Whether the record was merely unreadable, or a later fault has changed it or its marker.
 fn may_have_healed(subject: Subject, bad: &BadRecord, now: &Now<'_>) -> bool {
     let damage = bad.damage.as_ref();
-    let files = [FileId::Record(subject.record), FileId::Marker(subject.record)];
-    let mut effects =
-        files.into_iter().flat_map(|file| now.view.effects_on(subject.node, file, subject.since));
     if damage.is_some_and(|damage| damage.kind == EffectKind::Unreadable) {
         return true;
     }
+    let files = [FileId::Record(subject.record), FileId::Marker(subject.record)];
+    let mut effects =
+        files.into_iter().flat_map(|file| now.view.effects_on(subject.node, file, subject.since));
     effects.any(|effect| {
         let changed_file = !matches!(effect.kind, EffectKind::Failed(_));
-        // Effects are numbered in the order in which they happened.
+        // An effect is what one fault did to a file. Effects are numbered in the order in which they
+        // happened.
         changed_file && damage.is_none_or(|damage| effect.number > damage.number)
     })
 }
@@ -134,7 +136,7 @@ impl Monitor for BadRecords {
                     findings,
                 );
             }
-            // Any other reservation cannot violate the rule.
+            // A reservation can violate the rule only if it is refused as unavailable or a record is bad.
             Event::Seen(Observed::ReserveAnswered { message, node, refusal, .. })
                 if *refusal == Some(UNAVAILABLE)
                     || now.store(*node).is_some_and(|store| !store.bad.is_empty()) =>

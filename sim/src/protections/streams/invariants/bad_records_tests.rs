@@ -155,6 +155,7 @@ fn a_store_is_read_by_its_open_and_never_again() {
             injected: false,
         }));
     };
+    // Only the second read is a violation, because the node is ready by then.
     read(&mut ledger);
     ledger.restarted(RECEIVER);
     read(&mut ledger);

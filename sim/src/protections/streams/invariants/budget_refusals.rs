@@ -5,8 +5,8 @@
 
 use super::prelude::*;
 
-/// The most that a record's file holds besides its value.
-const MAX_FRAME_BYTES: u64 = 404;
+/// The most bytes that a record's file holds besides its value.
+const MAX_FILE_OVERHEAD_BYTES: u64 = 404;
 
 /// What is needed to judge the next failed batch of one incarnation.
 #[derive(Default)]
@@ -27,10 +27,13 @@ impl BudgetRefusals {
         self.writes.extend(records.iter().filter_map(|&(record, length)| Some((record, length?))));
     }
 
+    /// Checks that the failed batch may have exceeded the budget.
+    ///
     /// An error describes the violation, as the rest of a sentence that starts with the node's name.
     pub(super) fn batch_failed(&self, node: NodeId, now: &Now<'_>) -> Result<(), String> {
         // After an error or damage, the files no longer show how much the store believes that it holds.
-        if self.had_disk_error || !now.view.effects(node, now.life(node)).is_empty() {
+        let has_fault_changed_files = || !now.view.effects(node, now.life(node)).is_empty();
+        if self.had_disk_error || has_fault_changed_files() {
             return Ok(());
         }
         let Some(budget_bytes) = now.budget.bytes(node) else { return Ok(()) };
@@ -40,7 +43,7 @@ impl BudgetRefusals {
             // The new value replaces an old one, or needs a new file.
             match now.view.visible_image(node, record) {
                 RecordImage::Whole { value, .. } => required_bytes -= value.len() as u64,
-                RecordImage::Absent | RecordImage::Torn => required_bytes += MAX_FRAME_BYTES,
+                RecordImage::Absent | RecordImage::Torn => required_bytes += MAX_FILE_OVERHEAD_BYTES,
             }
         }
         if required_bytes <= budget_bytes {
@@ -79,6 +82,9 @@ mod tests {
     #[test]
     fn a_batch_that_fits_the_budget_may_not_fail_on_a_healthy_disk() {
         assert_eq!(after_failed_batch(99), Vec::<String>::new());
-        assert!(after_failed_batch(100 + MAX_FRAME_BYTES)[0].contains("needs at most 10000 of 10000 bytes"));
+        assert!(
+            after_failed_batch(100 + MAX_FILE_OVERHEAD_BYTES)[0]
+                .contains("needs at most 10000 of 10000 bytes")
+        );
     }
 }

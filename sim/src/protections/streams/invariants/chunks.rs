@@ -25,6 +25,7 @@ fn exceeded_limit(node: NodeId, cost_bytes: u64, pending: u32, plan: &Plan) -> O
     }
     // The limit on incomplete messages applies per peer.
     let links_of_node = plan.links.iter().filter(|link| [link.a, link.b].contains(&node)).count();
+    // On a ring, every other member can be a peer.
     let peers = if plan.ring.is_some() { plan.nodes.len() - 1 } else { links_of_node } as u64;
     let max_pending = u64::from(pending_messages) * peers;
     if u64::from(pending) > max_pending {
@@ -66,6 +67,7 @@ impl Monitor for Chunks {
                     || verdict == VerdictKind::Redelivered
                     || now.lifespans.is_past(node, spent(&transaction));
                 let previous_dispatch = self.dispatched.insert((message, node), (life, time));
+                // `checked_if` counts the repeat as checked or skipped, and returns its argument.
                 if let Some((earlier_life, earlier_time)) = previous_dispatch
                     && findings.checked_if(earlier_life == life && !is_excused)
                 {
@@ -82,7 +84,9 @@ impl Monitor for Chunks {
                 node, event: LinkEvent::Chunk { cost_bytes, pending, .. }, ..
             }) => {
                 findings.checked();
-                findings.violation(node, exceeded_limit(node, cost_bytes, pending, &now.plan));
+                if let Some(description) = exceeded_limit(node, cost_bytes, pending, &now.plan) {
+                    findings.violation(node, description);
+                }
             }
             _ => {}
         }

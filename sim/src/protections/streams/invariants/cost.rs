@@ -32,7 +32,7 @@ struct Gathering {
     /// When it got its first record.
     first_record_at: Option<SimTime>,
     records: FxHashSet<RecordName>,
-    /// Includes transitions that wait only for the batch in flight.
+    /// The number of transitions, including those that wait only for the batch in flight.
     transitions: u32,
 }
 
@@ -53,7 +53,8 @@ pub struct NodeCost {
     is_flushed: bool,
     /// One more than the highest number of a completed disk operation.
     next_operation: u64,
-    /// The operations below this number are those that the latest batch must start together.
+    /// The latest batch must create its first files concurrently, so all its operations below this number
+    /// must be creates.
     concurrent_until: u64,
     /// When the latest disk operation completed.
     last_disk_answer_at: SimTime,
@@ -82,6 +83,7 @@ impl NodeCost {
             }
             EngineEvent::Transition { record, staged, decision, .. } => {
                 self.gathering.transitions += 1;
+                // `staged` is set if the transition writes its record.
                 if staged.is_some() {
                     self.stage(record, at);
                     if changes_nothing(decision) {

@@ -8,8 +8,6 @@
 //! The counters cannot be read if the node crashes while a transition holds its lock.
 //!
 //! A *take* is the call with which the application removes mail from custody.
-//!
-//! `now.transaction()` is a dense index for the current event's transaction.
 
 use super::available::{CAPACITY, SPENT, UNAVAILABLE};
 use super::prelude::*;
@@ -95,7 +93,7 @@ impl Node {
         let admissions =
             |result| Class::ALL.into_iter().map(|class| returned(result, Some(class))).sum::<u64>();
         let unavailable = admissions(UNAVAILABLE) + other_results(UNAVAILABLE);
-        let EngineCounters { stream_capacity_exceeded: refused, custody, quota, .. } = counted;
+        let EngineCounters { stream_capacity_exceeded: no_room, custody, quota, .. } = counted;
         // Each row has a counter's name, its value, the number of returned results, and the allowed excess.
         let rows = [
             ("replay", counted.replay, admissions("replay"), pending),
@@ -103,8 +101,8 @@ impl Node {
             ("stale", counted.stale, admissions("stale"), pending),
             ("spent", counted.spent, admissions(SPENT), pending),
             ("unavailable-stream", counted.unavailable_stream, unavailable, UNBOUNDED),
-            ("stream-capacity-exceeded", refused.of_receivers(), admissions(CAPACITY), pending),
-            ("sender-table-full", refused.sender_table, other_results(CAPACITY), UNBOUNDED),
+            ("stream-capacity-exceeded", no_room.of_receivers(), admissions(CAPACITY), pending),
+            ("sender-table-full", no_room.sender_table, other_results(CAPACITY), UNBOUNDED),
             ("sequence-exhausted", counted.sequence_exhausted, other_results(EXHAUSTED), UNBOUNDED),
             ("redelivered", custody.redelivered, admissions("redelivered"), pending),
             ("relay-custody-full", custody.refused_full, admissions(CUSTODY_FULL), pending),
@@ -172,6 +170,7 @@ impl Monitor for Counters {
         match event {
             Event::World(World::Booted { node, .. }) => *self.at(*node) = Node::default(),
             Event::World(World::Died { node, .. }) => self.check_node(*node, now, findings),
+            // All faults have ended, so check every node as at the end of the run.
             Event::World(World::Quiesced) => self.end(now, findings),
             Event::Seen(Observed::Arrived { node, .. }) => self.at(*node).arrived += 1,
             Event::Seen(Observed::Answered { node, transaction, answer, .. }) => {

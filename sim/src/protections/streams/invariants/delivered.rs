@@ -50,7 +50,7 @@ pub struct Delivered {
     /// Nodes with a disk error that has not failed a batch yet. The batch's other operations can take any
     /// time.
     failing_nodes: SortedSet<NodeId>,
-    /// The latest disk error of each node, or the failure that it caused.
+    /// When each node last had a disk error, or reported the failed batch that the error caused.
     rolled_back_at: SortedMap<NodeId, SimTime>,
     /// For each message that failed with a batch, `rolled_back_at` of its node at that time.
     failed_messages: SortedMap<MessageId, SimTime>,
@@ -65,6 +65,7 @@ impl Delivered {
     /// Links each disk error that the engine did not cause itself to the one batch failure that it explains.
     fn track_disk_errors(&mut self, event: &Event<'_>, now: &Now<'_>) {
         let at = now.at;
+        // The first two arms note and forget errors. The others yield a call that has failed with its batch.
         let (node, message) = match *event {
             Event::World(World::DiskAnswered { node, error: Some(error), injected, .. })
                 if injected || error == DiskErrorKind::NoSpace || now.is_store_removed(node, now.view) =>
@@ -111,7 +112,8 @@ impl Delivered {
         let path: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).filter(is_on_path).collect();
         let rejected_ms = rejected_at.as_us().div_ceil(1_000);
         // How far clocks must differ for the rejection to be right.
-        let margin_ms = match reason {
+        let required_skew_ms = match reason {
+            // The limits of reassembly do not depend on clocks.
             "too-many-messages" | "peer-full" | "reassembly-full" => {
                 return plan.config.links.chunks.is_some();
             }
@@ -127,12 +129,12 @@ impl Delivered {
             "from-the-future" | "delegation-not-yet" => CLOCK_TOLERANCE_MS,
             _ => return false,
         };
-        if margin_ms == 0 {
+        if required_skew_ms == 0 {
             return true;
         }
         let is_of_delegation = matches!(reason, "delegation-expired" | "delegation-not-yet");
         let is_explained_by_skew =
-            max_skew_ms(&path, due.sent_at, rejected_at, is_of_delegation, now) >= margin_ms;
+            max_skew_ms(&path, due.sent_at, rejected_at, is_of_delegation, now) >= required_skew_ms;
         if is_explained_by_skew {
             findings.tolerated(EXPIRED_BY_CLOCK);
         }
@@ -239,6 +241,7 @@ impl Monitor for Delivered {
                     findings.skipped();
                 }
             }
+            // The message was sent during the settling time.
             Event::World(World::Intended { .. }) if self.settled_at.is_some() => findings.skipped(),
             Event::Seen(Observed::Unverified { message: Some(message), reason, .. })
                 if self.settled_at.is_some() =>
@@ -274,12 +277,15 @@ impl Monitor for Delivered {
 
     fn end(&mut self, now: &Now<'_>, findings: &mut Found) {
         for due in std::mem::take(&mut self.due) {
+            // `fates` tracks what has become of each message.
             let status = now.fates.ending(due.message);
             let is_lost_to_fault = status == DeliveryStatus::Lost(LossCause::FAILED_BATCH)
                 && (self.over_budget.contains(&due.message) || self.joined_failing_batch(&due));
-            if !findings.checked_if(!is_lost_to_fault) {
+            if is_lost_to_fault {
+                findings.skipped();
                 continue;
             }
+            findings.checked();
             let cause_id = match status {
                 DeliveryStatus::NotIntended | DeliveryStatus::Dispatched => continue,
                 DeliveryStatus::Held => STILL_HELD,

@@ -14,7 +14,7 @@ use crate::invariants::Deviation;
 /// Sequences were signed twice, or transactions dispatched twice, because of a second runtime or a restored
 /// backup.
 pub const TWO_ALLOCATORS: &str = "forks-by-two-allocators";
-// The table below explains these ids.
+// The `deviations!` table below explains these ids.
 pub(super) const ROLLED_BACK: &str = "rolled-back-by-lying-flush";
 pub(super) const DAMAGED_RECORD: &str = "damaged-record";
 pub(super) const UNREADABLE_RECORD: &str = "unreadable-record";

@@ -9,9 +9,6 @@
 //! An *effect* is the simulator's note of what a fault did to a file. It is *unavoidable* if even a correct
 //! engine loses data to it. An *image* is one version of a record's file. A *second runtime* is another node
 //! that runs with the same account and a copy of the disk.
-//!
-//! `now.numbers.stream()` is a dense index for the current event's stream. `now.numbers.of_name` finds a
-//! record's index, if an event has named its stream.
 
 use super::deviations::{
     CHANGED_EXTERNALLY, CLEARED_RECEIVER, CLEARED_SENDER, DAMAGED_RECORD, ROLLED_BACK, STORE_REMOVED,
@@ -58,6 +55,7 @@ pub(super) fn rolled_back_or_cleared(
 /// Excuses the reuse of a sequence, if a second runtime signs in the stream or a lease that covered the
 /// sequence was lost. Also returns the sender's record as the subject, if a node has signed in the stream.
 pub(super) fn reused_sequence(sent: &Transaction, since: Life, now: &Now<'_>) -> (Option<Subject>, Excuse) {
+    // The stream of the current event, which is that of `sent`.
     let stream = now.numbers.stream();
     let record = record_name_of(Table::Sender, &sent.stream);
     let subject = now.signers.first_signer(stream).map(|node| Subject { node, record, since });
@@ -75,6 +73,7 @@ pub(super) fn marker_or_record_changed(subject: Subject, now: &Now<'_>, first_li
     let files = [FileId::Record(subject.record), FileId::Marker(subject.record)];
     let effects = files.into_iter().flat_map(|file| now.view.effects_on(subject.node, file, subject.since));
     let is_created_or_removed = |effect: &Effect| {
+        // `lost` is the file before the fault, and `left` the file after it.
         let was_absent = effect.lost.record() == RecordImage::Absent;
         let is_absent = effect.left.record() == RecordImage::Absent;
         effect.cause.is_unavoidable() && effect.life >= first_life && was_absent != is_absent
@@ -114,6 +113,7 @@ fn deviation_for(effect: &Effect, node: NodeId, now: &Now<'_>) -> &'static str {
 
 /// The deviation for a record that an operator has cleared.
 fn clearing_deviation(subject: Subject, now: &Now<'_>) -> &'static str {
+    // The record's table is known only if an event has named its stream.
     let record = now.numbers.of_name(subject.node, subject.record);
     match record.map(|record| now.numbers.identity(record)) {
         Some((Table::Sender, _)) => CLEARED_SENDER,

@@ -10,7 +10,7 @@
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 //!
-//! `now.record()` and `now.transaction()` are dense indices for the current event's record and transaction.
+//! `now.record()` and `now.transaction()` identify the current event's record and transaction.
 
 use super::excuses;
 use super::prelude::*;
@@ -22,7 +22,8 @@ use crate::sorted::{SortedMap, SortedSet};
 pub struct Honest {
     /// Whether the first arrival of a transaction at its destination was the honest one.
     first_was_honest: DenseMap<TransactionNumber, Option<bool>>,
-    /// The highest sequence of a stream whose first arrival at its destination was not the honest one.
+    /// For each stream, the highest sequence that first reached its destination in an arrival that was
+    /// not honest, such as a retransmission.
     highest_out_of_lane: DenseMap<RecordNumber, Option<u64>>,
     /// The streams that the plan sends over more than one route.
     multi_route_streams: SortedSet<StreamEndpoints>,
@@ -70,6 +71,7 @@ impl Monitor for Honest {
                 let distance = highest.and_then(|highest| highest.checked_sub(transaction.sequence.0));
                 let is_below_window = distance.is_some_and(|distance| distance >= WINDOW_SLOTS);
                 let is_overtaken = *verdict == VerdictKind::Stale && is_below_window;
+                // `checked_if` counts the case as checked or skipped, and returns its argument.
                 if is_first && findings.checked_if(!is_multi_route && !is_overtaken) {
                     let name = now.names.transaction(transaction);
                     let verdict = verdict.id();

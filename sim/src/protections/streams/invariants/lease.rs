@@ -1,13 +1,13 @@
 //! `streams/lease`: a sender exposes a transaction only if its durable record covers the sequence. A lease
 //! covers 64 sequences by default, and a crash skips at most one lease.
 //!
-//! A second runtime continues from the state of the first, as if after a crash.
+//! A transaction is *exposed* once it is signed and leaves its sender. At that moment, the monitor reads
+//! every version of the record that a power failure could leave: its *surviving images*.
 //!
-//! A transaction is *exposed* once it is signed and leaves its sender. The *surviving images* of a record are
-//! the versions of its file that a power failure could leave. A *second runtime* is another node that runs
-//! with the same account and a copy of the disk.
+//! A *second runtime* is another node that runs with the same account and a copy of the disk. It continues
+//! from the state of the original, as if after a crash.
 //!
-//! `now.numbers.stream()` and `now.record()` are dense indices for the current event's stream and record.
+//! `now.numbers.stream()` and `now.record()` identify the current event's stream and record.
 
 use super::excuses;
 use super::prelude::*;
@@ -76,6 +76,7 @@ impl Lease {
         if *durable_end >= sequence {
             return;
         }
+        // Only faults since the boot that reserved this sequence can excuse the missing lease.
         let subject = Subject { node, record, since: now.signers.reserved_in };
         let excuse = excuses::lost_evidence(subject, now, |image| lease_in(image) >= sequence);
         let reserved =
@@ -125,6 +126,8 @@ impl Lease {
         let EngineEvent::Transition { stream, decision, staged, .. } = event else { return None };
         let Decision::Reserved { first, last, lease } = *decision else { return None };
         let [first, last, lease] = [first.0, last.0, lease.0];
+        // `first..=last` were handed out, and `lease` is the last sequence that the lease covers. `staged` is
+        // the batch that will write a new lease, if one is needed.
         let wrote = staged.is_some();
         let period = Some(Period { life, failed_batches: self.nodes.at(node).failed_batches });
         let state = self.reservations.entry((node, now.numbers.stream())).or_default();
@@ -188,7 +191,9 @@ impl Monitor for Lease {
             }
             _ => return,
         };
-        findings.violation(node, mistake.map(|mistake| format!("{node} {mistake}")));
+        if let Some(mistake) = mistake {
+            findings.violation(node, format!("{node} {mistake}"));
+        }
     }
 }
 

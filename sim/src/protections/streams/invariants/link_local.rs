@@ -6,9 +6,8 @@
 //! peer, and the connection is still open.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! A *digest word* is the first 64 bits of a digest.
 //!
-//! `now.record()` and `now.transaction()` are dense indices for the current event's record and transaction.
+//! `now.record()` and `now.transaction()` identify the current event's record and transaction.
 
 use super::prelude::*;
 use super::verdict::{Mismatch, WindowModel};
@@ -27,11 +26,13 @@ impl Monitor for LinkLocal {
     reads!(Seen { Arrived Answered Dispatched });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
+        // `link` is set only for link-local traffic.
         let Some(connection) = now.link else { return };
         match event {
             Event::Seen(Observed::Arrived { life, transaction, passage, .. }) => {
                 let window = self.windows.entry((now.record(), connection));
                 let window = window.or_insert_with(|| WindowModel::in_memory(*life));
+                // The reference window keeps only the first 64 bits (the word) of each digest.
                 window.push_in_memory(transaction.sequence.0, DigestKey::word(&transaction.digest), *passage);
             }
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) => {

@@ -5,21 +5,15 @@
 //! the window's verdict would be, since a refusal would lose it. A holder's record must show that it admitted
 //! the mail. If a take was started but never answered, the mail may be gone.
 //!
-//! The *holder* admits the mail and asks *carriers* to store it. The destination later admits it from its
-//! inbox, and its application then *takes* it from custody.
-//!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! An *image* is one version of a record's file; the *visible* one is what a read would return. A *digest
-//! word* is the first 64 bits of a digest.
-//!
-//! `now.transaction()` is a dense index for the current event's transaction.
+//! The monitor follows each mail at its carriers. What the destination has done with it comes from the shared
+//! model `now.custody`, which has one [`Delivery`] for each mail that has arrived from the inbox.
 
 use super::excuses;
 use super::prelude::*;
 use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::model::reference_custody::{Delivery, RecordState};
 
-/// The fewest carriers that must be asked to hold a mail: the owner, and a successor if there is one. More
+/// The fewest carriers that must be asked to hold a mail: the holder, and a successor if there is one. More
 /// are asked if more are up.
 const MIN_CARRIERS: usize = 2;
 
@@ -57,9 +51,9 @@ impl Mail {
     ) -> Option<&'static str> {
         let number = now.transaction();
         match step {
-            MailStep::Held { owner, asked, .. } => {
+            MailStep::Held { owner: holder, asked, .. } => {
                 let transaction = *transaction;
-                check_admitted(node, owner, &transaction, now, findings);
+                check_admitted(node, holder, &transaction, now, findings);
                 let available = available_carriers(node, now);
                 let new = HeldMail {
                     destination: node,
@@ -105,12 +99,15 @@ fn check_admitted(
     findings.checked();
     let record = record_name_of(Table::Receiver, &transaction.stream);
     let digest_word = DigestKey::word(&transaction.digest);
+    // A window that has admitted the mail would refuse a copy of it. Windows are compared by the first 64
+    // bits (the word) of each digest.
     let is_admitted = |image: &RecordImage| {
         let verdict = window_in(image).map(|window| window.classify(transaction.sequence.0, digest_word));
         matches!(verdict, Some(VerdictKind::Replay | VerdictKind::Stale))
     };
     if !is_admitted(&now.view.visible_image(holder, record)) {
-        let subject = Subject { node: holder, record, since: Life(0) };
+        let first_boot = Life(0);
+        let subject = Subject { node: holder, record, since: first_boot };
         let name = now.names.transaction(transaction);
         let description = format!("mail {name} for {node} is held, but its holder has not admitted it");
         findings.violation_unless_excused(
@@ -130,8 +127,9 @@ fn check_verdict(node: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'
             let arrived_outside_inbox = now.custody.other_way.get(now.transaction()) == Some(&true);
             let is_record_changed_by_fault = delivery.memory != RecordState::Kept;
             let is_spent = delivery.wall > delivery.spent;
+            let has_take_started = delivery.taking;
             let may_be_out_of_custody =
-                delivery.taking || is_record_changed_by_fault || arrived_outside_inbox || is_spent;
+                has_take_started || is_record_changed_by_fault || arrived_outside_inbox || is_spent;
             (!may_be_out_of_custody).then_some("as a replay, though nobody had taken it")
         }
         VerdictKind::Stale => delivery.is_held(delivery.wall).then_some("as stale, though it was in custody"),

@@ -65,6 +65,7 @@ fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String>
     let mut ledger = Ledger::checking(Mail::ID, plan);
     (0..=2).for_each(|carrier| ledger.restarted(carrier));
     if has_admitted {
+        // The sequence and digest tag are those of `sample_transaction`.
         ledger.view.set_durable(
             SENDER,
             receiver_record(SENDER, RECEIVER),
@@ -110,6 +111,7 @@ fn stored_taken_or_explicably_lost_mail_is_no_violation() {
         &[held(ONE_CARRIER), gone(MailGone::Expired)],
         &[held(THREE_CARRIERS), gone(MailGone::CarrierLost)],
         &[held(THREE_CARRIERS), Delivered(STALE), gone(MailGone::Fetched)],
+        // A replay is legal after a direct copy, or once a take has started.
         &[held(THREE_CARRIERS), ArrivesDirectly, Delivered(REPLAY), gone(MailGone::Fetched)],
         &[held(THREE_CARRIERS), Delivered(FIRST), TAKING, Delivered(REPLAY), gone(MailGone::Fetched)],
         &[held(THREE_CARRIERS), Unanswered, Delivered(REDELIVERED), STORED],

@@ -1,22 +1,22 @@
 //! `store/markers`: after a power failure, every marker has its record, and every record that was followed by
 //! a later durable batch has its marker.
 //!
-//! Later batches are inferred from admissions. If a transaction arrives after a record's result was returned,
-//! and is itself admitted, then a later batch of the same incarnation wrote it, and that batch's directory
-//! flush covered the marker. Each such step advances the node's *epoch*.
+//! A marker is created after its record is durable, so only the next batch's directory flush makes it
+//! durable. The monitor does not see batches, so it infers them from admissions: a transaction that arrives
+//! after an earlier result was returned, and is itself admitted, must have been written by a later batch. A
+//! node's *epoch* counts the successive batches that are proved in this way.
 //!
 //! A record that may have been retired may lack its marker, because the marker is removed first.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 //! An *open* is the reading of the store at boot.
 //!
-//! `now.record()` and `now.transaction()` are dense indices for the current event's record and transaction.
-//! `now.numbers.of_name` finds a record's index, if an event has named its stream.
+//! `now.record()` and `now.transaction()` identify the current event's record and transaction.
 
 use super::excuses;
 use super::prelude::*;
 
-/// The epochs until a record's marker must be durable: that of the next batch.
+/// How many epochs after a record its marker must be durable: one, for the next batch.
 const EPOCHS_TO_MARK: u64 = 1;
 
 /// The epochs until markers must be durable after a disk error: the failing batch, the repairing batch and
@@ -88,6 +88,7 @@ impl Node {
     fn check_after_power_failure(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
         let since_first_boot = Life(0);
         let prefix = format!("after a power failure {node} has");
+        // Every marker must have its record.
         for record in now.view.visible_orphan_markers(node) {
             findings.checked();
             let description =
@@ -100,6 +101,7 @@ impl Node {
                 findings,
             );
         }
+        // Every record must have its marker once a later batch was durable and any disk error is repaired.
         let is_repaired =
             self.last_error_epoch.is_none_or(|error_epoch| self.epoch >= error_epoch + EPOCHS_TO_REPAIR);
         let may_be_retired = |record| now.lifespans.may_be_retired(node, now.numbers.of_name(node, record));
@@ -231,6 +233,7 @@ mod tests {
 
     #[test]
     fn a_record_has_its_marker_once_a_later_batch_was_durable() {
+        // After a disk error, the marker is due only once `EPOCHS_TO_REPAIR` batches have passed.
         for (later_batches, has_disk_error, expected_violations) in
             [(0, false, 0), (1, false, 1), (1, true, 0), (4, true, 1)]
         {

@@ -20,10 +20,13 @@ pub struct NamespaceOnce {
 
 /// The deviation that excuses a second act, if a boot after the first act has read an earlier version of the
 /// counter. Damage is no excuse, since the namespace must detect it.
-fn excuse_for_repeated_epoch(node: NodeId, first_act: Life, now: &Now<'_>) -> Option<&'static str> {
-    let damage = now.view.damage_read(node, Life(first_act.0 + 1));
+fn excuse_for_repeated_epoch(node: NodeId, first_act_boot: Life, now: &Now<'_>) -> Option<&'static str> {
+    // The effects of faults on the files that the node has read in later boots.
+    let next_boot = Life(first_act_boot.0 + 1);
+    let damage = now.view.damage_read(node, next_boot);
     let mut counter_damage = damage.iter().filter(|effect| effect.path.name() == EPOCH_FILE);
-    match counter_damage.rfind(|effect| effect.kind != EffectKind::Unreadable)?.cause {
+    let latest_change = counter_damage.rfind(|effect| effect.kind != EffectKind::Unreadable)?;
+    match latest_change.cause {
         EffectCause::LyingFlush => Some(ROLLED_BACK),
         EffectCause::Backup => Some(TWO_ALLOCATORS),
         _ => None,

@@ -10,10 +10,9 @@
 //! at an admission has passed a stream's spent time, its record may be gone or may have started again.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! A transaction is *exposed* once it is signed and leaves its sender. An *image* is one version of a
-//! record's file. A *digest word* is the first 64 bits of a digest.
+//! It is *exposed* once it is signed and leaves its sender. An *image* is one version of a record's file.
 //!
-//! `now.numbers.stream()` and `now.record()` are dense indices for the current event's stream and record.
+//! `now.numbers.stream()` and `now.record()` identify the current event's stream and record.
 
 use super::excuses;
 use super::prelude::*;
@@ -54,7 +53,8 @@ impl Acknowledged {
             }
             (Some(Stored::Receiver { window, .. }), Self::Receiver { window: acknowledged, spent }) => {
                 let window = ReferenceWindow::read(window);
-                // `taken` lists the sequence and digest word of each transaction that a window has accepted.
+                // `taken` lists each transaction that a window has accepted, as its sequence and the first 64
+                // bits of its digest.
                 let would_dispatch = |(sequence, digest_word): &(u64, u64)| {
                     window.classify(*sequence, *digest_word).dispatches()
                 };
@@ -104,7 +104,7 @@ const fn is_rollback(effect: &Effect) -> bool {
 #[derive(Default)]
 pub struct OldOrNew {
     acknowledged: PerNode<IndexMap<RecordNumber, (StreamNumber, Acknowledged), FxBuildHasher>>,
-    /// The digest words of the transactions whose batches failed.
+    /// The digest words (first 64 bits) of the transactions whose batches failed.
     failed_digests: FxHashSet<u64>,
 }
 
@@ -115,7 +115,8 @@ impl OldOrNew {
         let acknowledged = self.acknowledged.at(node).entry(now.record());
         let (_, acknowledged) = acknowledged.or_insert_with(|| (now.numbers.stream(), empty()));
         if let Acknowledged::Receiver { window, spent: acknowledged_until } = acknowledged {
-            if now.lifespans.latest(node) > *acknowledged_until {
+            let highest_clock = now.lifespans.latest(node);
+            if highest_clock > *acknowledged_until {
                 // Everything acknowledged so far is spent, so the stream may have started again.
                 **window = ReferenceWindow::default();
             }
@@ -163,6 +164,7 @@ impl OldOrNew {
                     description,
                 );
             } else if let Some(Stored::Receiver { window, .. }) = decoded {
+                // The record is sound. Count the transactions that it holds although their batch failed.
                 let window = ReferenceWindow::read(&window);
                 for (_, digest_word) in window.taken() {
                     if self.failed_digests.remove(&digest_word) {
@@ -191,11 +193,14 @@ impl Monitor for OldOrNew {
             Event::Seen(Observed::Answered { node, transaction, answer, .. }) => match answer {
                 Answer::Verdict(verdict) if verdict.dispatches() || *verdict == VerdictKind::Replay => {
                     self.note_received(*node, transaction, now);
+                    // The transaction is acknowledged now, so an earlier failure no longer matters.
                     if !self.failed_digests.is_empty() {
                         self.failed_digests.remove(&DigestKey::word(&transaction.digest));
                     }
                 }
-                Answer::FailedBatch => _ = self.failed_digests.insert(DigestKey::word(&transaction.digest)),
+                Answer::FailedBatch => {
+                    self.failed_digests.insert(DigestKey::word(&transaction.digest));
+                }
                 _ => {}
             },
             Event::World(World::Booted { node, life, .. }) if life.0 > 0 => {

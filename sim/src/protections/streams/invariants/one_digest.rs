@@ -3,7 +3,7 @@
 //!
 //! A transaction is *exposed* once it is signed and leaves its sender.
 //!
-//! `now.numbers.stream()` is a dense index for the current event's stream.
+//! `now.numbers.stream()` identifies the current event's stream.
 
 use super::excuses;
 use super::prelude::*;
@@ -32,6 +32,7 @@ impl Monitor for OneDigest {
         let Event::Seen(Observed::Exposed { node, transaction, .. }) = event else { return };
         let sequence = transaction.sequence.0;
         let digest = DigestKey::of(&transaction.digest);
+        // The shared model `signers` knows which boot reserved the current transaction's sequence.
         let new = Exposure { sequence, digest, at: now.at, reserved_in: now.signers.reserved_in };
         let exposed = self.exposed.at(now.numbers.stream());
         findings.checked();

@@ -105,6 +105,7 @@ fn sees_every_origin(class: Class, plan: &Plan) -> bool {
         || plan.config.links.namespace.is_none_or(|namespace| !namespace.delegates_message_limit)
 }
 
+/// The node's monotonic clock, or the simulated time if the view has none.
 fn monotonic_ns(node: NodeId, now: &Now<'_>) -> u64 {
     now.view.monotonic_clock(node, now.at).map_or(now.at.0, |clock| clock.0)
 }
@@ -149,7 +150,9 @@ impl Monitor for OriginRate {
                 if now.plan.config.quota.is_some() {
                     findings.checked();
                 }
-                findings.violation(*node, self.check_dispatch(*node, &transaction.stream, now));
+                if let Some(description) = self.check_dispatch(*node, &transaction.stream, now) {
+                    findings.violation(*node, description);
+                }
             }
             Event::Seen(Observed::Answered { node, transaction, answer, .. }) if !answer.dispatches() => {
                 if let Answer::Refused(reason) = answer {
@@ -163,7 +166,9 @@ impl Monitor for OriginRate {
                         "byte-rate-exhausted" => findings.skipped(),
                         _ => {}
                     }
-                    findings.violation(*node, self.check_refusal(*node, &transaction.stream, reason, now));
+                    if let Some(description) = self.check_refusal(*node, &transaction.stream, reason, now) {
+                        findings.violation(*node, description);
+                    }
                 }
                 // Replays, forks, stale transactions and refusals are not charged, and a failed batch refunds
                 // its charges.
@@ -241,6 +246,7 @@ mod tests {
             ledger.answered(RECEIVER, &last, RETRANSMITTED, Answer::Refused(reason));
             ledger.finish().len()
         };
+        // The burst is two messages, and the quota's table has room for one origin.
         let limits = Some(LIMITS);
         assert_eq!(violations_after_refusal(limits, &[SENDER], 2, "message-rate-exhausted"), 1);
         assert_eq!(violations_after_refusal(limits, &[SENDER], 3, "message-rate-exhausted"), 0);

@@ -10,7 +10,7 @@ use crate::protections::streams::model::reference_quota::DueCharge;
 use groundhog_engine::streams::events::Decision;
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 
-/// Whether each node's current admission has asked its quota.
+/// The monitor. Its state is one flag per node: whether the current admission has been charged.
 pub type QuotaCharges = PerNode<bool>;
 
 /// Describes how the reported charge differs from the one that is due, if it does.
@@ -69,7 +69,9 @@ impl Monitor for QuotaCharges {
             _ => return,
         };
         findings.checked();
-        findings.violation(node, mistake.map(|mistake| format!("{node} {mistake}")));
+        if let Some(mistake) = mistake {
+            findings.violation(node, format!("{node} {mistake}"));
+        }
     }
 }
 

@@ -40,6 +40,7 @@ fn min_transit_for_miss_ns(frame: &Frame, now: &Now<'_>) -> u64 {
     let sender = now.view.clock_span(frame.from, since, now.at);
     let receiver = now.view.clock_span(frame.to, since, now.at);
     // A fast receiver shortens the retention in true time. A slow or paused sender lengthens the lease.
+    // The larger drift is doubled and applied to both clocks, so the result is a lower bound.
     let worst_ppm = 2 * u128::from(sender.slow_ppm.max(receiver.fast_ppm));
     let shortest_retention_ns = u128::from(RETENTION_NS) * MILLION / (MILLION + worst_ppm);
     let longest_lease_ns =

@@ -34,7 +34,8 @@ impl Monitor for RefusalEnds {
         let shares_fit = u64::from(now.plan.config.stream_capacity) >= sum_of_shares(&now.limits);
         let is_below_share = max_unspent < u64::from(share);
         let is_decidable = shares_fit && !(is_below_share && now.bad_records_crowd_shares(*node));
-        if findings.checked_if(is_decidable) && is_below_share {
+        findings.checked_if(is_decidable);
+        if is_decidable && is_below_share {
             let description = format!(
                 "{node} refused a new stream through {introducer}, which had at most {max_unspent} unexpired streams; its {share_name} is {share}"
             );
@@ -94,6 +95,7 @@ mod tests {
 
     #[test]
     fn an_advance_answered_before_the_first_admission_extends_the_stream() {
+        // The later refusal is justified only if the second transaction was admitted and extended the stream.
         for (answer_order, second_verdict, expected_violations) in [
             ([0, 1], VerdictKind::Advance, 0),
             ([1, 0], VerdictKind::Advance, 0),
@@ -204,6 +206,7 @@ mod tests {
 
     #[test]
     fn a_refusal_is_skipped_after_the_clock_was_set_back() {
+        // The stream is charged at 1 ms, and the refusal follows at 0 ms.
         assert_eq!(violations_after_refusal_at(0, 1), 0);
     }
 }

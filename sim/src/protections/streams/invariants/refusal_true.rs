@@ -7,7 +7,7 @@
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 //! The *surviving images* of a record are the versions of its file that a power failure could leave.
 //!
-//! `now.record()` and `now.transaction()` are dense indices for the current event's record and transaction.
+//! `now.record()` and `now.transaction()` identify the current event's record and transaction.
 
 use super::excuses;
 use super::prelude::*;
@@ -46,6 +46,7 @@ impl Monitor for RefusalTrue {
         let current_spent = || now.lifespans.of(now.record());
         let needed_until = spent_at_arrival.max(replay_spent).or_else(current_spent);
         let may_be_retired = needed_until.is_some_and(|spent| now.lifespans.is_past(*node, spent));
+        // A retired record justifies nothing, so that case is skipped. `checked_if` returns its argument.
         if findings.checked_if(!may_be_retired) {
             let subject = Subject::in_current_boot(*node, *record, now);
             let excuse =
@@ -86,6 +87,7 @@ mod tests {
     fn a_retired_record_need_not_justify_a_refusal() {
         let sent = short_lived(SENDER, RECEIVER, 7);
         let fork = Transaction { digest: [8; 32], expires: WallMs(90_000), ..sent };
+        // The record is gone. That is legal only if the clock has passed a spent time that is known.
         for (clock_ms, was_admitted, is_violation) in [
             (SHORT_LIVED_SPENT_MS, true, true),
             (SHORT_LIVED_SPENT_MS + 1, true, false),

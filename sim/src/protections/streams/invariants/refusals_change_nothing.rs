@@ -4,10 +4,8 @@
 //! or every arrival of its stream was refused.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! An *image* is one version of a record's file; the *visible* one is what a read would return. A *digest
-//! word* is the first 64 bits of a digest.
 //!
-//! `now.numbers.stream()` and `now.record()` are dense indices for the current event's stream and record.
+//! `now.numbers.stream()` and `now.record()` identify the current event's stream and record.
 
 use super::prelude::*;
 
@@ -28,12 +26,18 @@ impl RefusalsChangeNothing {
         findings: &mut Found,
     ) -> Option<&'static str> {
         let name = now.numbers.name(now.record());
+        // What a read of the record's file would return now.
         let image = now.view.visible_image(node, name);
-        // A damaged or misfiled file shows nothing about this stream.
-        if image == RecordImage::Absent || !is_in_place(name, &image) {
-            findings.checked_if(image == RecordImage::Absent);
+        if image == RecordImage::Absent {
+            findings.checked();
             return None;
         }
+        // A damaged or misfiled file shows nothing about this stream.
+        if !is_in_place(name, &image) {
+            findings.skipped();
+            return None;
+        }
+        // The model identifies a transaction by the first 64 bits of its digest.
         let digest_word = DigestKey::word(&transaction.digest);
         let were_all_refused = *self.unrefused_arrivals.at(now.numbers.stream()) == 0;
         let is_only_arrival = now.arrivals(digest_word) == 1;

@@ -5,8 +5,6 @@
 //! search requests whose route ends there.
 //!
 //! A *search request* is a lookup that is routed around the ring to the node responsible for a key.
-//!
-//! `now.numbers.of_name` finds a record's index, if an event has named its stream.
 
 use super::prelude::*;
 use crate::protections::streams::{Accounts, Route};
@@ -50,8 +48,10 @@ impl RelayUnchanged {
             };
             let belongs_to_another =
                 now.names.node(owner).is_some_and(|owner| owner != self.accounts.of(node));
-            // If an event has named the record at this node, the stream's route ended here.
-            if belongs_to_another && now.numbers.of_name(node, record).is_none() {
+            // The model numbers a record once an event at this node names it, which means that the stream's
+            // route ended here.
+            let has_ended_here = || now.numbers.of_name(node, record).is_some();
+            if belongs_to_another && !has_ended_here() {
                 let stream = now.names.stream(stored.key());
                 findings.violation(node, format!("{node} has a record of {stream}, which it only relayed"));
             }
@@ -90,6 +90,7 @@ impl Monitor for RelayUnchanged {
             Event::Seen(Observed::Dispatched { node, transaction, .. }) => {
                 self.check_dispatch(*node, transaction, now, findings);
             }
+            // `life` counts boots from 0, so this is a restart.
             Event::World(World::Booted { node, life, .. }) if life.0 > 0 && self.relays.contains(node) => {
                 self.check_store(*node, now, findings);
             }

@@ -43,12 +43,14 @@ impl Release {
             // The file could be absent or incomplete.
             None => !is_removed_later,
         };
-        match (self.surviving_generations.iter().find(is_too_old), self.surviving_generations.is_empty()) {
-            (None, false) => None,
-            (Some(Some(generation)), _) => Some(format!("roll it back to batch {generation}")),
-            // An empty list would be a bug in the view, since even an absent record is a state. It is
-            // reported as a loss.
-            (Some(None), _) | (None, true) => Some(String::from("lose it")),
+        // An empty list would be a bug in the view, since even an absent record is a state. It is reported as
+        // a loss.
+        if self.surviving_generations.is_empty() {
+            return Some(String::from("lose it"));
+        }
+        match self.surviving_generations.iter().find(is_too_old)? {
+            Some(generation) => Some(format!("roll it back to batch {generation}")),
+            None => Some(String::from("lose it")),
         }
     }
 }
@@ -75,6 +77,7 @@ impl Monitor for Release {
                     );
                     let subject = Subject::in_current_boot(node, *record, now);
                     let is_removed = self.is_removed(node, *record, batch.0);
+                    // A fault excuses this if it destroyed a version that was recent enough.
                     let excuse = excuses::lost_evidence(subject, now, |image| match image {
                         RecordImage::Whole { generation, .. } => *generation >= batch.0,
                         RecordImage::Absent => is_removed,

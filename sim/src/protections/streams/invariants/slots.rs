@@ -28,6 +28,7 @@ pub struct Slots;
 /// Describes the first limit that the certainly charged streams exceed, if any.
 fn exceeded_limit(slots: &ReferenceSlots, limits: &SlotLimits, capacity: u64) -> Option<String> {
     let SlotLimits { pool, inbox, self_share, .. } = *limits;
+    // A lower bound on the streams charged to each introducer.
     let certain_charges = slots.surely();
     let charged_to = |introducer| certain_charges.get(&introducer).copied().unwrap_or(0);
     let above_floor = |(introducer, charged): (&Introducer, &u64)| {
@@ -56,10 +57,13 @@ fn check_refusal(
     now: &Now<'_>,
     findings: &mut Found,
 ) -> Option<String> {
-    let RefusedNew { introducer, most: max_streams, own: started_by_connection, moved, .. } = *refused;
+    let RefusedNew {
+        introducer, most: max_streams, own: started_by_connection, moved: moved_streams, ..
+    } = *refused;
     let limits = &now.limits;
     let capacity = u64::from(now.plan.config.stream_capacity);
     let floor = u64::from(limits.floor);
+    // The slot may be at its floor, although its current connection has not used the floor itself.
     if is_honest && started_by_connection < floor && max_streams >= floor {
         findings.tolerated(NEWCOMER);
     }
@@ -70,6 +74,7 @@ fn check_refusal(
             "refused a new stream through {introducer}, which had at most {max_streams} streams; its floor guarantees {floor}"
         ))
     } else {
+        // `Some` if the introducer was certainly below its fair share while the pool had room.
         let usage = slots.refused_within_claim(refused, limits, capacity);
         usage.map(|usage| format!("refused a new stream through {usage}"))
     };
@@ -77,7 +82,7 @@ fn check_refusal(
     let is_crowded_out = mistake.is_some() && now.bad_records_crowd_shares(node);
     // A smaller table may refuse first, and a stream that moved to another introducer makes the charges
     // uncertain.
-    findings.checked_if(shares_fit && moved == 0 && !is_crowded_out);
+    findings.checked_if(shares_fit && moved_streams == 0 && !is_crowded_out);
     if is_crowded_out { None } else { mistake }
 }
 
@@ -91,6 +96,7 @@ impl Monitor for Slots {
         let Some(slots) = now.slots.get(*node) else { return };
         let slot_finding = now.told;
         let mistake = match (slot_finding, event) {
+            // A new connection was not given the least used free slot.
             (Some(SlotFinding::OnDirtySlot { slot, charged, cleaner: emptier_slot }), _) => {
                 findings.checked();
                 let other = match emptier_slot {
@@ -99,6 +105,7 @@ impl Monitor for Slots {
                 };
                 Some(format!("put a connection on {slot}, which uses {charged} of its floor, though {other}"))
             }
+            // A stream was admitted beyond its slot's fair share.
             (Some(SlotFinding::BegunBeyond(exhausted_share)), _) => {
                 findings.checked();
                 Some(format!("admitted a new stream through {exhausted_share}"))

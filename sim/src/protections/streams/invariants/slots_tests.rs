@@ -57,6 +57,7 @@ fn a_slot_is_not_refused_while_its_floor_or_the_pool_has_room() {
     for (own_streams, expected_violations) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 0)] {
         let mut ledger = ledger();
         (0..own_streams).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(0))));
+        // Slot 1 fills only its floor, and so leaves the pool to slot 0.
         (5..7).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(1))));
         refused(&mut ledger, 7, Introducer::Slot(slot(0)));
         assert_eq!(ledger.finish().len(), expected_violations, "{own_streams} streams of its own");
@@ -71,30 +72,10 @@ fn unspent_streams_may_not_exceed_a_share_or_the_pool() {
         ledger.finish().len()
     };
     let through_slot = |index| Introducer::Slot(slot(index));
-    assert_eq!(
-        violations(&[
-            through_slot(0),
-            through_slot(0),
-            through_slot(0),
-            through_slot(0),
-            through_slot(1),
-            through_slot(1)
-        ]),
-        0
-    );
-    assert_eq!(
-        violations(&[
-            through_slot(0),
-            through_slot(0),
-            through_slot(0),
-            through_slot(0),
-            through_slot(1),
-            through_slot(1),
-            through_slot(1)
-        ]),
-        1,
-        "the pool has two"
-    );
+    // Slot 0 uses its floor and the whole pool, so slot 1 may use only its floor.
+    assert_eq!(violations(&[0, 0, 0, 0, 1, 1].map(through_slot)), 0);
+    assert_eq!(violations(&[0, 0, 0, 0, 1, 1, 1].map(through_slot)), 1, "the pool has two");
+    // The node itself and the inbox each have a share of one stream.
     assert_eq!(violations(&[Introducer::Own, Introducer::Inbox]), 0);
     assert_eq!(violations(&[Introducer::Own, Introducer::Own]), 1);
     assert_eq!(violations(&[Introducer::Inbox, Introducer::Inbox]), 1);
@@ -103,6 +84,7 @@ fn unspent_streams_may_not_exceed_a_share_or_the_pool() {
 #[test]
 fn charges_survive_a_restart() {
     let mut ledger = ledger();
+    // Slot 0 takes two streams from the pool before the restart, and slot 1 takes a third after it.
     (0..4).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(0))));
     ledger.restarted(RECEIVER);
     (4..7).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(1))));
@@ -114,7 +96,8 @@ fn a_connection_gets_the_least_used_free_slot() {
     // The slot of each existing stream. Only the streams within a floor count when slots are compared.
     let slot_1_below_floor = &[0, 0, 0, 1][..];
     let slot_1_at_floor = &[0, 0, 0, 1, 1][..];
-    // `slots` lists the slots that successive connections are given.
+    // `slots` lists the slots that successive connections are given. Slot 2 is empty and must come first.
+    // Each connection that passes over a less used slot is one violation.
     for (floor, streams, slots, expected_violations) in [
         (2, slot_1_below_floor, &[2, 1, 0][..], 0),
         (2, slot_1_below_floor, &[2, 0], 1),
@@ -156,7 +139,7 @@ fn a_connection_gets_the_least_used_free_slot() {
 /// violations.
 fn violations_of_next_stream(streams: [u16; 2], pending: u16, answer: Answer) -> usize {
     let mut ledger = ledger_with_pool(4);
-    let mut origins = (10..).step_by(1);
+    let mut origins = 10..;
     for (index, streams) in (0..).zip(streams) {
         for _ in 0..streams {
             admitted(&mut ledger, origins.next().unwrap(), Introducer::Slot(slot(index)));
@@ -173,12 +156,13 @@ fn violations_of_next_stream(streams: [u16; 2], pending: u16, answer: Answer) ->
 #[test]
 fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
     let admission = Answer::Verdict(VerdictKind::First);
+    let none_pending = 0;
     // A slot may use the whole pool of four alone, or half of it if the other is above its floor too.
     for (streams, has_share_left) in
         [([2, 2], true), ([5, 2], true), ([3, 3], true), ([4, 3], false), ([5, 3], false), ([2, 5], true)]
     {
-        let if_admitted = violations_of_next_stream(streams, 0, admission);
-        let if_refused = violations_of_next_stream(streams, 0, Answer::Refused(CAPACITY));
+        let if_admitted = violations_of_next_stream(streams, none_pending, admission);
+        let if_refused = violations_of_next_stream(streams, none_pending, Answer::Refused(CAPACITY));
         assert_eq!(
             (if_admitted, if_refused),
             (usize::from(!has_share_left), usize::from(has_share_left)),
@@ -187,7 +171,7 @@ fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
     }
     let pool_full = [4, 4];
     assert_eq!(
-        violations_of_next_stream(pool_full, 0, Answer::Refused(CAPACITY)),
+        violations_of_next_stream(pool_full, none_pending, Answer::Refused(CAPACITY)),
         0,
         "the pool is full, and the claim taken"
     );
@@ -195,14 +179,18 @@ fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
 
 #[test]
 fn a_pending_arrival_can_justify_a_refusal() {
-    assert_eq!(violations_of_next_stream([4, 2], 0, Answer::Refused(CAPACITY)), 1);
+    // The first slot has half of the pool, and the second is exactly at its floor.
+    let streams = [4, 2];
+    let none_pending = 0;
+    let one_pending = 1;
+    assert_eq!(violations_of_next_stream(streams, none_pending, Answer::Refused(CAPACITY)), 1);
     assert_eq!(
-        violations_of_next_stream([4, 2], 1, Answer::Refused(CAPACITY)),
+        violations_of_next_stream(streams, one_pending, Answer::Refused(CAPACITY)),
         0,
         "the other may be above its floor by now"
     );
     assert_eq!(
-        violations_of_next_stream([4, 2], 1, Answer::Verdict(VerdictKind::First)),
+        violations_of_next_stream(streams, one_pending, Answer::Verdict(VerdictKind::First)),
         0,
         "the other slot may also still be at its floor"
     );

@@ -7,8 +7,6 @@
 //! A *stall* is a period in which new mail is refused because custody is full. The shared custody model keeps
 //! a *delivery* for each mail that has come from the inbox; its `wall` is the node's clock at the latest
 //! attempt to admit it.
-//!
-//! `now.transaction()` is a dense index for the current event's transaction.
 
 use super::prelude::*;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
@@ -70,6 +68,7 @@ impl Monitor for StallEnds {
             let Some(current) = now.custody.get(*node, now.transaction()) else { return };
             findings.checked();
             let held = now.custody.of_node(*node).filter(|delivery| delivery.is_held(current.wall)).count();
+            // Mail that is in custody already needs no further room.
             if !current.is_held(current.wall) && held >= now.plan.tuning.custody_entries.get() {
                 let detail = format!("from its relay inbox, but custody was full with {held} mails");
                 findings.violation(*node, format!("{node} admitted {} {detail}", name()));

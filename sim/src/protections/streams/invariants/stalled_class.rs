@@ -44,6 +44,7 @@ impl StalledClass {
     /// the message.
     fn was_disturbed(&self, sent_at: SimTime, (from, to, _): StreamEndpoints, now: &Now<'_>) -> bool {
         let since = SimTime(sent_at.0.saturating_sub(self.bound_ns));
+        // Whether the node has restarted or was paused.
         let was_stopped = |node| {
             self.ready_at.get(node).is_some_and(|ready_at| *ready_at > since)
                 || now.view.clock_span(node, since, now.at).paused_ns > 0
@@ -51,6 +52,7 @@ impl StalledClass {
         was_stopped(from) || was_stopped(to) || now.view.delayed_until(from, to) > Some(since)
     }
 
+    /// Checks the time since the message was sent against the bound.
     fn check_delay(
         &self,
         message: MessageId,
@@ -58,9 +60,10 @@ impl StalledClass {
         now: &Now<'_>,
         findings: &mut Found,
     ) {
-        if !findings.checked_if(!self.was_disturbed(sent_at, ends, now)) {
-            return;
+        if self.was_disturbed(sent_at, ends, now) {
+            return findings.skipped();
         }
+        findings.checked();
         let waited_ns = now.at.0 - sent_at.0;
         if waited_ns > self.bound_ns {
             let (from, to, class) = ends;
@@ -106,6 +109,7 @@ impl Monitor for StalledClass {
                 self.end(now, findings);
             }
             Event::World(World::Ready { node, .. }) => *self.ready_at.at(*node) = now.at,
+            // Copy 0 is the original, as opposed to a retransmission.
             Event::World(World::FrameSent { message: Some(message), copy: 0, from, to, lane, .. })
                 if !now.stalls.is_empty() =>
             {
@@ -118,6 +122,7 @@ impl Monitor for StalledClass {
                     self.timed.insert(*message, TimedMessage { sent_at: now.at, ends });
                 }
             }
+            // The remaining events matter only for messages that are being timed.
             _ if self.timed.is_empty() => {}
             Event::Seen(Observed::Dispatched { message: Some(message), .. }) => {
                 if let Some(timed) = self.timed.swap_remove(message) {

@@ -4,8 +4,6 @@
 //! An *image* is one version of a record's file; the *visible* one is what a read would return. An *effect*
 //! is the simulator's note of what a fault did to a file. It is *unavoidable* if even a correct engine loses
 //! data to it.
-//!
-//! `now.numbers.of_name` finds a record's index, if an event has named its stream.
 
 use super::excuses;
 use super::prelude::*;
@@ -44,6 +42,7 @@ fn added_by_faults(node: NodeId, now: &Now<'_>) -> StoreUse {
     let mut added = StoreUse::default();
     for (record, _) in now.view.visible_records(node) {
         let effects = now.view.effects_on(node, FileId::Record(record), now.life(node));
+        // `lost` is the file before the fault, and `left` the file after it.
         let is_addition =
             |effect: &&Effect| effect.cause.is_unavoidable() && effect.lost == FileVersion::Absent;
         if let Some(Effect { left: FileVersion::Content(content), .. }) = effects.iter().rfind(is_addition) {
@@ -83,6 +82,7 @@ fn check_kept(node: NodeId, initial_records: &[InitialRecord], now: &Now<'_>, fi
     let visible = now.view.visible_records(node);
     for &InitialRecord { record, can_retire } in initial_records {
         let is_visible = visible.binary_search_by_key(&record, |(name, _)| *name).is_ok();
+        // `of_name` looks up the model's number for the record.
         let may_be_retired = || now.lifespans.may_be_retired(node, now.numbers.of_name(node, record));
         if is_visible || (can_retire && may_be_retired()) {
             continue;

@@ -74,8 +74,9 @@ impl Monitor for TwoBatches {
                 if !matches!(event, Report::Own(EngineEvent::Transition { staged: None, .. })) {
                     findings.checked();
                 }
-                let mistake = self.at(*node).check(event);
-                findings.violation(*node, mistake.map(|mistake| format!("{node} {mistake}")));
+                if let Some(mistake) = self.at(*node).check(event) {
+                    findings.violation(*node, format!("{node} {mistake}"));
+                }
             }
             _ => {}
         }

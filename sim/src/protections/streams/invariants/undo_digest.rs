@@ -96,7 +96,9 @@ impl Monitor for UndoDigest {
                     .iter()
                     .filter_map(changed_record)
                     .any(|record| state.durable_generations.contains_key(&record));
-                if findings.checked_if(expected.is_some() && !is_changed_by_fault) {
+                let is_decidable = expected.is_some() && !is_changed_by_fault;
+                findings.checked_if(is_decidable);
+                if is_decidable {
                     let detail = "but its tables do not match what was durable before it";
                     findings.violation(*node, format!("{node} undid batch {}, {detail}", batch.0));
                 }

@@ -25,7 +25,10 @@ impl<I: Invariant> Monitor for UniversalMonitor<I> {
         if let Event::World(event) = event {
             self.0.event(now.at, event, now.view, &mut violations);
         }
-        violations.into_iter().for_each(|violation| findings.violation(violation.node, violation.saw));
+        for violation in violations {
+            let description = violation.saw;
+            findings.violation(violation.node, description);
+        }
     }
 }
 

@@ -2,23 +2,18 @@
 //!
 //! Each stream's reference window reads the sequence and digest of its arrivals in admission order.
 //! Timestamps, relays and other streams play no part. Failed and refused admissions leave it unchanged, and
-//! after a restart it starts from what the open has read.
-//!
-//! A stream starts again if it is spent by the clock at an arrival's admission.
+//! after a restart it starts from the record that the node has read. It is emptied if the stream is spent
+//! when a transaction arrives.
 //!
 //! In two cases the window is ambiguous, and the model keeps both candidates until a verdict rules one out:
 //!
-//! - An abandoned admission is in the window, unless a disk error may have failed its batch.
+//! - An admission is *abandoned* if its caller stops waiting, so that its result is never observed. It still
+//!   takes effect, unless a disk error has failed its batch.
 //! - A stream may have been retired if it was spent by the clock at another admission, but not at its own.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! An *open* is the reading of the store at boot. A *digest word* is the first 64 bits of a digest.
-//!
-//! An admission is *abandoned* if its caller stops waiting. It still takes effect, but its result is never
-//! observed. Answers can come in another order than arrivals, so each stream queues its arrivals and checks
-//! them from the front as their answers become known.
-//!
-//! `now.record()` is a dense index for the current event's record.
+//! Answers can come in another order than arrivals, so each stream queues its arrivals and checks them from
+//! the front as their answers become known.
 
 use super::prelude::*;
 use crate::plan::DiskOperation;
@@ -31,6 +26,7 @@ const MAX_CANDIDATES: usize = 8;
 /// An arrival that the reference window has not processed yet.
 struct Arrival {
     sequence: u64,
+    /// The first 64 bits of its digest.
     digest_word: u64,
     /// When it is spent.
     spent: WallMs,
@@ -40,7 +36,7 @@ struct Arrival {
     highest_wall: WallMs,
     /// Which copy it is, and how it was delivered.
     passage: Passage,
-    /// The node's error count at the arrival.
+    /// How many events at the node may have failed a batch before this arrival.
     error_count: u32,
     /// Its answer, once known. `Unscheduled` means that the caller never got a result.
     answer: Option<Answer>,
@@ -162,8 +158,8 @@ impl WindowModel {
             match front.answer? {
                 Answer::FailedBatch | Answer::Refused(_) => {}
                 Answer::Unscheduled => {
-                    // Whether its batch failed is settled once a later transition of the stream has its
-                    // result.
+                    // The admission was abandoned. Whether its batch can have failed is known only once a
+                    // later admission of the stream has its result.
                     let settles = |answer| matches!(answer, Some(Answer::Verdict(_) | Answer::FailedBatch));
                     if !self.queue.iter().skip(1).any(|later| settles(later.answer)) {
                         return None;
@@ -172,11 +168,12 @@ impl WindowModel {
                 }
                 Answer::Verdict(actual) => {
                     self.retire_spent();
-                    // The `?` waits for the answer to an identical copy, which may turn out to fit.
-                    if !self.explains(sequence, digest_word, actual)
-                        && self.swap_with_identical_copy(sequence, digest_word)?
-                    {
-                        continue;
+                    if !self.explains(sequence, digest_word, actual) {
+                        // The `?` waits for the answer to an identical copy, which may turn out to fit.
+                        let has_swapped = self.swap_with_identical_copy(sequence, digest_word)?;
+                        if has_swapped {
+                            continue;
+                        }
                     }
                     findings.checked_if(!self.candidates.is_empty() || self.is_damaged);
                     if let Some(mismatch) = self.apply_verdict(actual) {
@@ -256,6 +253,7 @@ impl WindowModel {
         // With no candidates left, the stream is not checked until the next restart, so one mistake is
         // reported once.
         let mismatch = self.candidates.is_empty().then_some(Mismatch { sequence, actual, expected });
+        // For the same reason, a damaged record is reported only for its first verdict.
         self.is_damaged = false;
         mismatch
     }

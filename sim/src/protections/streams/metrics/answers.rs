@@ -36,6 +36,7 @@ impl Monitor for Answers {
                     Answer::Unscheduled => "unscheduled",
                 };
                 *self.verdicts.entry(verdict).or_default() += 1;
+                // `entry` returns the element of the vector for the current time slice.
                 *self.slices.entry(&mut self.undispatched, now.at) += u64::from(!answer.dispatches());
             }
             Event::Seen(Observed::ReserveAnswered { refusal: Some(reason), .. })

@@ -21,7 +21,8 @@ pub struct Commits {
     durable_batches: Vec<u64>,
     /// The number of records in those batches.
     durable_records: Vec<u64>,
-    // Peaks over all nodes. Their limits come from the plan, and are filled in at the end.
+    // Peaks over all nodes, which `rise` raises. Their limits come from the plan, and are filled in at the
+    // end.
     batches_in_flight: LimitUse,
     store_bytes: LimitUse,
     store_records: LimitUse,
@@ -29,6 +30,7 @@ pub struct Commits {
 
 impl Commits {
     fn sample_unfinished_batches(&mut self, node: NodeId, now: &Now<'_>) {
+        // Counts the batch that is being written and the one that is gathering.
         let unfinished = now.batches.in_hand(node);
         self.batches_in_flight.rise(unfinished.into());
     }
@@ -62,6 +64,7 @@ impl Monitor for Commits {
                     self.sample_unfinished_batches(node, now);
                 }
                 Report::Commit(CommitEvent::BatchDurable { .. }) => {
+                    // `entry` returns the element of the vector for the current time slice.
                     *self.slices.entry(&mut self.durable_batches, now.at) += 1;
                     *self.slices.entry(&mut self.durable_records, now.at) +=
                         now.batches.records(node).len() as u64;

@@ -120,6 +120,7 @@ impl Victim {
             self.refused_since.entry(refused.introducer).or_insert(now.at);
         } else if answer == Answer::Verdict(VerdictKind::First) {
             self.flood_streams_opened += u64::from(!is_honest);
+            // `surely` gives a lower bound on the streams charged to each introducer.
             let certainly_charged = now.slots.get(node).map_or(0, |slots| slots.surely().values().sum());
             self.peak_streams = self.peak_streams.max(certainly_charged);
             if let Some(since) = introducer.and_then(|introducer| self.refused_since.remove(&introducer)) {

@@ -158,17 +158,19 @@ impl StreamsInstrument {
                 ..
             } => {
                 let writes_record = staged.is_some();
-                let is_new = self.leases.reserve((node, stream), first.0..=last.0, writes_record, metrics);
+                let is_new_stream =
+                    self.leases.reserve((node, stream), first.0..=last.0, writes_record, metrics);
                 let streams = self.sender_streams.entry(node).or_default();
                 // The count is capped, because a stream whose first record was lost leaves its table entry to
                 // another.
-                *streams = (*streams + u64::from(is_new)).min(self.config.stream_capacity.into());
+                *streams = (*streams + u64::from(is_new_stream)).min(self.config.stream_capacity.into());
                 metrics.set(SENDER_TABLE, node, *streams);
             }
             EngineEvent::Quota { stream, charge, .. } => {
                 let Some(quota) = self.config.quota else { return };
                 let QuotaBuckets { messages, bytes } =
                     self.quotas.entry(node).or_default().entry(stream).or_default();
+                // Taking tokens returns how much of the burst is in use.
                 let used = messages.take(metrics.now(), quota.messages_per_s, quota.message_burst);
                 metrics.sample(QUOTA_BURST, used);
                 if charge.refused.is_none() {
@@ -209,6 +211,7 @@ impl Instrument for StreamsInstrument {
         } else if let Some((node, report)) = event.reported() {
             self.on_reported(node, report, metrics);
         } else if let Event::Died { node, .. } = event {
+            // Quotas are kept in memory, so a crash refills them.
             self.quotas.remove(node);
         } else if let Event::Ready { node, .. } = event
             && let Some(streams) = self.sender_streams.get(node)

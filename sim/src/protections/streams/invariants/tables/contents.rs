@@ -14,6 +14,7 @@ use std::collections::VecDeque;
 #[derive(Clone, Copy)]
 pub struct Receiver {
     pub introducer: Introducer,
+    /// The time after which all of the stream's transactions are spent.
     pub spent: WallMs,
 }
 

@@ -15,7 +15,7 @@ pub struct Dependencies {
     /// By transition, until its result is released, abandoned or rolled back.
     required: FxHashMap<u64, SmallVec<[RecordName; 1]>>,
     /// The latest transition that retired a stream.
-    last_retirement: u64,
+    last_retiring_transition: u64,
 }
 
 impl Dependencies {
@@ -25,7 +25,7 @@ impl Dependencies {
     }
 
     pub const fn note_retirement(&mut self, transition: u64) {
-        self.last_retirement = transition;
+        self.last_retiring_transition = transition;
     }
 
     /// Drops a transition whose result will never be released.
@@ -33,7 +33,7 @@ impl Dependencies {
         self.required.remove(&transition);
     }
 
-    /// An error describes the first required record that `reported` lacks.
+    /// Checks the records that the engine has `reported` with a result. An error names the first missing one.
     pub fn check_release(
         &mut self,
         transition: u64,
@@ -41,7 +41,7 @@ impl Dependencies {
     ) -> Result<(), String> {
         let required = self.required.remove(&transition).unwrap_or_default();
         // The engine omits a record if a later transition of the same batch has removed it.
-        if self.last_retirement > transition {
+        if self.last_retiring_transition > transition {
             return Ok(());
         }
         match required.iter().find(|record| reported.iter().all(|(name, _)| name != *record)) {

@@ -1,9 +1,9 @@
 //! `streams/tables`: every decision matches an exact model of the sender table, the receiver table and
 //! custody.
 //!
-//! The outcome invariants see only calls and results, so they can only bound the contents of a table. This
-//! model also reads the order of transitions and the fate of batches. It starts from what each open has read,
-//! and therefore holds under any fault of disks or clocks.
+//! Invariants that see only calls and results can only bound the contents of a table. This model also reads
+//! the engine's reports of the order of transitions and of which batches fail. It starts from what each open
+//! has read, and therefore holds under any fault of disks or clocks.
 //!
 //! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. An
 //! *open* is the reading of the store at boot. A record is *bad* if the node could not restore it at boot.

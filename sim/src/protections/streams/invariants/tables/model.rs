@@ -40,6 +40,7 @@ pub struct Call {
     introducer: Option<Introducer>,
     retirements: u32,
     expired_mails: u32,
+    /// The limit that made the engine refuse a new stream.
     limit_met: Option<CapacityLimit>,
     quota_refusal: Option<&'static str>,
 }
@@ -119,9 +120,10 @@ pub struct Model {
     dependencies: Dependencies,
     /// The number of the current transition, or of the next if none is running.
     transition: u64,
-    /// The first transition after the batch in flight was closed.
+    /// The first transition that is not part of the batch in flight.
     first_unbatched_transition: u64,
-    /// The latest stream of each table. A refusal for lack of room holds only if that stream is durable.
+    /// The latest stream of each table, by `Table`. A refusal for lack of room holds only if that stream is
+    /// durable.
     newest_records: [Option<RecordName>; 2],
     expected_usage: TableUse,
     /// The version of `contents` from which `expected_usage` was computed.
@@ -134,6 +136,8 @@ impl Model {
         Self { expected_usage: shares::usage(&contents, limits), contents, bad_records, ..Self::default() }
     }
 
+    /// Applies one report of the engine.
+    ///
     /// An error describes a violation, as the rest of a sentence that starts with the node's name.
     pub fn check(&mut self, report: &Report<'_>, now: &Now<'_>) -> Result<(), String> {
         match report {
@@ -214,6 +218,7 @@ impl Model {
         streams + self.bad_records.len() >= now.plan.config.stream_capacity as usize
     }
 
+    /// Checks that a reservation continues its stream, starts a new one at 0, or is rightly refused.
     fn check_reservation(
         &mut self,
         record: RecordName,

@@ -34,6 +34,7 @@ pub fn exceeded(
     wall: WallMs,
     limits: &SlotLimits,
 ) -> Option<CapacityLimit> {
+    // Copy the counts only if there are spent streams to subtract.
     let mut charged = Cow::Borrowed(&contents.charged);
     for stream in contents.spent_streams(wall) {
         *charged.to_mut().entry(stream.introducer).or_default() -= 1;

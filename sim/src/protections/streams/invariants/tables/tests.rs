@@ -18,6 +18,14 @@ use groundhog_engine::streams::TableUse;
 use groundhog_engine::streams::events::Decision;
 use groundhog_engine::streams::slots::CapacityLimit;
 
+/// The `full_share` of a stream that is admitted.
+const ADMITTED: Option<u32> = None;
+
+/// The right report of a node that has one stream.
+const CORRECT_USAGE: Option<u32> = Some(1);
+
+const SHARE_OF_TWO: u32 = 2;
+
 /// The receiver has opened an empty store.
 fn opened(self_share: u32) -> Ledger {
     let mut plan = Ledger::plan();
@@ -65,7 +73,7 @@ fn decide(ledger: &mut Ledger, sent: &Transaction, full_share: Option<u32>) {
 fn with_one_stream(self_share: u32, reported_streams: Option<u32>) -> Ledger {
     let mut ledger = opened(self_share);
     arrive(&mut ledger, &short_lived(SENDER, RECEIVER, 1), 0);
-    decide(&mut ledger, &short_lived(SENDER, RECEIVER, 1), None);
+    decide(&mut ledger, &short_lived(SENDER, RECEIVER, 1), ADMITTED);
     if let Some(streams) = reported_streams {
         let used = TableUse { streams, own: streams, ..TableUse::default() };
         ledger.engine_reported(RECEIVER, Report::Own(EngineEvent::TableUse { used }));
@@ -86,7 +94,7 @@ fn a_share_is_neither_exceeded_nor_enforced_early() {
         [(1, Some(1), 0), (1, None, 1), (2, Some(2), 1), (2, None, 0)]
     {
         assert_eq!(
-            violations_after_second_stream(with_one_stream(share, Some(1)), refused_at_share),
+            violations_after_second_stream(with_one_stream(share, CORRECT_USAGE), refused_at_share),
             expected_violations
         );
     }
@@ -94,8 +102,10 @@ fn a_share_is_neither_exceeded_nor_enforced_early() {
 
 #[test]
 fn a_failed_batch_frees_its_share() {
-    for (refused_at_share, expected_violations) in [(None, 0), (Some(1), 1)] {
-        let mut ledger = with_one_stream(1, Some(1));
+    // The only stream of the share is rolled back, so a second one must be admitted.
+    let share = 1;
+    for (refused_at_share, expected_violations) in [(None, 0), (Some(share), 1)] {
+        let mut ledger = with_one_stream(share, CORRECT_USAGE);
         let undone_transitions = 1;
         ledger.batch_failed(RECEIVER, BatchNumber(1), undone_transitions);
         assert_eq!(violations_after_second_stream(ledger, refused_at_share), expected_violations);
@@ -106,22 +116,26 @@ fn a_failed_batch_frees_its_share() {
 fn wrong_or_unreported_usage_is_a_violation() {
     // The node has one stream, but reports two or nothing.
     for reported_streams in [Some(2), None] {
-        assert_eq!(violations_after_second_stream(with_one_stream(2, reported_streams), None), 1);
+        assert_eq!(
+            violations_after_second_stream(with_one_stream(SHARE_OF_TWO, reported_streams), ADMITTED),
+            1
+        );
     }
 }
 
 #[test]
 fn a_stream_is_retired_in_the_first_millisecond_after_it_is_spent() {
+    // Another stream arrives `late_ms` after the first one's spent time, and may make the engine retire it.
     for (late_ms, retires, expected_violations) in [(0, false, 0), (0, true, 1), (1, false, 1), (1, true, 0)]
     {
-        let mut ledger = with_one_stream(2, Some(1));
+        let mut ledger = with_one_stream(SHARE_OF_TWO, CORRECT_USAGE);
         let other_digest_tag = 2;
         let other = transaction(OTHER_SENDER, RECEIVER, 0, other_digest_tag);
         arrive(&mut ledger, &other, SHORT_LIVED_SPENT_MS + late_ms);
         if retires {
             ledger.stream_retired(RECEIVER, &short_lived(SENDER, RECEIVER, 1), BatchNumber(2));
         }
-        decide(&mut ledger, &other, None);
+        decide(&mut ledger, &other, ADMITTED);
         assert_eq!(ledger.finish().len(), expected_violations, "{late_ms} {retires}");
     }
 }
@@ -172,6 +186,7 @@ fn a_result_names_the_record_that_it_was_computed_from() {
 fn an_open_must_restore_exactly_what_it_has_read() {
     let record = sender_record(RECEIVER, SENDER);
     let intact = || Image::Lease { generation: 1, ends: (RECEIVER, SENDER), lease_end: 63 };
+    // The store has one file, `image`. The engine reports that it has restored `restored` records.
     for (image, restored, is_reported_bad, mistake) in [
         (intact(), 1, false, None),
         (Image::Torn, 0, true, None),

@@ -543,7 +543,7 @@ impl Ledger {
         );
     }
 
-    /// A batch begins to be written.
+    /// A batch stops gathering changes and begins to be written.
     pub fn batch_closed(&mut self, node: u16, batch: BatchNumber) {
         self.engine_reported(
             node,

@@ -104,6 +104,7 @@ fn encode_window(
     let stream = StreamKey { class, ..stream(origin, destination) };
     let mut window = None;
     for (sequence, tag) in sequences_and_tags {
+        // Admit the sequence with the engine's own window code.
         observe(&mut window, Sequence(*sequence), &[*tag; 32]);
     }
     let custody = &[];
@@ -151,7 +152,8 @@ impl FakeView {
         self.set_visible(node, record, image, Marker::Present);
     }
 
-    /// A fault leaves `left` in a file, or removes the store's directory.
+    /// Applies and records a fault at time `at` in boot `life`. It replaces a record with `left`, or removes
+    /// the store's directory.
     pub(super) fn apply_fault(
         &mut self,
         node: u16,
