@@ -56,8 +56,11 @@ use std::sync::{Arc, LazyLock};
 #[derive(Clone, Copy, Debug)]
 pub struct Streams;
 
-/// Everything that the shared code must know about streams, by name.
+/// Describes streams to the code that all protections share: its scenario keys, plan fields, bugs,
+/// invariants and coverage points.
 static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
+    // The sections of a scenario file. Those with faults or bursts also get the common *series* keys:
+    // `period_ms`, `target` and `arrivals`.
     sections: merge_sections(with_series_keys(&[
         generator::Time::SECTION,
         FIT_SECTION,

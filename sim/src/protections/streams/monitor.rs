@@ -34,7 +34,7 @@ pub trait Monitor: Send {
     fn figures(&mut self, _: &Now<'_>) -> Vec<(&'static str, Figure)> {
         Vec::new()
     }
-    /// Its counts of the coverage points that are not a [`CoveragePoint`], by id.
+    /// The counts of any coverage points that it tracks itself instead of through [`Found::reached`], by id.
     fn coverage(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
@@ -115,7 +115,7 @@ impl Found {
         self.cases.count(can_judge)
     }
 
-    /// Reports a violation that is optionally at a node. Does nothing if `description` is `None`.
+    /// Reports a violation, at `node` if one is given. Does nothing if `description` is `None`.
     pub fn violation(&mut self, node: impl Into<Option<NodeId>>, description: impl Into<Option<String>>) {
         if let Some(description) = description.into() {
             let violation =

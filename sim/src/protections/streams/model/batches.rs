@@ -64,49 +64,51 @@ pub type Batches = PerNode<NodeBatches>;
 impl Batches {
     /// The records of the node's latest closed batch, each with `true` for a write and `false` for a removal.
     pub fn records(&self, node: NodeId) -> &[(RecordName, bool)] {
-        self.get(node).map_or(&[], |node| &node.records)
+        self.get(node).map_or(&[], |batches| &batches.records)
     }
 
     /// Whether another batch was gathering when the node's latest failed batch failed.
     pub fn failed_with_another(&self, node: NodeId) -> bool {
-        self.get(node).is_some_and(|node| node.failed_with_another)
+        self.get(node).is_some_and(|batches| batches.failed_with_another)
     }
 
     /// The number of the node's unfinished batches: those that are closed but neither durable nor failed,
     /// plus the one that is gathering, if any.
     pub fn in_hand(&self, node: NodeId) -> u32 {
-        self.get(node).map_or(0, |node| node.closed + u32::from(node.gathering.is_some()))
+        self.get(node).map_or(0, |batches| batches.closed + u32::from(batches.gathering.is_some()))
     }
 
     /// The phase and roles of each of the node's batches, oldest first. A gathering batch is included only if
     /// no older batch is being written or waiting to release its results.
     pub fn phases(&self, node: NodeId) -> impl Iterator<Item = (BatchPhase, Roles)> + '_ {
-        let node = self.get(node);
-        let unreleased = node.and_then(|node| Some((BatchPhase::BeforeRelease, node.unreleased?)));
-        let writing = node.and_then(|node| node.writing.as_ref()).map(|batch| (batch.phase(), batch.roles));
-        let gathering = node.and_then(|node| node.gathering).map(|(_, roles)| (BatchPhase::Gathering, roles));
-        let gathering = if unreleased.is_none() && writing.is_none() { gathering } else { None };
-        unreleased.into_iter().chain(writing).chain(gathering)
+        self.get(node).into_iter().flat_map(|batches| {
+            let unreleased = batches.unreleased.map(|roles| (BatchPhase::BeforeRelease, roles));
+            let writing = batches.writing.as_ref().map(|batch| (batch.phase(), batch.roles));
+            let gathering = batches.gathering.map(|(_, roles)| (BatchPhase::Gathering, roles));
+            let gathering = if unreleased.is_none() && writing.is_none() { gathering } else { None };
+            unreleased.into_iter().chain(writing).chain(gathering)
+        })
     }
 
     /// Reads one report of the node's engine.
     #[inline]
     pub fn event(&mut self, node: NodeId, event: &Report<'_>) {
-        let node = self.at(node);
+        let batches = self.at(node);
         match *event {
+            // `staged` is the batch to which the transition has added its record.
             Report::Own(EngineEvent::Transition { table, staged: Some(batch), .. }) => {
-                node.note_gathering(batch, Roles::of([table]))
+                batches.note_gathering(batch, Roles::of([table]))
             }
             Report::Commit(CommitEvent::Step { step: Step::Gathering, batch, roles }) => {
-                node.note_gathering(batch, roles)
+                batches.note_gathering(batch, roles)
             }
             Report::Commit(CommitEvent::BatchClosed { batch, records, .. }) => {
-                node.note_closed(batch, records)
+                batches.note_closed(batch, records)
             }
-            Report::Commit(CommitEvent::Step { step, batch, .. }) => node.note_step(step, batch),
-            Report::Commit(CommitEvent::BatchDurable { batch }) => node.note_durable(batch),
-            Report::Commit(CommitEvent::Released { .. }) => node.unreleased = None,
-            Report::Commit(CommitEvent::BatchFailed { batch, .. }) => node.note_failed(batch),
+            Report::Commit(CommitEvent::Step { step, batch, .. }) => batches.note_step(step, batch),
+            Report::Commit(CommitEvent::BatchDurable { batch }) => batches.note_durable(batch),
+            Report::Commit(CommitEvent::Released { .. }) => batches.unreleased = None,
+            Report::Commit(CommitEvent::BatchFailed { batch, .. }) => batches.note_failed(batch),
             _ => {}
         }
     }

@@ -1,7 +1,8 @@
 //! Follows each message through senders, relays and carriers, for the common delivery accounting.
 //!
 //! No event reports the messages that a crashed node held, so this module tracks who holds each one. It reads
-//! only events that the world observed.
+//! only what the simulator observes, and none of the engine's reports. A `Life` is the number of one of a
+//! node's incarnations.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::deliveries::*;
@@ -38,8 +39,7 @@ struct MessageState {
     is_in_memory: bool,
     /// Whether a carrier stores it as mail.
     is_stored_as_mail: bool,
-    /// Whether it was dispatched after a replayed chunk had completed it. That event does not name the
-    /// message.
+    /// Whether it was dispatched after an attacker's copy of a chunk had completed it.
     completed_by_replay: bool,
     /// Whether one of its own chunks completed it.
     reassembled: bool,
@@ -123,6 +123,7 @@ impl Deliveries {
                 Answer::Verdict(_) => self.discard(message, LossCause::VERDICT),
                 Answer::Refused(_) => self.discard(message, LossCause::REFUSED),
                 Answer::FailedBatch => self.discard(message, LossCause::FAILED_BATCH),
+                // The engine was shutting down.
                 Answer::Unscheduled => self.discard(message, LossCause::RECEIVER_CRASH),
             },
             Event::Seen(Observed::AdmissionAbandoned { message, .. }) => {
@@ -137,6 +138,7 @@ impl Deliveries {
             Event::Seen(Observed::Mail { message, step, .. }) => self.note_mail_step(message, step),
             Event::Seen(Observed::Dispatched { message, node, life, .. }) => {
                 self.advance(message, Stage::Dispatched, node, Some(life));
+                // `dispatch` records the dispatch, and returns whether it is the first.
                 return self.state_mut(message).is_some_and(|state| state.reported.dispatch());
             }
             _ => {}
@@ -144,8 +146,9 @@ impl Deliveries {
         false
     }
 
-    /// Notices a dispatch of a message that a replayed chunk completed. That event does not name the message,
-    /// so it is looked up by the digest that was recorded when its transaction left the sender (`Exposed`).
+    /// Notices a dispatch of a message that a replayed chunk completed. Such a dispatch names no message, so
+    /// the message is looked up by the digest that was recorded when its transaction left the sender
+    /// (`Exposed`).
     #[inline]
     fn follow_replayed_chunks(&mut self, event: &Event<'_>) {
         let Some(message_by_digest) = &mut self.message_by_digest else { return };
@@ -175,12 +178,12 @@ impl Deliveries {
         self.incarnations.get(node).copied().flatten()
     }
 
-    /// What became of one message if the run ended now.
+    /// The status of one message if the run ended now.
     pub fn ending(&self, message: MessageId) -> DeliveryStatus {
         self.messages.get(message).map_or(DeliveryStatus::NotIntended, |state| self.status_of(state))
     }
 
-    /// Every message with its ending if the run ended now, in the order of the plan.
+    /// Every message with its status if the run ended now, in the order of the plan.
     pub fn endings(&self) -> impl Iterator<Item = (MessageId, DeliveryStatus)> + '_ {
         self.messages.iter().map(|(message, state)| (message, self.status_of(state)))
     }
@@ -188,7 +191,7 @@ impl Deliveries {
     /// The number of dispatched messages, and the number of lost messages by cause. Messages without a known
     /// cause count as `unexplained`.
     pub fn tally(&self) -> (u64, BTreeMap<&'static str, u64>) {
-        tally(self.endings().map(|(_, ending)| ending))
+        tally(self.endings().map(|(_, status)| status))
     }
 
     /// Derives the status from the stage, from crashes of the holder, and from the reported losses.
@@ -203,6 +206,7 @@ impl Deliveries {
             Stage::Sender | Stage::Receiver | Stage::Network => DeliveryStatus::Unexplained,
         };
         if let DeliveryStatus::Lost(cause) = state.reported {
+            // `lose` keeps the stronger of the two causes.
             status.lose(cause);
         }
         if status == DeliveryStatus::Unexplained && state.completed_by_replay {

@@ -2,6 +2,9 @@
 //! maps.
 //!
 //! An index is stable for the run. Two nodes that share an account have separate records and transactions.
+//!
+//! An index is also called a *number*. The [`Interner`] looks up the numbers for each event once, before the
+//! monitors run, and they read them from it.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::interning::*;
@@ -104,6 +107,7 @@ pub struct Interner {
     record_names: Vec<RecordName>,
     /// The table and stream of each record, by its number.
     record_identities: Vec<(Table, StreamNumber)>,
+    /// Each node's receiver records, with their streams.
     receiver_records: PerNode<Vec<(RecordNumber, StreamNumber)>>,
     records_by_name: FxHashMap<(NodeId, RecordName), RecordNumber>,
     /// The numbers for each transaction, by its receiver and digest.
@@ -222,7 +226,7 @@ impl Interner {
         self.record_identities[record.index()]
     }
 
-    /// The record that the event names, if any.
+    /// The file name of the record that the event refers to, if any.
     pub(crate) fn named_record(&self) -> Option<RecordName> {
         self.current.record.map(|record| self.name(record))
     }

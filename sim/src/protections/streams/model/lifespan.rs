@@ -3,6 +3,8 @@
 //! It uses only signed fields and clock readings, and shares no code with the engine. A node may retire a
 //! stream only during an admission, and only if its clock is then past the last instant at which any
 //! transaction that the stream admitted could be delivered.
+//!
+//! The maps here are dense vectors, whose `at` returns an entry and creates it if necessary.
 
 use super::prelude::*;
 

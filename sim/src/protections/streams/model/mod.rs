@@ -1,12 +1,12 @@
 //! State that is derived from events once and shared by all monitors.
 //!
-//! Batches and quotas come from the engine's reports, so outcome invariants must not use them. Everything
-//! else comes from observed events and from what each open has read. Charges and arrivals exclude link-local
-//! windows, which are never stored.
+//! Batches and quotas come from the engine's own reports, so outcome invariants must not use them. Everything
+//! else comes from what the simulator observes, and from what each node read when it opened its store. Slot
+//! charges and arrivals exclude link-local windows, which are never stored.
 //!
 //! For each event, `SharedModel::before_monitors` runs first, then the monitors, then
 //! `SharedModel::after_monitors`. A *store act* is a fault that edits a node's store, and a *bad record* is
-//! one that an open could not restore.
+//! one that its node could not restore.
 
 pub mod batches;
 pub mod deliveries;
@@ -74,7 +74,7 @@ pub struct SharedModel {
     pub lifespans: Lifespans,
     /// Mail in custody, as it was before the event.
     pub custody: ReferenceCustody,
-    /// What the event reveals about slot charges.
+    /// What the slot model concludes from the event, such as that a new stream exceeded its slot's share.
     pub told: Option<SlotFinding>,
     /// The connection whose in-memory window judges the event's transaction, if it is link-local.
     pub link: Option<u32>,
@@ -134,6 +134,7 @@ impl SharedModel {
     /// Applies the updates that monitors must see together with the event.
     #[inline]
     pub(super) fn before_monitors(&mut self, event: &Event<'_>, view: &dyn View) {
+        // Each model's `event` method updates it. `at` returns a node's entry, and creates it if necessary.
         self.numbers.event(event);
         self.budget.event(event);
         self.signers.event(event, &self.numbers);
@@ -201,17 +202,17 @@ impl SharedModel {
         for name in touched_records {
             let Some(record) = self.numbers.of_name(node, name) else { continue };
             let (Table::Receiver, stream) = self.numbers.identity(record) else { continue };
-            // The introducer and spent time of the restored record. A missing or bad record has none.
+            // The introducer and spent time of the restored record. A missing or bad record has neither.
             let mut charge = None;
             if let Some(Stored::Receiver { introducer, spent, custody, .. }) =
                 store.open.restored.get(&name).map(|restored| &restored.stored)
             {
                 charge = Some((*introducer, *spent));
-                mail_in_custody.extend(
-                    custody
-                        .iter()
-                        .filter_map(|mail| self.numbers.transaction_with_digest(node, &mail.digest)),
-                );
+                for mail in custody {
+                    if let Some(transaction) = self.numbers.transaction_with_digest(node, &mail.digest) {
+                        mail_in_custody.insert(transaction);
+                    }
+                }
             }
             touched_streams.insert(stream);
             self.lifespans.restore(record, charge.map(|(_, spent)| spent));

@@ -4,6 +4,9 @@
 //! A mail enters custody when its admission is durable, and leaves when the application takes it or it is
 //! spent. If an admission is never answered or its batch fails, the mail may or may not be on disk. The model
 //! therefore distinguishes mail that is certainly held from mail that may be held.
+//!
+//! A mail can *arrive* from the inbox several times, and the engine *answers* each arrival with a verdict or
+//! a refusal, unless the node crashes first. A [`Delivery`] sums up all arrivals of one mail.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::reference_custody::*;
@@ -20,7 +23,8 @@ pub enum RecordState {
     /// No fault has changed it.
     #[default]
     Kept,
-    /// It may or may not hold the delivery. Only [`ReferenceCustody::event`] sets this.
+    /// It may or may not hold the delivery. Only [`ReferenceCustody::event`] sets this, which is kept for
+    /// compatibility.
     Unsure,
     /// A fault has changed it, and the version that the node restored does not hold the delivery.
     Gone,
@@ -70,6 +74,8 @@ impl Delivery {
     pub fn may_be_held(&self, life: Life, now: WallMs) -> bool {
         let failed_batch_may_be_on_disk = self.failed_in.is_some_and(|failed_in| failed_in < life);
         let may_have_entered_unobserved = self.unanswered || failed_batch_may_be_on_disk;
+        // `taken` may refer to the record from before a fault, so it rules out a later, unobserved entry only
+        // if the record is intact.
         let is_possible = match self.memory {
             RecordState::Kept => (self.dispatched || may_have_entered_unobserved) && !self.taken,
             RecordState::Unsure => (self.dispatched && !self.taken) || may_have_entered_unobserved,
@@ -109,7 +115,7 @@ impl Delivery {
                 }
             }
             // Neither a failed batch nor an unavailable record shows whether an earlier arrival entered
-            // custody.
+            // custody, so these two arms leave `unanswered` as it is.
             Answer::FailedBatch if !self.dispatched || self.memory != RecordState::Kept => {
                 self.failed_in = self.failed_in.or(Some(life))
             }

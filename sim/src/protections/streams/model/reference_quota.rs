@@ -19,7 +19,7 @@ const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 /// Buckets count in billionths of a token, so a rate of one token per second adds one part per nanosecond.
 const PARTS_PER_TOKEN: u128 = 1_000_000_000;
 
-/// The inputs of the quota for one admission. A node shows this to the checkers before the admission.
+/// The inputs of the quota for one admission. The simulated node reports them before it admits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DueCharge {
     /// The stream whose buckets are charged.
@@ -28,7 +28,8 @@ pub(crate) struct DueCharge {
     pub is_delegated: bool,
 }
 
-/// The contents of an origin's two buckets at `last_refill`, in parts of a token.
+/// The contents of an origin's two buckets at `last_refill`, in parts of a token. Times are in nanoseconds of
+/// the node's monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Buckets {
     last_refill: u64,
@@ -39,7 +40,7 @@ struct Buckets {
 /// The reason for a refusal, or `None` if the charge succeeds.
 type Refusal = Option<&'static str>;
 
-/// The previous values of the records that one charge has changed.
+/// The previous values of the records that one charge has changed, or `None` for a record that it created.
 type UndoLog = Vec<(StreamKey, Option<Buckets>)>;
 
 /// The token buckets of one node, with the undo logs of its unfinished batches.
@@ -66,9 +67,9 @@ impl ReferenceQuota {
         match *event {
             Report::Commit(CommitEvent::Opened { .. }) => *self = Self::default(),
             Report::Own(EngineEvent::Quota { transition, stream, charge }) => {
-                let (answer, undo) = self.try_charge(&stream, &charge, limits);
+                let (refusal, undo) = self.try_charge(&stream, &charge, limits);
                 self.unattached = Some((transition, undo));
-                return (!self.is_unknown).then_some(answer);
+                return (!self.is_unknown).then_some(refusal);
             }
             // Retiring a stream removes its record, which starts a batch if none is gathering.
             Report::Own(EngineEvent::Retired { .. }) => _ = self.gathering.get_or_insert_default(),
@@ -124,11 +125,11 @@ impl ReferenceQuota {
 
     /// Attempts a charge, and returns its result and its undo log.
     fn try_charge(&mut self, stream: &StreamKey, charge: &QuotaCharge, limits: &Quota) -> (Refusal, UndoLog) {
-        let now = charge.at.0;
+        let now_ns = charge.at.0;
         let previous = self.records.get(stream).copied();
         let available = match previous {
-            Some(buckets) => refilled(buckets, now, limits),
-            None => Some(full_buckets(now, limits)),
+            Some(buckets) => refilled(buckets, now_ns, limits),
+            None => Some(full_buckets(now_ns, limits)),
         };
         let Some(available) = available else { return (Some("quota-clock-regressed"), UndoLog::new()) };
         let (message_cost, charged_bytes) = match charge.limit {
@@ -136,7 +137,7 @@ impl ReferenceQuota {
             MessageLimit::Delegated => (0, charge.data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
         };
         let byte_cost = u128::from(charged_bytes) * PARTS_PER_TOKEN;
-        let refused = if available.messages < message_cost {
+        let refusal = if available.messages < message_cost {
             Some("message-rate-exhausted")
         } else if available.bytes < byte_cost {
             Some("byte-rate-exhausted")
@@ -144,12 +145,12 @@ impl ReferenceQuota {
             None
         };
         let mut undo = UndoLog::new();
-        match (previous, refused) {
+        match (previous, refusal) {
             // A refused stream gets no new record.
-            (None, Some(_)) => return (refused, undo),
+            (None, Some(_)) => return (refusal, undo),
             // A new record needs room in its class's table.
             (None, None) if self.records_of_class(stream.class).count() >= limits.records as usize => {
-                let Some(evicted) = self.evictable_stream(stream.class, now, limits) else {
+                let Some(evicted) = self.evictable_stream(stream.class, now_ns, limits) else {
                     return (Some("quota-table-capacity-exhausted"), undo);
                 };
                 undo.push((evicted, self.records.remove(&evicted)));
@@ -158,7 +159,7 @@ impl ReferenceQuota {
         }
         undo.insert(0, (*stream, previous));
         // A refused charge still stores the refill.
-        let remaining = match refused {
+        let remaining = match refusal {
             Some(_) => available,
             None => Buckets {
                 messages: available.messages - message_cost,
@@ -167,7 +168,7 @@ impl ReferenceQuota {
             },
         };
         self.records.insert(*stream, remaining);
-        (refused, undo)
+        (refusal, undo)
     }
 
     fn records_of_class(&self, class: Class) -> impl Iterator<Item = (&StreamKey, &Buckets)> {
@@ -175,8 +176,9 @@ impl ReferenceQuota {
     }
 
     /// The record to evict: the least recently refilled among those whose buckets are full by now.
-    fn evictable_stream(&self, class: Class, now: u64, limits: &Quota) -> Option<StreamKey> {
-        let is_full = |buckets: Buckets| refilled(buckets, now, limits) == Some(full_buckets(now, limits));
+    fn evictable_stream(&self, class: Class, now_ns: u64, limits: &Quota) -> Option<StreamKey> {
+        let is_full =
+            |buckets: Buckets| refilled(buckets, now_ns, limits) == Some(full_buckets(now_ns, limits));
         let full = self.records_of_class(class).filter(|(_, buckets)| is_full(**buckets));
         full.map(|(stream, buckets)| (buckets.last_refill, *stream)).min().map(|(_, stream)| stream)
     }
@@ -194,18 +196,22 @@ fn digest_input(stream: &StreamKey, buckets: &Buckets) -> Vec<u8> {
     input
 }
 
-fn full_buckets(now: u64, limits: &Quota) -> Buckets {
+fn full_buckets(now_ns: u64, limits: &Quota) -> Buckets {
     let to_parts = |burst: u64| u128::from(burst) * PARTS_PER_TOKEN;
-    Buckets { last_refill: now, messages: to_parts(limits.message_burst), bytes: to_parts(limits.byte_burst) }
+    Buckets {
+        last_refill: now_ns,
+        messages: to_parts(limits.message_burst),
+        bytes: to_parts(limits.byte_burst),
+    }
 }
 
-/// The buckets as refilled until `now`, or `None` if the clock has gone back.
-fn refilled(buckets: Buckets, now: u64, limits: &Quota) -> Option<Buckets> {
-    let elapsed = u128::from(now.checked_sub(buckets.last_refill)?);
-    let full = full_buckets(now, limits);
+/// The buckets as refilled until `now_ns`, or `None` if the clock has gone back.
+fn refilled(buckets: Buckets, now_ns: u64, limits: &Quota) -> Option<Buckets> {
+    let elapsed = u128::from(now_ns.checked_sub(buckets.last_refill)?);
+    let full = full_buckets(now_ns, limits);
     let after_refill = |available: u128, per_s: u64| available.saturating_add(elapsed * u128::from(per_s));
     Some(Buckets {
-        last_refill: now,
+        last_refill: now_ns,
         messages: after_refill(buckets.messages, limits.messages_per_s).min(full.messages),
         bytes: after_refill(buckets.bytes, limits.bytes_per_s).min(full.bytes),
     })

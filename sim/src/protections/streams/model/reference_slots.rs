@@ -7,8 +7,10 @@
 //!   admission is past the spent time of everything that it accepted.
 //! - A stream is *possibly* charged from the arrival that may have started it, until long after it is spent.
 //!
-//! A *charge* is a stream that counts against its introducer's share of the table. Methods identify a stream
-//! by its index in `ReferenceSlots::streams`.
+//! A *charge* is a stream that counts against its introducer's share of the table. An *arrival* is
+//! the start of an admission, and its *answer* is the verdict or refusal. Each arrival raises the upper
+//! bounds while it is pending, and its answer then updates the two sets. Methods identify a stream by its
+//! index in `ReferenceSlots::streams`.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::reference_slots::*;
@@ -28,7 +30,9 @@ const MAY_LINGER_MS: u64 = 600_000;
 /// An arrival that has no answer yet.
 struct PendingArrival {
     sequence: u64,
+    /// The first 64 bits of the transaction's digest.
     digest_word: u64,
+    /// Which copy of the transaction it is, and how it travelled.
     passage: Passage,
     introducer: Introducer,
     /// Other introducers that the stream was charged to at the arrival or since.
@@ -56,9 +60,9 @@ impl PendingArrival {
     }
 }
 
-/// Stream indices, ordered by spent time. A stream's key may be earlier than its real spent time, but never
-/// later. It is corrected only when it has passed, so that extending a stream does not have to update the
-/// set.
+/// Stream indices, each with a *key*: the stream's spent time when it was inserted. Later admissions can
+/// extend the real spent time. The key is corrected only once the clock has passed it, so that they do not
+/// have to update the set.
 type SpentSet = SortedSet<(WallMs, usize)>;
 
 /// A connection has taken or freed a slot.
@@ -253,8 +257,8 @@ impl ReferenceSlots {
         finding
     }
 
-    /// The node has restored a record that a fault had changed. `charge` is its introducer and when it is
-    /// spent.
+    /// Resets a stream to the record that the node has restored after a fault changed it. `charge` is the
+    /// record's introducer and spent time.
     ///
     /// The stream only raises the upper bounds: an open restores a record even if its introducer has filled
     /// its share since.
@@ -272,7 +276,7 @@ impl ReferenceSlots {
         self.list_as_possible(stream);
     }
 
-    /// The record's stream is no longer certain to be charged.
+    /// Removes the record's stream from the certain charges.
     pub(crate) fn mark_record_uncertain(&mut self, record: RecordNumber) {
         if let Some(stream) = self.streams.get_index_of(&record) {
             self.mark_uncertain(stream);
@@ -360,13 +364,12 @@ impl ReferenceSlots {
         let arrival = arrivals.remove(index);
         // If two introducers delivered identical copies, the answer may belong to either.
         let mut copy_introducers = arrival.duplicates_from.clone();
-        for other in arrivals
-            .iter_mut()
-            .filter(|other| matches_answer(other) && other.introducer != arrival.introducer)
-        {
-            copy_introducers.push(other.introducer);
-            other.duplicates_from.push(arrival.introducer);
-            *self.pending_counts.entry(arrival.introducer).or_default() += 1;
+        for other in arrivals {
+            if matches_answer(other) && other.introducer != arrival.introducer {
+                copy_introducers.push(other.introducer);
+                other.duplicates_from.push(arrival.introducer);
+                *self.pending_counts.entry(arrival.introducer).or_default() += 1;
+            }
         }
         for introducer in arrival.candidate_introducers() {
             *self.pending_counts.entry(*introducer).or_default() -= 1;
@@ -375,11 +378,10 @@ impl ReferenceSlots {
             Answer::Verdict(VerdictKind::First) => {
                 self.record_start(stream, &arrival, &copy_introducers);
                 self.drop_spent_from_certain();
-                return if copy_introducers.is_empty() {
-                    arrival.used_up_claim.map(SlotFinding::BegunBeyond)
-                } else {
-                    None
-                };
+                // With copies from several introducers, it is not known whose share was used.
+                if copy_introducers.is_empty() {
+                    return arrival.used_up_claim.map(SlotFinding::BegunBeyond);
+                }
             }
             Answer::Verdict(verdict) if verdict.dispatches() => self.record_continuation(stream, &arrival),
             Answer::Refused(super::refusals::CAPACITY) if copy_introducers.is_empty() => {
@@ -408,7 +410,7 @@ impl ReferenceSlots {
         }
         state.charge = Some((arrival.introducer, spent));
         self.list_as_certain(stream);
-        // Pending arrivals may already have extended the stream's lifetime.
+        // A pending arrival may extend the stream's lifetime, which then counts against this introducer.
         for unanswered in &mut self.streams[stream].pending {
             if unanswered.introducer != arrival.introducer
                 && !unanswered.also_charged.contains(&arrival.introducer)
@@ -472,7 +474,7 @@ impl ReferenceSlots {
     /// Computes upper bounds on the charges of a refused arrival's introducer.
     fn bounds_at_refusal(&mut self, arrival: &PendingArrival) -> RefusedNew {
         let pending = self.pending_counts.get(&arrival.introducer).copied().unwrap_or(0);
-        let own = self.started_by_connection.get(&arrival.introducer).copied().unwrap_or(u64::MAX);
+        let started = self.started_by_connection.get(&arrival.introducer).copied().unwrap_or(u64::MAX);
         self.refresh_and_prune(arrival.introducer);
         let possible = self.possible.entry(arrival.introducer).or_default();
         let unspent = possible.iter().rev().take_while(|(spent, _)| *spent >= arrival.wall).count();
@@ -481,7 +483,7 @@ impl ReferenceSlots {
         RefusedNew {
             introducer: arrival.introducer,
             most: possible.len() as u64 + pending + moved,
-            own,
+            own: started,
             most_unspent: (!arrival.is_clock_behind).then_some(unspent as u64 + pending + moved),
             moved,
         }

@@ -13,6 +13,7 @@ struct StreamSigners {
     has_second: bool,
 }
 
+/// The signers of every stream.
 #[derive(Default)]
 pub(crate) struct Signers {
     streams: DenseMap<StreamNumber, Option<StreamSigners>>,

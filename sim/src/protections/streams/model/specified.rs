@@ -9,12 +9,15 @@ use std::num::NonZero;
 
 pub const STREAM_CAPACITY: u32 = 16_384;
 pub const STORE_BUDGET_BYTES: u64 = 40 << 20;
+
+/// The default and maximum lifetimes of a transaction.
 pub const DEFAULT_LIFETIME_MS: u64 = 600_000;
 pub const MAX_LIFETIME_MS: u64 = 6_000_000;
+
 pub const MAX_MESSAGE_BYTES: usize = 60_000_000;
 pub const MAX_RECORD_BYTES: u32 = 5_089;
 
-/// The most transitions or records that one batch takes.
+/// The most calls or records that one batch takes.
 pub const BATCH_LIMIT: u32 = 65_536;
 
 /// The number of files that a batch writes concurrently.
@@ -31,6 +34,8 @@ pub const QUOTA: Quota = Quota {
     records: 1_024,
 };
 
+/// The limits on reassembling chunked messages. A `cost` is memory, and `slot_cost_bytes` is the overhead
+/// that is charged for each buffered chunk.
 pub const REASSEMBLY: ReassemblyLimits = ReassemblyLimits {
     pending_messages: 512,
     message_bytes: MAX_MESSAGE_BYTES,
@@ -51,6 +56,7 @@ pub const fn slots(successors: u8) -> SlotLimits {
     SlotLimits { slots, floor: 32, pool: 3_328, inbox: 768, self_share: 1_024 }
 }
 
+/// The production lease length, custody size and lane window.
 pub fn tuning() -> Tuning {
     let mut tuning = Tuning::default();
     tuning.lease_length = const { NonZero::new(64).unwrap() };

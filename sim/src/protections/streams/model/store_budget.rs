@@ -12,7 +12,8 @@ const MAX_FRAME_BYTES: u64 = 404;
 /// The most that one request adds to a store.
 const MAX_GROWTH_BYTES: u64 = MAX_NEW_RECORD_BYTES + MAX_FRAME_BYTES;
 
-/// The budget, in bytes, with which a node opens its store. Each boot passes this to the checkers.
+/// The budget, in bytes, with which a node opens its store. Each boot reports it to
+/// [`StoreBudget::opened`].
 pub(crate) struct OpenedWithBudget(pub u64);
 
 /// The store budget and the requests of one node's current incarnation. A request is a reservation or an
@@ -37,6 +38,7 @@ impl StoreBudget {
     pub fn event(&mut self, event: &Event<'_>) {
         match *event {
             Event::World(World::Booted { node, .. }) => *self.nodes.at(node) = NodeBudget::default(),
+            // An intended send starts a reservation, and an arrival starts an admission.
             Event::World(World::Intended { node, .. }) | Event::Seen(Observed::Arrived { node, .. }) => {
                 let state = self.nodes.at(node);
                 state.pending_requests += 1;

@@ -5,6 +5,8 @@
 //!
 //! An [`Effect`] is a change that a fault made to a file. It is *unavoidable* if even a correct program loses
 //! data to it, unlike the effects of a power failure or of an error that the disk reported.
+//!
+//! The [`View`] gives access to these effects, and to the *image* of each file: what the open read from it.
 
 use super::prelude::*;
 use crate::invariants::{Effect, EffectKind, FileId, LoadedRecord};
@@ -118,10 +120,10 @@ fn damage_of(loaded: &LoadedRecord, node: NodeId, life: Life, view: &dyn View) -
         return Some(latest_damage.clone());
     }
     let mut effects = match loaded.image {
-        // A record is also missing if a fault has brought back its marker.
+        // A marker without a record looks like a lost record, so a fault may have brought back the marker.
         RecordImage::Absent => view.effects_on(node, FileId::Marker(loaded.name), life),
         // An open rewrites complete files without decoding them, so an invalid value outlives its file.
-        // Search all incarnations for the effect that left this value.
+        // Search from the first incarnation on for the effect that `left` this value in the file.
         RecordImage::Whole { .. } => {
             let mut effects = view.effects_on(node, FileId::Record(loaded.name), Life(0));
             effects.retain(|effect| effect.left.record() == loaded.image);

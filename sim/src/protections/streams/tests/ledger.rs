@@ -46,6 +46,7 @@ fn encoding(at: SimTime, event: &Event<'_>) -> Vec<u8> {
 
 #[test]
 fn the_samples_cover_every_kind_and_kinds_have_unique_numbers_and_names() {
+    // Each kind has a number, and a `word` that is its name.
     let world = EventKind::ALL.iter().map(|kind| (*kind as u8, kind.word()));
     // These three kinds only wrap the events of the other enums.
     let wrappers = ["commit", "engine", "seen"];
@@ -108,10 +109,10 @@ proptest! {
 /// Events whose numbers are near the values at which their variable-length encoding gains a byte.
 fn frame_sent_events() -> impl Strategy<Value = Event<'static>> {
     let number = || prop_oneof![0..3u64, 126..130u64, 16_382..16_386u64, u64::MAX - 1..=u64::MAX];
-    (number(), number(), number(), any::<bool>()).prop_map(|(frame, action, copy, workload)| {
+    (number(), number(), number(), any::<bool>()).prop_map(|(frame, action, copy, has_message)| {
         Event::World(World::FrameSent {
             frame: crate::units::FrameNumber(frame),
-            message: workload.then_some(crate::units::MessageId {
+            message: has_message.then_some(crate::units::MessageId {
                 action: crate::units::ActionId(action as u32),
                 ordinal: action as u32,
             }),
@@ -216,8 +217,8 @@ fn a_divergence_reports_the_exact_event_with_its_node_and_task() {
     let (first, events) = run_and_record(LONG_RUN_EVENTS, UNCHANGED);
     // Replace one event, on either side of a checkpoint and at both ends of the run.
     for index in [0, 1, 1_023, 1_024, 2_047, 3_333, 4_999] {
-        let (second, other_events) =
-            run_and_record(LONG_RUN_EVENTS, Some(Replacement { index, event: different_event }));
+        let replacement = Some(Replacement { index, event: different_event });
+        let (second, other_events) = run_and_record(LONG_RUN_EVENTS, replacement);
         let interval =
             first_differing_interval(&first.checkpoints, &second.checkpoints).expect("they differ");
         assert!(interval.contains(&index), "{index} in {interval:?}");
@@ -233,15 +234,9 @@ fn a_divergence_reports_the_exact_event_with_its_node_and_task() {
         );
         assert_eq!(right.task, "test (of the engine)");
         assert!(right.line.contains("wall 77 ms"), "{}", right.line);
-        assert_eq!(
-            first_divergence(
-                LONG_RUN_EVENTS,
-                Some(Replacement { index, event: different_event }),
-                events.clone()
-            )
-            .map(|divergence| divergence.index),
-            Some(index)
-        );
+        // The index is the same if the live run is the changed one.
+        let reversed = first_divergence(LONG_RUN_EVENTS, replacement, events.clone());
+        assert_eq!(reversed.map(|divergence| divergence.index), Some(index));
     }
 }
 
@@ -266,14 +261,15 @@ fn a_shorter_run_diverges_where_it_ends() {
         let interval =
             first_differing_interval(&first.checkpoints, &second.checkpoints).expect("one is shorter");
         assert!(interval.contains(&count), "{count} in {interval:?}");
-        let this_ends = first_divergence(count, UNCHANGED, events.clone()).expect("one is shorter");
+        // The run that has ended has no event: `left` for the live run, or `right` for the recorded one.
+        let live_ends = first_divergence(count, UNCHANGED, events.clone()).expect("one is shorter");
         assert_eq!(
-            (this_ends.index, this_ends.left, this_ends.right.as_ref()),
+            (live_ends.index, live_ends.left, live_ends.right.as_ref()),
             (count, None, events.get(count as usize))
         );
-        let other_ends = first_divergence(SHORT_RUN_EVENTS, UNCHANGED, fewer).expect("one is shorter");
+        let recorded_ends = first_divergence(SHORT_RUN_EVENTS, UNCHANGED, fewer).expect("one is shorter");
         assert_eq!(
-            (other_ends.index, other_ends.left.as_ref(), other_ends.right),
+            (recorded_ends.index, recorded_ends.left.as_ref(), recorded_ends.right),
             (count, events.get(count as usize), None)
         );
     }
@@ -377,6 +373,7 @@ fn an_invariant_reads_the_kinds_that_it_names_and_no_other() {
     kinds.dedup();
     assert_eq!(kinds, [EventKind::Quiesced as u8, CommitKind::CallerGone as u8]);
     let outcome = ledger.finish(SimTime(2), &EMPTY_STORE);
+    // `saw` is a violation's description. The last one comes from `AlwaysViolated::end`.
     assert_eq!(outcome.violations.last().map(|last| last.saw.as_str()), Some("end"));
     assert!(!outcome.held());
 }
@@ -419,8 +416,8 @@ fn the_sink_receives_every_event_with_its_violations() {
     let sink_lines = Arc::clone(&lines);
     let options = LedgerOptions {
         sink: Some(Box::new(move |line| {
-            let broken = line.broken.iter().map(|violation| violation.invariant).collect::<Vec<_>>();
-            sink_lines.lock().expect("one thread").push((line.index, line.event.number(), broken));
+            let violated = line.broken.iter().map(|violation| violation.invariant).collect::<Vec<_>>();
+            sink_lines.lock().expect("one thread").push((line.index, line.event.number(), violated));
         })),
         ..LedgerOptions::default()
     };
@@ -440,8 +437,8 @@ fn the_sink_receives_every_event_with_its_violations() {
     let lines = lines.lock().expect("one thread");
     assert_eq!(lines.len(), 11);
     assert!(lines.iter().enumerate().all(|(position, (index, ..))| position as u64 == *index));
-    for (index, kind, broken) in &*lines {
+    for (index, kind, violated) in &*lines {
         let expected: &[&str] = if *kind == EventKind::Quiesced as u8 { &["a"] } else { &[] };
-        assert_eq!(broken, expected, "{index}");
+        assert_eq!(violated, expected, "{index}");
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! Each test feeds a hand-built list of events to a ledger without invariants, and inspects the outcome. The
 //! helpers below build one event each, at [`NODE`]. A batch of the group commit gathers changes, closes,
-//! writes temporary files, renames them, flushes the directory, and then releases its callers.
+//! writes temporary files, renames them, flushes the directory, and then releases its callers. A `Life` is
+//! the number of a boot, and `outcome.figures` holds the metrics.
 
 use crate::figures::Shape;
 use crate::invariants::View;
@@ -56,6 +57,7 @@ fn engine_event(event: Report<'_>) -> Event<'_> {
 
 /// A change to a record of `table` joins the gathering batch.
 fn change_staged(batch: BatchNumber, table: Table) -> Event<'static> {
+    // The batch model ignores the decision.
     let decision = Decision::Refused { reason: "none" };
     engine_event(Report::Own(EngineEvent::Transition {
         transition: TransitionNumber(0),
@@ -324,6 +326,7 @@ fn clocks_and_delegations_reach_their_coverage() {
     let planned_step = vec![FaultKind::Clock { node: NODE, fault: ClockFault::Step { by_ms: 1 } }];
     assert_eq!(points_reached(&[clock_set(1, 2)]), NO_POINTS);
     assert_eq!(points_reached(&[clock_set(2, 1)]), ["clock/stepped-back"]);
+    // The clock boots 4 ms behind, so the step from 5 to 9 ms corrects it.
     assert_eq!(
         points_in_plan(
             &[booted(Life(0), WallMs(5)), clock_set(5, 9), clock_set(9, 10)],
@@ -410,8 +413,9 @@ fn every_coverage_point_has_a_unique_id_a_description_and_a_scenario() {
             "{}",
             point.id
         );
+        let description = point.says;
         assert!(
-            point.says.ends_with('.') && !point.scenarios.is_empty() && point.per_thousand_seeds > 0,
+            description.ends_with('.') && !point.scenarios.is_empty() && point.per_thousand_seeds > 0,
             "{}",
             point.id
         );
@@ -461,7 +465,9 @@ fn batches_are_counted_when_durable_with_their_records_and_sizes_when_closed() {
 #[test]
 fn the_fullest_store_is_reported_against_its_limits() {
     let store = Store { bytes: 5_000, records: 50, generation: 0 };
-    let outcome = run_timed_events(&plan(3, 1, vec![]), &store, &[]);
+    let nodes = 3;
+    let messages = 1;
+    let outcome = run_timed_events(&plan(nodes, messages, vec![]), &store, &[]);
     let uses = ["largest-store", "fullest-store"].map(|figure| peak_and_limit(&outcome, figure));
     // The fake store of node 2 has 2 more bytes and records. The plan allows 100 streams in each table.
     assert_eq!(uses, [(5_002, 1_000_000), (52, 200)]);
@@ -494,7 +500,9 @@ fn a_fault_span_lasts_until_the_fault_ends_or_its_node_reboots() {
         (15, booted(Life(1), WallMs(1))),
         (20, Event::World(World::Quiesced)),
     ];
-    let outcome = run_timed_events(&plan(2, 1, faults), &EMPTY_STORE, &events);
+    let nodes = 2;
+    let messages = 1;
+    let outcome = run_timed_events(&plan(nodes, messages, faults), &EMPTY_STORE, &events);
     let spans: Vec<_> = outcome
         .fault_spans
         .iter()
@@ -523,8 +531,7 @@ fn verdicts_refusals_and_messages_are_counted() {
     assert_eq!(verdicts.values().sum::<u64>(), answers);
     assert_eq!((verdicts["stale"], verdicts["refused"], verdicts["failed-batch"]), (1, 2, 1));
     assert_eq!(outcome.counted("refusals", "exhausted"), 1);
-    // The callers of messages 3#0 and 3#1 cancelled their reservations. No other message was intended or
-    // dispatched.
+    // The samples dispatch one message, and lose two whose callers cancelled their reservations.
     let accounted = outcome.dispatched + outcome.losses.values().sum::<u64>();
     assert_eq!((accounted, outcome.dispatched), (3, 1));
 }

@@ -352,12 +352,12 @@ fn assert_nothing_else_changed(kind: Kind, lower: &Plan, higher: &Plan) {
     // Faults.
     let lower_faults = without_ids(&lower.faults);
     let higher_faults = without_ids(&higher.faults);
-    let is_crash = |kind: &FaultKind| matches!(kind, FaultKind::Crash { .. });
-    let is_clock = |kind: &FaultKind| matches!(kind, FaultKind::Clock { .. });
+    let is_crash = |fault: &FaultKind| matches!(fault, FaultKind::Crash { .. });
+    let is_clock = |fault: &FaultKind| matches!(fault, FaultKind::Clock { .. });
     match scope {
         Scope::Faults => assert_unchanged(is_subset(&lower_faults, &higher_faults), "faults"),
         Scope::Crashes => assert_unchanged(
-            faults_where(lower, |kind| !is_crash(kind)) == faults_where(higher, |kind| !is_crash(kind)),
+            faults_where(lower, |fault| !is_crash(fault)) == faults_where(higher, |fault| !is_crash(fault)),
             "faults",
         ),
         Scope::Clocks => {
@@ -459,6 +459,7 @@ fn a_misspelt_name_in_a_plan_is_rejected_with_a_helpful_error() {
 
 #[test]
 fn a_quiet_seed_has_levels_only_for_its_remaining_kinds() {
+    // A quiet seed drops all faults except the stalls of `[scenes]`, and keeps its load.
     let mut scenario = base_scenario();
     scenario.draws.insert("scenes.quiet_per_mille", Draw::Fixed(1_000));
     let plan = generate_swarm(&scenario, 1);

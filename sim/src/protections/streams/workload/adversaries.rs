@@ -83,7 +83,8 @@ pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
             Some(aim) => aim.at_us,
             None => dice.between(recorded.planned.at_us, draft.chaos_us - 1),
         };
-        // Each other neighbour of the attacker has a chance to get the frame instead. The first winner does.
+        // Select each other neighbour of the attacker at random. The frame is readdressed to the first one
+        // that is selected, if any.
         let mut new_targets = draft.neighbours(attacker);
         new_targets.retain(|node| {
             *node != frame.destination && draft.chance(&ADVERSARIES.readdressed_per_mille, &mut dice)
@@ -166,8 +167,10 @@ pub(crate) fn generate_backup_restores(draft: &mut Draft<'_>) {
         };
         let backup_us = dice.between(restore_us / 8, restore_us);
         let down_us = draft.roll(&CRASHES.down_us, &mut dice);
+        // Keeps `crashes.down_us` from being reported as unused.
         draft.uses_down_time = true;
-        // The node boots when the fault period ends, so a longer downtime only needs to be reported as cut.
+        // The node boots at the end of the fault period anyway. This only warns if that shortens the
+        // downtime.
         draft.limit_and_report(&CRASHES.down_us, down_us, draft.chaos_us - restore_us, LONGER_CHAOS);
         draft.add_action(restore_us, node, Act::PutBack { taken_us: backup_us, down_us });
     }
@@ -199,7 +202,8 @@ pub(crate) fn generate_second_runtimes(draft: &mut Draft<'_>) {
 }
 
 fn add_second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
-    // The first runtime is the sender of a random direct burst.
+    // The first runtime is the sender of a random direct burst. Extra nodes, whose ids follow the scenario's,
+    // are not copied.
     let scenario_nodes = draft.scenario.nodes as usize;
     let is_candidate = |PlannedBurst { from, burst, .. }: &PlannedBurst| {
         let is_direct = burst.via.is_none() && burst.route == Route::Links;

@@ -3,6 +3,9 @@
 //!
 //! Each generator samples from its own `Dice`, a random stream that is derived from the seed and a purpose
 //! string. Omitting one generator therefore does not change what the others sample.
+//!
+//! The *fault period* is the start of the run, up to `chaos_us`. *Steady traffic* is the constant load of the
+//! `[traffic]` section, at which bursts and faults can be aimed.
 
 use self::prelude::*;
 use super::lost_mail::LostMail;
@@ -17,7 +20,7 @@ use std::ops::{Deref, DerefMut};
 
 /// The imports that the generators of a plan's parts share.
 pub(crate) mod prelude {
-    pub(crate) use super::{Draft, PlannedBurst, PlannedStream, any_class};
+    pub(crate) use super::{Draft, NO_DURATION, PlannedBurst, PlannedStream, any_class};
     pub(crate) use crate::plan::generator::adjust::{LONGER_CHAOS, MORE_NODES};
     pub(crate) use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
     pub(crate) use crate::plan::{self, Death, Dice, FaultKind, Key, LinkFault, When};
@@ -27,6 +30,9 @@ pub(crate) mod prelude {
     pub(crate) use crate::units::NodeId;
     pub(crate) use groundhog_engine::streams::key::Class;
 }
+
+/// The duration to pass to `start_us` if only the start of an action has to fall into the fault period.
+pub(crate) const NO_DURATION: u64 = 0;
 
 /// The streams-specific parts of a plan under construction. It dereferences to the shared draft.
 pub(crate) struct Draft<'d> {
@@ -99,7 +105,7 @@ impl Draft<'_> {
     /// Adds an action, moving it earlier if necessary so that it starts within the fault period.
     pub fn add_action_in_fault_period(&mut self, at_us: u64, node: NodeId, act: Act) {
         let applied_us = at_us.min(self.chaos_us - 1);
-        // Reports the move to the user, if there is one.
+        // Warns the user if the time has changed.
         self.report_change("actions.at_us", at_us, applied_us, LONGER_CHAOS);
         self.add_action(applied_us, node, act);
     }
@@ -138,7 +144,7 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     let traffic = Traffic::sample(shared);
     let lost_mail = LostMail::sample(shared);
 
-    // Topology and limits.
+    // Topology and limits. A ring lists no links, only the pairs of nodes that can connect (`near`).
     let ring = ring::sample(shared);
     match &ring {
         None => shared.draw_links(),
@@ -165,7 +171,7 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     adversaries::generate_replays(draft);
     flooders::generate(draft);
     adversaries::generate_second_runtimes(draft);
-    draft.draw_faults();
+    draft.draw_faults(); // Crashes, disk faults and link faults.
     fault::generate(draft);
     store_acts::generate(draft);
     link_features::generate_dropped_connections(draft);

@@ -1,7 +1,8 @@
 //! The faults that only streams has: stalled handlers and changes to a store. A plan stores them as JSON in
 //! [`FaultKind::Own`].
 //!
-//! This file also generates the `[handlers]` section: stalled handlers and slow processors.
+//! This file also generates the `[handlers]` section: stalled handlers and slow processors. They are added
+//! to a `Draft`, the plan under construction, whose `roll` samples a scenario key.
 
 use super::draft::prelude::*;
 use crate::plan::{Entry, FaultDescription, Span};
@@ -35,8 +36,8 @@ impl OwnFault {
     /// The `kind` of each variant in a plan.
     pub(crate) const KINDS: [&str; 2] = ["stall-handler", "store"];
 
-    /// Describes the fault for reports. `end_phrase` is the text for its end time. Of the store faults, only
-    /// a lowered budget has one.
+    /// Describes the fault for reports. `end_phrase` is the text for its end time. A lowered budget is the
+    /// only store fault that has an end time.
     pub(crate) fn describe(&self, end_phrase: &str) -> FaultDescription {
         match self {
             OwnFault::StallHandler { node, class } => {
@@ -57,6 +58,7 @@ impl OwnFault {
                 } else {
                     format!(", with {node} stopped for {}", time(*stopped_us))
                 };
+                // `lasts: false` omits the usual start and end from the sentence.
                 FaultDescription {
                     detail: label_suffix,
                     more: sentence_end,

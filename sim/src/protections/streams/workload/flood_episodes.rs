@@ -3,6 +3,9 @@
 //!
 //! Each wave of a flood is divided into *episodes* of equal length. In each, honest neighbours send to the
 //! victim, one of its handlers or channels stalls, and it crashes.
+//!
+//! Episodes are added to a `Draft`, the plan under construction, within its *fault period*: the start of the
+//! run, up to `draft.chaos_us`.
 
 use super::adversaries::ADVERSARIES;
 use super::draft::prelude::*;
@@ -51,6 +54,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId],
     let max_episodes = (draft.chaos_us - 1 - start_us) / length_us;
     let episodes = draft.limit_and_report(&EPISODES.flood_episodes, requested, max_episodes, LONGER_CHAOS);
     if episodes > 0 {
+        // Make mail arrive during the first episode, before its crash.
         align_mail_fetch(draft, victim, spokes[0], start_us + length_us / 4);
     }
     let mut spokes = spokes.to_vec();

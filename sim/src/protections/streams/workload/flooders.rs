@@ -6,6 +6,7 @@
 //! its predecessor.
 //!
 //! `draft.roll` samples a scenario key, and `draft.intensity` scales the sample by the seed's swarm level.
+//! The *fault period* is the start of the run, up to `draft.chaos_us`.
 
 use super::adversaries::{ADVERSARIES, add_reconnect, generate_backup_restores, generate_reconnects};
 use super::draft::prelude::*;
@@ -101,6 +102,7 @@ fn add_flood_waves(draft: &mut Draft<'_>, party: &Party) {
     let waves = starts_us.len() as u32;
     for (wave, at_us) in (0..).zip(starts_us) {
         if at_us >= draft.chaos_us {
+            // Warn that only the earlier waves were added.
             return draft.adjusted(&ADVERSARIES.flood_waves, waves, wave, LONGER_CHAOS);
         }
         for (node, node_index) in party.nodes.iter().zip(0u32..) {
@@ -117,14 +119,15 @@ fn add_flood_waves(draft: &mut Draft<'_>, party: &Party) {
 /// Samples the start time of each wave.
 fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     let key = &ADVERSARIES.flood_waves;
+    // `count_per_run` converts a rate to a number for the whole run.
     let waves = draft.count_per_run(key, draft.roll(key, dice));
     let interval_us = draft.roll::<u64>(&ADVERSARIES.flood_wave_ms, dice) * 1_000;
-    // Start after the connection rotation that falls into the same part of the run.
+    // Start between 1/16 and 1/8 of the fault period, after any connection rotation in its first sixteenth.
     let mut first_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
     let scenario_sets = |key: &Key| draft.scenario.draws.contains_key(key.path);
     if let Some(steady) = &draft.steady {
         // A scenario that delays its traffic measures what an earlier flood leaves for later senders.
-        // Otherwise the waves move into the measured time.
+        // Otherwise the waves move into `window_us`, the time in which the steady traffic is measured.
         let precedes_traffic = scenario_sets(&TRAFFIC.start_ms) && first_us < steady.start_us;
         if !precedes_traffic {
             if !scenario_sets(&ADVERSARIES.flood_wave_ms) {
@@ -168,6 +171,7 @@ fn add_flood(
         *dice.pick(&[Class::Control, Class::Storage, Class::E2e]).expect("three classes")
     };
     let forgeries = [Forgery::Transaction, Forgery::Payload, Forgery::Delegation];
+    // `thin_share` keeps a heavy swarm level from raising the share above one half.
     let forged_per_mille = draft.intensity(&ADVERSARIES.forged_per_mille).thin_share(forged_per_mille);
     let forgery = *dice.pick(&forgeries).expect("three forgeries");
     let is_forged = dice.per_mille(forged_per_mille);

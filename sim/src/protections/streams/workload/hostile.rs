@@ -1,7 +1,9 @@
 //! Generates, validates and describes the bursts of peers that violate the link protocol.
 //!
 //! The released [`Act`] cannot gain a variant, so a plan stores each such burst as a flood with the option
-//! `hostile`. The option names the kind of invalid input, which the world builds when it runs the action.
+//! `hostile`. The option names the kind of invalid input, which is built when the action runs.
+//!
+//! The *fault period* is the start of the run, up to `draft.chaos_us`. `draft.roll` samples a scenario key.
 
 use super::draft::prelude::*;
 use crate::plan::check::ensure;
@@ -92,7 +94,7 @@ pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
         }
         let purpose = key.path;
         let count = draft.count(key, purpose);
-        // Each burst samples from its own random stream.
+        // Each burst samples from its own random stream, which `purpose` names.
         for mut dice in draft.occurrence_streams(key, count, purpose) {
             let (node, to) = draft.busy_link(&mut dice);
             // A different party number gives each burst its own accounts.
@@ -111,7 +113,7 @@ pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
             actions.push(plan::Action {
                 // The id is assigned when the plan is complete.
                 id: ActionId(0),
-                at_us: draft.start_us(&mut dice, draft.chaos_us / 2 + 1, 0),
+                at_us: draft.start_us(&mut dice, draft.chaos_us / 2 + 1, NO_DURATION),
                 node,
                 act,
             });
@@ -136,7 +138,8 @@ pub(crate) fn read_hostilities(
         let place = format_args!("options of action {}", action.id.0);
         let options = serialized.act.options().map_err(|error| PlanError::wrong(place, error))?;
         let Some(FloodOptions { hostile }) = options else { continue };
-        // Only these five fields apply to a hostile flood, so the others must have their defaults.
+        // Only these five fields apply to a hostile flood, so the others must have their defaults. `keys` is
+        // the party number.
         let &Flood { to, keys, count, every_us, bytes, .. } = flood;
         let with_defaults = Flood { count, every_us, bytes, ..Flood::one(to, Class::Application, keys) };
         let rule = "a hostile flood must have class application and no via, first_key, sequence, stamp_ms or forgery";
@@ -156,7 +159,7 @@ pub(crate) fn is_hostile(act: &Entry) -> bool {
 
 /// Describes an action if it is hostile.
 pub(crate) fn describe(node: NodeId, act: &Entry) -> Option<String> {
-    let FloodOptions { hostile } = act.options().ok()??;
+    let Ok(Some(FloodOptions { hostile })) = act.options() else { return None };
     let Ok(Act::Flood(Flood { to, count, every_us, .. })) = act.read() else { return None };
     let noun = match hostile {
         Hostility::Frames => "frame",

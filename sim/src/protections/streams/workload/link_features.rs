@@ -2,7 +2,8 @@
 //!
 //! This file defines their settings in a plan, and generates the `[peers]` section: the settings, bursts that
 //! use the features, and dropped connections. `draft.roll` samples a scenario key from `dice`, a seeded
-//! random stream, of which each burst and fault has its own.
+//! random stream, of which each burst and fault has its own. The *fault period* is the start of the run, up
+//! to `draft.chaos_us`.
 
 use super::draft::prelude::*;
 use crate::plan::is_default;
@@ -168,7 +169,7 @@ fn add_namespace_bursts(draft: &mut Draft<'_>, latest_us: u64) {
             envelopes: draft.roll(&PEERS.envelopes, &mut dice),
             ..draft.one_message(to, Class::Application)
         };
-        let at_us = draft.start_us(&mut dice, latest_us + 1, 0);
+        let at_us = draft.start_us(&mut dice, latest_us + 1, NO_DURATION);
         draft.add_action(at_us, from, Act::Send(burst));
     }
 }
@@ -185,7 +186,7 @@ fn add_chunked_bursts(draft: &mut Draft<'_>, latest_us: u64) {
             copy_every_us: draft.roll(&PEERS.long_copy_every_us, &mut dice),
             ..draft.one_message(to, any_class(&mut dice))
         };
-        let at_us = draft.start_us(&mut dice, latest_us + 1, 0);
+        let at_us = draft.start_us(&mut dice, latest_us + 1, NO_DURATION);
         draft.add_action(at_us, from, Act::Send(burst));
     }
 }

@@ -103,7 +103,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
         // With steady traffic, `dice.aim` holds the burst's start time, which overrides its wave.
         let at_us = match wave_us {
             Some(wave_us) if dice.aim.is_none() => wave_us.saturating_add(dice.below(spread_us + 1)),
-            _ => draft.start_us(&mut dice, draft.chaos_us, 0),
+            _ => draft.start_us(&mut dice, draft.chaos_us, NO_DURATION),
         };
         let burst = sample_burst(draft, &mut dice, template);
         draft.add_action_in_fault_period(at_us, sender, Act::Send(burst));

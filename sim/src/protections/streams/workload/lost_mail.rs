@@ -35,13 +35,14 @@ pub(crate) struct LostMail {
     until_us: u64,
 }
 
-/// The time between two mails, or `None` at a rate of zero.
+/// The time between two mails, or `None` at a rate of zero. `Notation::ONE` is one million.
 fn interval_us(millionths_per_day: i64) -> Option<u64> {
     (DAY_US * Notation::ONE.unsigned_abs()).checked_div(millionths_per_day.unsigned_abs())
 }
 
 impl LostMail {
-    /// Samples the keys, and extends the fault period to cover the loss.
+    /// Samples the keys, and extends the fault period (`chaos`) to cover the loss. Returns `None` if no mail
+    /// is lost.
     pub fn sample(draft: &mut plan::Draft) -> Option<Self> {
         let mut dice = draft.dice("lost-mail", 0);
         let interval_us = interval_us(draft.roll(&LOST_MAIL.lost_per_day, &mut dice))?;
@@ -54,6 +55,7 @@ impl LostMail {
     /// Adds the actions and crashes of every lost mail.
     pub fn generate(&self, draft: &mut Draft<'_>) {
         let Some(mail) = draft.config.mail else { return };
+        // A ring has no hubs. Node 0 then receives the mail, and all other nodes send it.
         let hub = draft.hubs.first().map_or(NodeId(0), |hub| hub.node);
         let (origins, route) = match draft.ring {
             Some(_) => ((1..draft.scenario.nodes as u16).map(NodeId).collect(), Route::Ring),

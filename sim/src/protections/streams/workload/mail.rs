@@ -1,8 +1,11 @@
 //! The mail settings and mail actions of a plan, and the generator of the `[mail]` section.
 //!
 //! The generator adds *episodes*. Each is a timeline of traffic and faults at one *hub*, a node with many
-//! neighbours: an absence, a custody stall, a store reset or a flood. A *drain pass* is one of a node's
-//! periodic fetches of its mail. The *fault period* is the start of the run, up to `draft.chaos_us`.
+//! neighbours: an absence, a custody stall, a store reset or a flood. Its steps are timed around the hub's
+//! *drain passes*, the periodic fetches of its mail.
+//!
+//! Episodes fall into the *fault period*, the start of the run up to `draft.chaos_us`. `draft.roll` samples a
+//! scenario key, and `draft.adjusted` warns the user if another value had to be used instead.
 
 use super::acts::ActionContext;
 use super::draft::prelude::*;
@@ -322,7 +325,7 @@ impl MailEpisode<'_, '_> {
     ///
     /// In a custody stall, every carrier then loses those mails, and more mail arrives. In a store reset,
     /// further mail is refused until an operator removes the hub's store, after which the mail that is still
-    /// held counts as new. The carriers may have lost the first 64 by then.
+    /// held counts as new. The carriers may have lost the first 64 before the reset.
     fn add_full_custody(mut self, kind: EpisodeKind) {
         let resets_store = kind == EpisodeKind::StoreReset;
         let draft = &self.draft;
@@ -345,7 +348,8 @@ impl MailEpisode<'_, '_> {
         let drain_every_us = self.mail.drain_every_us;
         let resume_taking = MailAct::Taking { after_us: Some(self.mail.take_after_us) };
         if !resets_store {
-            // After two drain passes the hub crashes, and its application forgets the untaken mail.
+            // A custody stall. After two drain passes the hub crashes, and its application forgets the
+            // untaken mail.
             let crash_us = begin_us + away_us + 3 * drain_every_us;
             self.add_mail_act(crash_us - STEP_GAP_US, MailAct::Lose {});
             self.crash_hub(crash_us, OPEN_US);
@@ -353,7 +357,8 @@ impl MailEpisode<'_, '_> {
             self.send_while_offline(crash_us + 2 * drain_every_us, away_us, &origins, |_| mails_per_origin);
             return;
         }
-        // The time for the hub to return from an absence and drain twice.
+
+        // A store reset. Each absence is followed by the time for the hub to return and drain twice.
         let absence_and_drains_us = away_us + OPEN_US + 2 * drain_every_us;
         let custody_full_us = begin_us + absence_and_drains_us;
         if is_lost_before_reset {
@@ -382,7 +387,7 @@ impl MailEpisode<'_, '_> {
         mails_of_origin: impl Fn(u32) -> u32,
     ) {
         let remaining_ms = self.draft.chaos_us.saturating_sub(at_us) / 1_000;
-        // The hub boots when the fault period ends, so a longer absence only needs to be reported as cut.
+        // The hub boots at the end of the fault period anyway. This only warns if that shortens the absence.
         self.draft.limit_and_report(&MAIL.away_ms, away_us / 1_000, remaining_ms, LONGER_CHAOS);
         self.crash_hub(at_us, away_us);
         for (origin, index) in origins.iter().zip(0..) {

@@ -96,7 +96,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     }
     for mut dice in draft.each_fault(&SCENES.floods, "flood") {
         let (from, to) = draft.busy_link(&mut dice);
-        let at_us = draft.start_us(&mut dice, draft.chaos_us * 3 / 4 + 1, 0);
+        let at_us = draft.start_us(&mut dice, draft.chaos_us * 3 / 4 + 1, NO_DURATION);
         let class = any_class(&mut dice);
         let count = draft.roll(&SCENES.flood, &mut dice);
         let every_us = draft.roll(&SCENES.every_us, &mut dice);

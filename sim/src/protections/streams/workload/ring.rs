@@ -2,6 +2,9 @@
 //!
 //! Any two members of a ring can connect, so the plan does not list their links. It holds a [`LinkTemplate`],
 //! from which a link's properties are sampled using only the seed and its two nodes.
+//!
+//! The generators add to a `Draft`, the plan under construction. `draft.roll` samples a scenario key from
+//! `dice`, a seeded random stream.
 
 use super::draft::prelude::*;
 use crate::accounts::account;
@@ -156,14 +159,16 @@ fn sample_link_template(draft: &plan::Draft) -> LinkTemplate {
     }
 }
 
-/// The pairs in which the second node is in the first one's view when all members are present.
+/// The pairs in which the second node is a predecessor, successor or finger of the first, when all members
+/// are present.
 pub(crate) fn peer_pairs(draft: &plan::Draft, ring: &RingPlan) -> Vec<(NodeId, NodeId)> {
     let nodes = || (0..draft.scenario.nodes as u16).map(NodeId);
     let order = Order::new(nodes().map(|node| account(draft.seed, node)));
     let mut view = View::default();
     let mut pairs = Vec::new();
     for node in nodes() {
-        view.refresh(&order, node, ring.successors.into(), |_| true);
+        let is_reachable = |_: NodeId| true;
+        view.refresh(&order, node, ring.successors.into(), is_reachable);
         pairs.extend(view.peers().iter().map(|peer| (node, *peer)));
     }
     pairs

@@ -1,5 +1,5 @@
 //! Estimates when a plan's links, disks and processors finish their work, so that slow machines get a longer
-//! run. If the estimate is too low, the world drains the backlog.
+//! run. A low estimate is harmless: a run continues past its planned end while its backlog shrinks.
 //!
 //! Each burst adds work to the serial queues along its path. The estimate is the time at which the last queue
 //! empties, plus the time for the remaining disk writes and for one more message to travel end to end.
@@ -12,9 +12,8 @@ use crate::units::NodeId;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::FRAME_MAX_BYTES;
 
-/// The maximum number of one node's records that are assumed to be written in sequence: a batch in flight and
-/// the one that gathers behind it.
-const RECORDS_IN_A_ROW: u64 = 64;
+/// The most records of one node whose write times are added up for one batch.
+const MAX_SERIAL_RECORDS: u64 = 64;
 
 /// Signatures verified for a message that arrives directly from its origin: the delegation's and the
 /// transaction's.
@@ -35,6 +34,7 @@ pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
         queues: SortedMap::new(),
         streams: SortedMap::new(),
     };
+    // No node counts as idle before all faults have ended, at `quiesce_us`.
     let mut last_sent_us = plan.quiesce_us;
     for action in &plan.actions {
         last_sent_us = last_sent_us.max(action.at_us.saturating_add(sending_us(&action.act)));
@@ -46,6 +46,7 @@ pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
                 };
                 backlog.add_burst(action, burst, frames_per_message.into());
             }
+            // A flood causes the same work as a burst of its size.
             &Act::Flood(Flood { to, via, class, count, bytes, .. }) => {
                 let route = if via.is_some() { Route::Links } else { Route::Ring };
                 let burst = Burst { via, route, count, bytes, ..Burst::one(to, class) };
@@ -55,9 +56,10 @@ pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
             _ => {}
         }
     }
-    // The node with the most streams may still have to write each of their records in two batches.
+    // The node with the most streams may still have to write each of their records twice: in the batch in
+    // flight, and in the one that gathers behind it.
     let max_streams = backlog.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
-    let disks_ns = plan.record_commit_ns().saturating_mul(2 * max_streams.min(RECORDS_IN_A_ROW));
+    let disks_ns = plan.record_commit_ns().saturating_mul(2 * max_streams.min(MAX_SERIAL_RECORDS));
     let done_us = backlog.queues.values().copied().max().unwrap_or(0).max(last_sent_us);
     done_us.saturating_add(disks_ns.div_ceil(1_000)).saturating_add(idle_latency_us(plan))
 }
@@ -173,7 +175,8 @@ fn max_transit_ns(plan: &Plan) -> u64 {
     let ring_transit_ns = plan.ring.iter().map(|RingPlan { links, .. }| {
         let min_bytes_per_s = match links.bandwidth_bytes_per_s {
             // 0 means unlimited, so the slowest link of a range from 0 has 1 byte per second.
-            (0, most) => most.min(1),
+            (0, 0) => 0,
+            (0, _) => 1,
             (least, _) => least,
         };
         let (_, max_latency_us) = links.latency_us;
@@ -201,7 +204,7 @@ mod tests {
     use crate::protections::streams::workload::benchmark_plans;
 
     /// The time at which a modified benchmark plan becomes idle, in milliseconds.
-    fn at_rest_ms(edit: impl FnOnce(&mut Plan)) -> u64 {
+    fn idle_at_ms(edit: impl FnOnce(&mut Plan)) -> u64 {
         let messages_per_stream = 10;
         let mut plan = benchmark_plans::admissions(
             benchmark_plans::FEWEST_NODES,
@@ -215,7 +218,7 @@ mod tests {
 
     #[test]
     fn each_slower_component_adds_at_least_its_own_delay() {
-        let baseline_ms = at_rest_ms(|_| ());
+        let baseline_ms = idle_at_ms(|_| ());
         type Edit = fn(&mut Plan);
         // Each edit adds a second to one component, and the estimate must grow by at least the given time.
         let slowdowns: [(Edit, u64); 7] = [
@@ -230,7 +233,7 @@ mod tests {
             (|plan| plan.profile.costs.handler_ns += 1_000_000_000, 1_000),
         ];
         for (index, (edit, min_increase_ms)) in slowdowns.into_iter().enumerate() {
-            let actual_ms = at_rest_ms(edit);
+            let actual_ms = idle_at_ms(edit);
             assert!(
                 actual_ms >= baseline_ms + min_increase_ms,
                 "{index}: {baseline_ms} ms, then {actual_ms} ms"
@@ -252,7 +255,7 @@ mod tests {
             }
         };
         let with_slow_links_ms = |count| {
-            at_rest_ms(|plan| {
+            idle_at_ms(|plan| {
                 for link in &mut plan.links {
                     link.latency_us = 1_000_000;
                     link.jitter_us = 0;
@@ -264,7 +267,7 @@ mod tests {
         // The window is 8, so 80 messages need 10 round trips of 2 s instead of 1.
         assert_eq!(with_slow_links_ms(80) - with_slow_links_ms(8), 9 * 2_000);
         let with_slow_handlers_ms = |count| {
-            at_rest_ms(|plan| {
+            idle_at_ms(|plan| {
                 plan.profile.costs.handler_ns = 1_000_000_000;
                 set_counts(plan, count);
             })
@@ -275,7 +278,7 @@ mod tests {
 
     #[test]
     fn extreme_latencies_do_not_overflow() {
-        let ms = at_rest_ms(|plan| {
+        let ms = idle_at_ms(|plan| {
             plan.links.iter_mut().for_each(|link| link.latency_us = u64::MAX / 2);
             plan.profile.disk_latency.flush_ns = u64::MAX;
             plan.profile.costs.signature_ns = u64::MAX;

@@ -2,7 +2,7 @@
 //! stream to the receiver, directly or through a relay.
 //!
 //! The shared [`Traffic`] decides who sends and when. This file adds the relays, the links and one send
-//! action per sender.
+//! action per sender to the `Draft`, the plan under construction. `draft.roll` samples a scenario key.
 
 use super::adversaries::add_reconnect;
 use super::draft::prelude::*;
@@ -29,8 +29,10 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
     let relay_count =
         if route == Route::Links { choose_relay_count(draft, receiver, senders.len()) } else { 0 };
     let relays: Vec<NodeId> = (0..relay_count).map(|_| draft.add_node()).collect();
-    // `add_spoke` links a node to the receiver.
-    relays.iter().for_each(|relay| draft.add_spoke(*relay, receiver));
+    for relay in &relays {
+        // This links the relay to the receiver.
+        draft.add_spoke(*relay, receiver);
+    }
     // Record the traffic's lane and relays, so that faults can be aimed at them.
     if let Some(steady) = &mut draft.steady {
         steady.lane = CLASS.index() as u8;
@@ -42,6 +44,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
         match via {
             Some(relay) => draft.link(node, relay),
             None if route == Route::Links => draft.add_spoke(node, receiver),
+            // Members of a ring connect on demand.
             None => {}
         }
         let burst = Burst { via, route, count, every_us, bytes, ..Burst::one(receiver, CLASS) };

@@ -3,7 +3,8 @@
 //!
 //! This file also generates the acts of the `[store]` section. Each targets a different node. Its stream has
 //! traffic before and after the act, and one of its earlier frames is then replayed, to reveal lost replay
-//! state. The *fault period* is the start of the run, up to `draft.chaos_us`.
+//! state. The *fault period* is the start of the run, up to `draft.chaos_us`. Each act has its own random
+//! stream, `dice`, from which `draft.roll` samples a scenario key.
 
 use super::draft::prelude::*;
 use super::rewrites::Rewrite;
@@ -345,8 +346,9 @@ fn add_acts(draft: &mut Draft<'_>, kind: &ActKind, targeted_nodes: &mut Vec<Node
         let sent_us = target.at_us.max(other.at_us) + burst_length_us;
         let at_us = dice.between(sent_us + MARGIN_US, sent_us + 4 * MARGIN_US).min(draft.chaos_us * 3 / 4);
         let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
-        let stopped_us =
-            draft.limit_and_report(&STORE.stopped_us, stopped_us, draft.chaos_us / 20, LONGER_CHAOS);
+        let max_stopped_us = draft.chaos_us / 20;
+        let stopped_us = draft.limit_and_report(&STORE.stopped_us, stopped_us, max_stopped_us, LONGER_CHAOS);
+        // A lowered budget stays in force for ten times the downtime. The other acts are instantaneous.
         let has_duration = matches!(act, StoreAct::LowerBudget { .. });
         let until_us = has_duration.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
         let fault = OwnFault::Store { node: record.holder(), act, stopped_us };
@@ -366,7 +368,8 @@ fn add_acts(draft: &mut Draft<'_>, kind: &ActKind, targeted_nodes: &mut Vec<Node
 /// Reports if some of the seed's faults of one kind found no suitable store.
 fn report_shortfall(draft: &Draft<'_>, key: &Key, purpose: &str, placed: usize) {
     let remedy = "each needs its own node with two streams in use; raise nodes and load.bursts";
-    draft.adjusted(key, draft.faults_of(key, purpose), placed as u64, remedy);
+    let requested = draft.faults_of(key, purpose);
+    draft.adjusted(key, requested, placed as u64, remedy);
 }
 
 /// The record of a burst's stream in one table.

@@ -59,6 +59,7 @@ fn store_opens() -> Vec<Report<'static>> {
 fn decisions() -> Vec<Report<'static>> {
     let advance =
         Decision::Verdict { verdict: VerdictKind::Advance, sequence: Sequence(41), digest: [9; 32] };
+    // `staged` is the batch to which the transition has added its record, if any.
     let transition = |transition, stream, table, record, decision, staged| {
         Report::Own(EngineEvent::Transition { transition, stream, table, record, decision, staged })
     };
@@ -299,6 +300,7 @@ fn custody_changes() -> Vec<Report<'static>> {
             staged: Some(BATCH),
         })
     };
+    // `held` is the number of mails in custody.
     let custody = |transition, stream, sequence, digest_byte, change, held| {
         Report::Own(EngineEvent::Custody {
             transition,

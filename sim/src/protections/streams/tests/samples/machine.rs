@@ -2,6 +2,8 @@
 //!
 //! Each group varies one field at a time, so that an encoding that omits a field makes two samples equal. The
 //! values have no other meaning. A test fixes the fingerprint of all samples, so their order matters.
+//!
+//! The constants come from the parent module. `life` is the number of a boot, and `death` a kind of crash.
 
 use super::*;
 use crate::ledger::event::LastStep;
@@ -16,7 +18,7 @@ pub(super) fn node_events() -> Vec<Event<'static>> {
     all.extend(fault_periods());
     all.extend(link_events());
     all.push(Event::World(World::Booted { node: OTHER_NODE, life: OTHER_BOOT, wall: WallMs(u64::MAX) }));
-    // A task of each kind starts a thread.
+    // A task of each kind starts a thread. `does` is a task's role, and `of` the class that it serves.
     let tasks = [
         Task::Open,
         Task::Program { does: "sender", of: "control", peer: None },
@@ -109,6 +111,7 @@ fn incidents() -> Vec<Event<'static>> {
 
 /// The results of disk operations.
 fn disk_operations() -> Vec<Event<'static>> {
+    // `number` counts the node's operations, and `injected` is whether a fault caused the result.
     let disk = |node, life, number, operation, bytes, error, injected| {
         Event::World(World::DiskAnswered { node, life, number, operation, bytes, error, injected })
     };

@@ -2,6 +2,9 @@
 //!
 //! Each group varies one field at a time, so that an encoding that omits a field makes two samples equal. The
 //! values have no other meaning. A test fixes the fingerprint of all samples, so their order matters.
+//!
+//! The constants come from the parent module. `life` is the number of a boot, and a `passage` is how a frame
+//! reached admission.
 
 use super::*;
 use crate::protections::streams::event::{Freed, World};
