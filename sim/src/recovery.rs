@@ -38,19 +38,22 @@ pub(crate) struct NodeRecovery {
     pub is_disk_full: bool,
 }
 
-/// Whether the node has read data that the disk silently corrupted or lost. Earlier boots count, because the program
-/// may have copied the damage to other files.
+/// Whether the node has read data that the disk silently corrupted or lost. Earlier boots count, because the
+/// program may have copied the damage to other files.
 pub(crate) fn has_read_corruption(view: &dyn View, node: NodeId) -> bool {
     use EffectCause::{FlippedBit, LyingFlush, MisdirectedWrite};
-    let damage = view.damage_read(node, Life(0));
+    let since_first_boot = Life(0);
+    let damage = view.damage_read(node, since_first_boot);
     damage.iter().any(|effect| matches!(effect.cause, FlippedBit | LyingFlush | MisdirectedWrite))
 }
 
-/// The subject with which to explain a node's failure to recover. Any of its files can be the cause, so it
-/// covers all effects since the first boot, and the latest crash.
+/// Selects what the explanation of a node's failure to recover shows. Any of its files can be the cause, so
+/// it covers all effects of faults on them, and the latest crash.
 pub(crate) fn stored_state_subject(view: &dyn View, node: NodeId) -> ViolationSubject {
     let subject = ViolationSubject::new(node, format!("the stored state of {node}"));
-    subject.with_paths(&view.effects(node, Life(0))).with_crash(SimTime(0))
+    let since_first_boot = Life(0);
+    let since_start_of_run = SimTime(0);
+    subject.with_paths(&view.effects(node, since_first_boot)).with_crash(since_start_of_run)
 }
 
 /// The recovery of all nodes.

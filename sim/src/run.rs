@@ -50,7 +50,8 @@ pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
     run_with(plan, options, None, Logs::Ignored).map(|finished| finished.outcome)
 }
 
-/// Like [`run`], and also passes the `tracing` events of node code to the ledger's sink. The outcome is the same.
+/// Like [`run`], and also passes the `tracing` events of node code to the ledger's sink. The outcome is the
+/// same.
 ///
 /// # Errors
 /// [`RunError`].
@@ -124,21 +125,22 @@ fn simulate(
     probe: Option<Probe>,
     logs: Logs,
 ) -> Result<FinishedRun, RunError> {
+    // All nodes run on this thread, so they can share the results of repeated cryptographic work.
     groundhog_engine::identity::memo::enable_on_this_thread();
     let runtime = Runtime::new(plan.schedule_seed);
+    // The caller can stop the run through `stop`, and follow its progress through `reached_us`.
     let stop = Arc::clone(&options.stop);
     let reached_us = Arc::clone(&options.reached_us);
     let shared = World::begin(plan, runtime.handle(), options, nondeterminism, probe)?;
     // `driver` takes ownership of `shared`, so keep a second handle.
     let world = shared.clone();
     let driver = async move {
-        // `cut` is the reason why the run ended early, if it did.
-        let cut = crate::world::drive(&shared, &stop, &reached_us).await;
+        let early_end_reason = crate::world::drive(&shared, &stop, &reached_us).await;
         if let Some(failure) = shared.with(|world| world.failure.take()) {
             return Err(RunError::Simulator(failure));
         }
         let finished = shared.with(|world| {
-            let outcome = world.outcome(cut);
+            let outcome = world.outcome(early_end_reason);
             FinishedRun { explanations: world.explain(&outcome), probed: world.probed(), outcome }
         });
         // The protection's final checks can still abort the run.
@@ -153,6 +155,7 @@ fn simulate(
         Logs::Ignored => runtime.block_on(driver),
         Logs::Captured => crate::world::logs::capture(world.clone(), || runtime.block_on(driver)),
     }?;
+    // Free the world even if node code has leaked a handle to it.
     world.release();
     Ok(finished)
 }

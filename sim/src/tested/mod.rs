@@ -275,6 +275,7 @@ impl Tested {
             outcome.figures.entry(id).or_insert(Figure::new(title, unit, counts));
         }
         if let Some(distance) = self.replay_distance {
+            // A histogram with one sample, so that the totals count the runs at each distance.
             let runs = Shape::Sizes([(distance, 1)].into());
             let figure = Figure::new("Greatest distance of a replay in a run", "messages", runs);
             outcome.figures.entry(REPLAY_DISTANCE).or_insert(figure);

@@ -4,6 +4,9 @@
 //! It then counts its node's disk operations, commit steps or task polls, and strikes at the occurrence that
 //! the trigger specifies, or at its deadline if that comes first. If the node is down when a crash is due,
 //! the plan's crash rules can *defer* the crash until the node is ready again.
+//!
+//! A trigger with `after` names an earlier crash. It counts only during the recovery from that crash, and
+//! strikes at the end of that recovery at the latest.
 
 use super::World;
 use super::disk_calls::DiskCallMeta;
@@ -117,6 +120,7 @@ impl World {
                 trigger,
                 last_operation_kind: None,
             });
+            // `begin_crash` runs again at the deadline, in case the trigger never fires.
             self.schedule_crash(SimTime::from_us(deadline_us), fault_index);
             // If the node is not ready, `resume_crashes` starts counting its polls later.
             if trigger.on == Point::Poll && trigger.after.is_none() && self.is_ready(node) {
@@ -125,7 +129,7 @@ impl World {
         } else if self.is_up(node) {
             self.strike_crash(fault_index, self.survival(fault_index, node));
         } else if self.plan.crash_model().waits_for_restart && fault.at.life().is_none() {
-            // Only a crash that is aimed at no particular boot can move to the next one.
+            // Only a crash that is aimed at no particular boot (`life`) can move to the next one.
             self.faults.crashes.deferred.entry(node).or_default().push(fault_index);
         }
     }
@@ -135,7 +139,7 @@ impl World {
         self.timeline.schedule(at, QueueEntry::FaultBegin(fault_index));
     }
 
-    /// Crashes a node that is up.
+    /// Crashes a node that is up. `survival` names the node and decides which unflushed changes survive.
     pub(super) fn strike_crash(&mut self, fault_index: usize, survival: Survival) {
         let crashes = &mut self.faults.crashes;
         crashes.struck.insert(self.plan.faults[fault_index].id);

@@ -21,8 +21,8 @@ pub fn spread(nodes: &[NodePlan], faults: &[Fault], quiesce: SimTime) -> u128 {
     let mut clocks: Vec<Clock> = nodes.iter().map(|node| Clock::new(node.clock)).collect();
     let mut widest = 0;
     // Between two changes every error is linear in time, so the spread is widest at one end.
-    for simultaneous in timed_changes(nodes, faults, quiesce).chunk_by(|first, second| first.at == second.at)
-    {
+    let changes = timed_changes(nodes, faults, quiesce);
+    for simultaneous in changes.chunk_by(|first, second| first.at == second.at) {
         let at = simultaneous[0].at;
         widest = widest.max(max_difference(&clocks, &slack, at));
         for change in simultaneous {
@@ -35,6 +35,7 @@ pub fn spread(nodes: &[NodePlan], faults: &[Fault], quiesce: SimTime) -> u128 {
 
 /// The maximum possible difference between two clocks at `at`, in nanoseconds.
 fn max_difference(clocks: &[Clock], slack: &[Slack], at: SimTime) -> u128 {
+    // A clock's error is its distance from true time, in units of a millionth of a nanosecond.
     let errors = || clocks.iter().map(|clock| clock.error_units(at)).zip(slack);
     let lowest = errors().map(|(error, slack)| error - slack.behind_ns * UNITS_PER_NS).min();
     let highest = errors().map(|(error, slack)| error + slack.ahead_ns * UNITS_PER_NS).max();
@@ -96,6 +97,7 @@ impl Slack {
     fn for_node(node: &NodePlan, faults: &[Fault], quiesce: SimTime) -> Self {
         let mut slack = Self { behind_ns: 0, ahead_ns: 0 };
         let run_ns = i128::from(quiesce.0);
+        // Only a power failure reboots the machine. A process crash keeps its clocks.
         let reboots = faults.iter().any(|fault| {
             matches!(&fault.kind, FaultKind::Crash { node: target, death: Death::Power, .. } if *target == node.id)
         });

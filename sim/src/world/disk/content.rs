@@ -4,6 +4,9 @@
 //! If nothing is pending, the cache equals the medium. A failed flush marks the pending changes, and later
 //! flushes skip them, as Linux skips pages that it has marked clean.
 //!
+//! A change consists of [`Part`]s, which become durable independently: its sectors and any new size. A
+//! [`Choice`] identifies the random decision about one part. Operations are identified by their number.
+//!
 //! Power failures and the enumeration of their possible results both use
 //! [`FileContent::after_power_failure`], so they cannot disagree.
 
@@ -16,7 +19,8 @@ use crate::random::RandomSource;
 use bytes::Bytes;
 use std::ops::Range;
 
-/// Parses a file's content and returns its generation, or `None` if it is not a complete record.
+/// Parses a file's content and returns its generation, or `None` if it is not a complete record. A record is
+/// a file that is written as a whole, and its generation is its version number.
 pub type Tag = fn(&[u8]) -> Option<u64>;
 
 /// The value of `forced_up_to` if no rename forces any writes to survive. Operations are numbered from 1.
@@ -128,7 +132,8 @@ impl FileContent {
         };
         let old_length = self.visible.len();
         let end = offset + bytes.len();
-        if offset == 0 && end >= old_length {
+        let replaces_whole_file = offset == 0 && end >= old_length;
+        if replaces_whole_file {
             self.visible = bytes;
         } else {
             pad_and_edit(&mut self.visible, end, |visible| visible[offset..end].copy_from_slice(&bytes));
@@ -183,9 +188,8 @@ impl FileContent {
         if self.changes.iter().all(|change| change.flush_failed) {
             return;
         }
-        if self.durable.bad_sectors.is_empty()
-            && self.changes.iter().all(|change| !change.flush_failed && change.damaged.is_none())
-        {
+        let is_healthy = |change: &ContentChange| !change.flush_failed && change.damaged.is_none();
+        if self.durable.bad_sectors.is_empty() && self.changes.iter().all(is_healthy) {
             self.copy_cache_to_medium();
             self.refresh_durable_record();
             self.changes = Vec::new();
@@ -205,6 +209,7 @@ impl FileContent {
         if size <= LARGE_FILE_BYTES || is_rewritten || has_diverged {
             self.durable = StoredFile { blocks: self.visible.clone(), size, bad_sectors: Vec::new() };
         } else {
+            // Sharing the cache's buffer would make the next small write copy the whole file.
             write_all_parts(&self.changes, &mut self.durable);
         }
     }
@@ -213,7 +218,8 @@ impl FileContent {
     pub fn flush_last_write(&mut self) {
         let last = self.changes.len() - 1;
         self.settle_truncations_before(last);
-        if self.changes[last].written.end > self.durable.size {
+        let needs_new_size = self.changes[last].written.end > self.durable.size;
+        if needs_new_size {
             if self.orders_data() {
                 self.settle(|_, change| !change.flush_failed);
             }
@@ -295,6 +301,7 @@ impl FileContent {
         self.changes.retain(|change| !change.parts.is_empty());
         self.refresh_durable_record();
         if self.changes.is_empty() {
+            // Free the list's memory.
             self.changes = Vec::new();
             if std::mem::take(&mut self.may_diverge) {
                 self.visible = self.durable.content();
@@ -414,6 +421,7 @@ impl FileContent {
             }
             let is_chosen = |part: &Part| choose(part.choice(self.inode_number, change.operation));
             let mut chosen = change.parts.iter().copied().filter(is_chosen).peekable();
+            // If the size is chosen, it is the first part.
             if self.orders_data() && chosen.peek().is_some_and(|part| part.size().is_some()) {
                 // A size becomes durable only together with all data written so far.
                 self.settle(|earlier, change| earlier <= index && !change.flush_failed);

@@ -5,6 +5,9 @@
 //!
 //! A power failure decides the name changes (creations, removals and renames) first and file contents second,
 //! because on the `ordered` profile a surviving rename over a file forces the renamed file's data to survive.
+//!
+//! An *entry* is a name in a directory. It has a `visible` inode, which readers find, and a `durable` one.
+//! Inodes are reference-counted: open handles and pending name changes hold a reference until `release`.
 
 use super::choice::{Choice, Choose, PowerLossReport};
 use super::content::{FileContent, NO_FORCED_WRITES};
@@ -54,6 +57,7 @@ impl Disk {
     /// Makes the changes that `choose` selects durable, together with those that they depend on.
     pub fn write_back(&mut self, choose: Choose<'_>) {
         for operation in self.name_changes.keys().copied().collect::<Vec<_>>() {
+            // Skip a change that was already written as a dependency, or that a failed flush marked clean.
             if self.name_changes.get(&operation).is_none_or(|change| change.flush_failed) {
                 continue;
             }

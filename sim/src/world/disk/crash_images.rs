@@ -1,16 +1,20 @@
 //! Enumerates the distinct disk states, or images, that a crash can leave.
 //!
-//! An operation in flight may take effect fully, partly or not at all. In a power failure, each pending
-//! change also survives or is lost. Names are decided before contents, and branches that reach the same state
-//! are merged at once, so indistinguishable outcomes cost nothing.
+//! A crash makes a series of yes-or-no *choices*. A *branch* is one combination of the choices so far, and
+//! its *survivors* (`kept`) are the indices of those that it answers with yes. A plan can list the survivors
+//! to reproduce an image. There are three stages:
 //!
-//! A *choice* is one such decision, and a *branch* is one combination of the decisions so far. Its
-//! *survivors* are the indices of the choices that survive. A plan can list them to reproduce the image. If a
+//! 1. [`InterruptionWalk`] decides which parts of the operations in flight take effect. That is all that a
+//!    process crash decides.
+//! 2. For a power failure, [`PowerFailureWalk`] decides the pending creations, removals and renames.
+//! 3. It then decides the pending sizes and sectors of each file.
+//!
+//! Branches that reach the same state are merged at once, so indistinguishable outcomes cost nothing. If a
 //! limit is reached, the result is marked as incomplete.
 //!
-//! States are compared by their digest, [`State`]. A name is *unread* if a boot deletes it without reading
-//! it, like a temporary file. Such a name matters only if a rename could move its file to a name that is
-//! read, or if it keeps a directory from being empty.
+//! States are compared by their digest, [`State`]: a sum with one hash, or *term*, per name. It ignores a
+//! name that is *unread*, which a boot deletes without reading, like a temporary file. Such a name matters
+//! only if a rename could move its file to a name that is read, or if it keeps a directory from being empty.
 
 use super::content::NO_FORCED_WRITES;
 use super::crash::ForcedWrites;
@@ -56,6 +60,9 @@ pub struct CrashStates {
     pub power: Images,
 }
 
+/// The indices of the choices that survive in one branch.
+type SurvivorIndices = Vec<u32>;
+
 /// One outcome of the interrupted operations.
 struct Branch {
     disk: Disk,
@@ -69,6 +76,52 @@ struct InterruptionWalk<'a> {
     decided_count: u32,
     /// Whether no outcome was omitted because of a limit.
     complete: bool,
+}
+
+impl InterruptionWalk<'_> {
+    /// Extends each branch with every outcome of one more interrupted operation. Branches with equal states
+    /// are merged, unless `has_concurrent_rename` is set, because the rename could still make them differ.
+    fn interrupt_next(
+        &mut self,
+        mut branches: Vec<Branch>,
+        request: &Request,
+        has_concurrent_rename: bool,
+    ) -> Vec<Branch> {
+        let Some(Branch { disk: first_disk, .. }) = branches.first() else { return branches };
+        // The choices are the same in every branch.
+        let choices = first_disk.interruption_choices(request);
+        let first_index = self.decided_count;
+        self.decided_count += choices.len() as u32;
+        if !has_concurrent_rename && !first_disk.affects_next_boot(self.is_unread, request) {
+            // Its outcome does not matter, so it has no effect in any branch.
+            branches.iter_mut().for_each(|branch| branch.disk.interrupt(request, &mut |_| false));
+            return branches;
+        }
+        let enumerated_count = choices.len().min(MAX_INTERRUPTED_SECTORS);
+        self.complete &= enumerated_count == choices.len();
+        let mut next = Vec::new();
+        let mut known_states = SortedSet::new();
+        for branch in &branches {
+            for mask in 0_u32..1 << enumerated_count {
+                if next.len() >= MAX_INTERRUPTION_BRANCHES {
+                    self.complete = false;
+                    return next;
+                }
+                let is_chosen = |index: usize| index < enumerated_count && mask_contains(mask, index);
+                let mut disk = branch.disk.clone();
+                disk.interrupt(request, &mut |choice: Choice| {
+                    choices.iter().position(|other| *other == choice).is_some_and(is_chosen)
+                });
+                let chosen = (0..enumerated_count).filter(|index| is_chosen(*index));
+                let new_survivors = chosen.map(|index| first_index + index as u32);
+                let kept = branch.kept.iter().copied().chain(new_survivors).collect();
+                if has_concurrent_rename || known_states.insert(disk.state(self.is_unread)) {
+                    next.push(Branch { disk, kept });
+                }
+            }
+        }
+        next
+    }
 }
 
 /// Inserts a branch, keeping the one with fewer survivors if `key` is already present. Returns `false` if the
@@ -106,8 +159,18 @@ struct NameOutcome {
     forced_writes: ForcedWrites,
 }
 
-/// The indices of the choices that survive in one branch.
-type SurvivorIndices = Vec<u32>;
+impl NameOutcome {
+    /// Applies a surviving change, unless it no longer applies.
+    fn apply(&mut self, change: &NameChange) {
+        if change.is_applicable(|entry| self.targets.get(&entry).copied()) {
+            for (entry, target) in change.entry_updates() {
+                if let Some(known) = self.targets.get_mut(&entry) {
+                    *known = target;
+                }
+            }
+        }
+    }
+}
 
 impl Disk {
     /// The states that a crash now could leave, up to `max_images` for each kind of crash. `interrupted`
@@ -148,11 +211,12 @@ impl Disk {
             disk.process_crash();
             let images = disk.images(is_unread, max_images);
             is_power_complete &= images.complete;
-            for (state, of_power_failure) in images.images {
+            for (state, power_survivors) in images.images {
                 // The choices of the power failure are numbered after those of the interrupted operations.
-                let renumbered = of_power_failure.kept.into_iter().map(|index| decided_count + index);
+                // `of` is the total number of choices.
+                let renumbered = power_survivors.kept.into_iter().map(|index| decided_count + index);
                 let kept = kept.iter().copied().chain(renumbered).collect();
-                let survivors = Survivors { of: decided_count + of_power_failure.of, kept };
+                let survivors = Survivors { of: decided_count + power_survivors.of, kept };
                 is_power_complete &=
                     insert_smallest(&mut power_images, state, survivors, max_images, survivor_count);
             }
@@ -206,7 +270,8 @@ type ContentOutcomes = SortedMap<u128, SurvivorIndices>;
 /// Enumerates the outcomes of a power failure.
 struct PowerFailureWalk<'a> {
     disk: &'a Disk,
-    /// The entries that can affect the next boot.
+    /// The directory entries that can affect the next boot: those that it will `read`, and the wider set of
+    /// `relevant` ones, which adds the unread entries that matter.
     scope: Scope,
     /// The index of each choice in [`Disk::pending_choices`].
     choice_indices: SortedMap<Choice, u32>,
@@ -287,8 +352,8 @@ impl PowerFailureWalk<'_> {
 
     /// Stops tracking unread entries that no later change involves. At most their presence in a directory
     /// matters.
-    fn forget_unread(&self, names: &mut NameOutcome, is_done_with: impl Fn(&EntryId) -> bool) {
-        let is_obsolete = |entry: &EntryId| is_done_with(entry) && !self.scope.read.contains(entry);
+    fn forget_unread(&self, names: &mut NameOutcome, has_no_later_change: impl Fn(&EntryId) -> bool) {
+        let is_obsolete = |entry: &EntryId| has_no_later_change(entry) && !self.scope.read.contains(entry);
         let obsolete: Vec<EntryId> = names.targets.keys().copied().filter(is_obsolete).collect();
         for entry in obsolete {
             let directory = self.disk.entries[entry].directory;
@@ -363,6 +428,7 @@ impl PowerFailureWalk<'_> {
         names: &NameOutcome,
     ) -> (State, SortedMap<InodeId, Vec<EntryId>>) {
         let disk = self.disk;
+        // The inode that an entry has in this outcome.
         let lookup = |id: EntryId| names.targets.get(&id).copied().unwrap_or(disk.entries[id].durable);
         let reachable = disk.reachable_directories(&lookup);
         let mut state = State::default();
@@ -386,6 +452,7 @@ impl PowerFailureWalk<'_> {
                 Some(_) => pending_files.entry(inode).or_insert_with(Vec::new).push(id),
             }
         }
+        // A directory with only unread names differs from an empty one, so it gets a term of its own.
         for directory in names.dirs_with_unread_names.difference(&dirs_with_read_names) {
             if reachable.contains(directory) {
                 state = state.plus_term(unread_only_term(disk.path_of_directory(*directory, &lookup)));
@@ -419,64 +486,5 @@ impl PowerFailureWalk<'_> {
         }
         self.content_cache.insert((inode, forced_up_to), contents.clone());
         contents
-    }
-}
-
-impl NameOutcome {
-    /// Applies a surviving change, unless it no longer applies.
-    fn apply(&mut self, change: &NameChange) {
-        if change.is_applicable(|entry| self.targets.get(&entry).copied()) {
-            for (entry, target) in change.entry_updates() {
-                if let Some(known) = self.targets.get_mut(&entry) {
-                    *known = target;
-                }
-            }
-        }
-    }
-}
-
-impl InterruptionWalk<'_> {
-    /// Extends each branch with every outcome of one more interrupted operation. Branches with equal states
-    /// are merged, unless `has_concurrent_rename` is set, because the rename could still make them differ.
-    fn interrupt_next(
-        &mut self,
-        mut branches: Vec<Branch>,
-        request: &Request,
-        has_concurrent_rename: bool,
-    ) -> Vec<Branch> {
-        let Some(Branch { disk: first_disk, .. }) = branches.first() else { return branches };
-        // The choices are the same in every branch.
-        let choices = first_disk.interruption_choices(request);
-        let first_index = self.decided_count;
-        self.decided_count += choices.len() as u32;
-        if !has_concurrent_rename && !first_disk.affects_next_boot(self.is_unread, request) {
-            // Its outcome does not matter, so it has no effect in any branch.
-            branches.iter_mut().for_each(|branch| branch.disk.interrupt(request, &mut |_| false));
-            return branches;
-        }
-        let enumerated_count = choices.len().min(MAX_INTERRUPTED_SECTORS);
-        self.complete &= enumerated_count == choices.len();
-        let mut next = Vec::new();
-        let mut known_states = SortedSet::new();
-        for branch in &branches {
-            for mask in 0_u32..1 << enumerated_count {
-                if next.len() >= MAX_INTERRUPTION_BRANCHES {
-                    self.complete = false;
-                    return next;
-                }
-                let is_chosen = |index: usize| index < enumerated_count && mask_contains(mask, index);
-                let mut disk = branch.disk.clone();
-                disk.interrupt(request, &mut |choice: Choice| {
-                    choices.iter().position(|other| *other == choice).is_some_and(is_chosen)
-                });
-                let chosen = (0..enumerated_count).filter(|index| is_chosen(*index));
-                let new_survivors = chosen.map(|index| first_index + index as u32);
-                let kept = branch.kept.iter().copied().chain(new_survivors).collect();
-                if has_concurrent_rename || known_states.insert(disk.state(self.is_unread)) {
-                    next.push(Branch { disk, kept });
-                }
-            }
-        }
-        next
     }
 }

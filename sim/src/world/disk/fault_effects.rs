@@ -59,6 +59,7 @@ impl Disk {
         let Some(fault) = fault else { return };
         let content = self.content(inode);
         let visible = FileVersion::Content(content.visible.clone());
+        // A bad sector or a misdirected write affects the written bytes within one sector.
         let damaged_sector = content.changes.last().and_then(|change| change.damaged);
         let sector = damaged_sector.map_or(0..0, |damaged| sector_range(damaged.sector));
         let damaged_bytes = sector.start.max(written.start)..sector.end.min(written.end);
@@ -66,6 +67,7 @@ impl Disk {
             DiskFault::FlippedBit => {
                 let mut intended = content.visible.clone();
                 pad_and_edit(&mut intended, 0, |file| file[written].copy_from_slice(bytes));
+                // `place` is the index of the bit, modulo the number of written bits.
                 let flipped_bit = fault.place % (bytes.len() as u64 * 8);
                 let flipped_byte = offset + (flipped_bit / 8) as usize;
                 let lost = FileVersion::Content(intended);
@@ -122,7 +124,8 @@ impl Disk {
         self.record_damage(inode, bytes, cause, kind, before, left);
     }
 
-    /// Notes the changes that an honest flush of the file would have made durable.
+    /// Marks the changes that an honest flush of the file would have made durable as a *false promise*: the
+    /// program is not to blame if they are lost.
     pub(super) fn record_lying_flush(&mut self, inode: InodeId, scope: FlushScope) {
         let content = self.content(inode);
         let is_covered = |change: &&ContentChange| match scope {
@@ -134,6 +137,7 @@ impl Disk {
         let has_writes = !operations.is_empty();
         let is_resized = content.durable.size != content.visible.len();
         if self.commits_journal(inode, scope, has_writes, is_resized) {
+            // A journal commit would also have covered all pending creations, removals and renames.
             operations.extend(self.names_covered_by_flush(self.root));
         }
         self.history.add_false_promise(operations, EffectCause::LyingFlush);

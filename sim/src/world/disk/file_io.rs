@@ -68,6 +68,7 @@ impl Disk {
             self.update_used_bytes(inode);
             self.record_write(inode, offset as usize, &prefix, fault);
             if let (Some(misdirected_data), Some(fault)) = (misdirected_data, fault) {
+                // `place` selects the sector of another file in which the data lands.
                 self.overwrite_elsewhere(inode, fault.place, &misdirected_data);
             }
         }
@@ -131,6 +132,7 @@ impl Disk {
         let is_resized = content.durable.size != old_size;
         self.update_used_bytes(inode);
         if self.content(inode).changes.is_empty() {
+            // Damage from earlier faults that these writes covered is now repaired.
             self.history.confirm_overwrites(self.inodes[inode].number);
         }
         if self.commits_journal(inode, scope, has_writes, is_resized) {
@@ -156,7 +158,9 @@ impl Disk {
         // ext4's fsync waits only for the transaction that last changed the file's inode, as a write or a
         // rename does.
         let has_changed = || has_writes || self.name_changes.values().any(|change| change.inode == inode);
-        let syncs_inode = || scope == FlushScope::All && (!self.fsync_needs_change || has_changed());
+        // Older plans lack that crash rule, and in them every fsync commits the journal.
+        let always_commits = !self.fsync_needs_change;
+        let syncs_inode = || scope == FlushScope::All && (always_commits || has_changed());
         self.profile == DiskProfile::Ordered && (syncs_inode() || is_resized || is_new())
     }
 

@@ -16,7 +16,9 @@ impl Disk {
         }
         self.ensure_not_read_only()?;
         let entry = self.get_or_create_entry(to, directory);
-        self.change_names(inode, None, Some(entry));
+        // Unlike a rename, a link frees no name.
+        let source_entry = None;
+        self.change_names(inode, source_entry, Some(entry));
         if let Some(change) = self.name_changes.get_mut(&self.latest_operation) {
             change.is_link = true;
         }

@@ -1,9 +1,11 @@
 //! Tracks which files faults have damaged, and which changes a flush only pretended to make durable.
 //!
-//! Each consequence of a fault is an [`Effect`]: its cause, the version of the file that was `lost`, and the
-//! version that is `left`. Invariants query the effects to tell a bug from a loss that is *unavoidable* even
-//! for a correct program. A *false promise* marks a pending change that the program has reason to think is
-//! durable, because a flush lied or a backup was restored.
+//! Invariants use this to tell a bug from a loss that is *unavoidable* even for a correct program. Each
+//! consequence of a fault is an [`Effect`]: its cause, the version of the file that was `lost`, and the
+//! version that is `left`.
+//!
+//! A *false promise* marks a pending change that the program has reason to think is durable, because a flush
+//! lied or a backup was restored.
 //!
 //! Damage belongs to a file rather than to its name, so it follows renames and ends with a durable rewrite.
 //! This state is part of the disk, so a backup carries it. It never influences what the disk does.
@@ -33,7 +35,7 @@ pub(crate) struct EffectOrigin {
 struct FileDamage {
     effect: Effect,
     bytes: Range<usize>,
-    /// The damage ends once the overwrite is durable.
+    /// Whether the program has overwritten these bytes. The damage ends once that write is durable.
     is_overwritten: bool,
 }
 
@@ -50,7 +52,7 @@ pub(super) struct FalsePromise {
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     pub origin: EffectOrigin,
-    /// Set while the loss of a change in a power failure is being recorded.
+    /// The operation that new effects report as undone. Set only while a power failure is being recorded.
     pub undone_operation: Option<u64>,
     /// The number of the latest effect.
     pub last_effect_number: u64,
@@ -219,7 +221,7 @@ impl Disk {
         named.map(|(_, entry)| entry.path.clone())
     }
 
-    /// The files that an entry refers to, now or after a power failure. Some may appear more than once.
+    /// The files that a directory entry refers to, now or after a power failure. Some may appear repeatedly.
     pub(super) fn possible_inodes(&self, id: EntryId) -> impl Iterator<Item = InodeId> {
         let entry = &self.entries[id];
         let pending = entry.changes.iter().map(|operation| &self.name_changes[operation]);
@@ -232,7 +234,8 @@ impl Disk {
         let inode = &self.inodes[inode];
         let is_flushed = inode.file.as_ref().is_none_or(|content| content.changes.is_empty());
         let damages = self.history.damage.get(&inode.number).into_iter().flatten();
-        let lasting = damages.filter(|damage| !(damage.is_overwritten && is_flushed));
+        let is_repaired = |damage: &FileDamage| damage.is_overwritten && is_flushed;
+        let lasting = damages.filter(|damage| !is_repaired(damage));
         lasting.map(|damage| Effect { path: path.clone(), ..damage.effect.clone() }).collect()
     }
 

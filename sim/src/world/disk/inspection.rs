@@ -4,6 +4,8 @@
 //!
 //! A *record* is a file that is written as a whole and carries a version number, its generation. A file that
 //! is not a complete record is *torn*.
+//!
+//! An *entry* is a name in a directory. It has a `visible` inode, a `durable` one, and pending changes.
 
 use super::choice::RecordContent;
 use super::content::{FileContent, NO_FORCED_WRITES};
@@ -14,8 +16,9 @@ use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
-/// Receives one outcome of a power failure for a path: its inode, or `None` if the path is missing, and the
-/// operation up to which a surviving rename forces that file's writes to survive.
+/// Receives one outcome of a power failure for a path: its inode, or `None` if the path is missing, and
+/// `forced_up_to`. The file's writes up to that operation number are certain to survive in this outcome,
+/// because on the `ordered` profile a rename over a file survives only with the data written before it.
 type VisitSurvivor<'a> = &'a mut dyn FnMut(Option<InodeId>, u64);
 
 impl Disk {
@@ -159,6 +162,7 @@ impl Disk {
     fn for_each_survivor_of_entry(&self, entry: Option<EntryId>, visit: VisitSurvivor<'_>) {
         let Some(id) = entry else { return visit(None, NO_FORCED_WRITES) };
         let entry = &self.entries[id];
+        // Either all pending changes of the entry are lost, or one of them is the last to survive.
         visit(entry.durable, NO_FORCED_WRITES);
         for operation in &entry.changes {
             let NameChange { inode, to, .. } = self.name_changes[operation];

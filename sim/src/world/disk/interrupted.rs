@@ -27,11 +27,12 @@ impl Disk {
         self.interruption_choices(&Request::Basic(request.clone()))
     }
 
-    /// Like [`Disk::apply_partly`], for any kind of request. The operation is numbered even if it has no
-    /// effect.
+    /// Like [`Disk::apply_partly`], for any kind of request. The operation takes a number even if it has no
+    /// effect, so that the choices of the next one get identities of their own.
     pub(crate) fn interrupt(&mut self, request: &Request, choose: Choose<'_>) {
         let choices = self.interruption_choices(request);
         let Some((file, bytes)) = request.payload() else {
+            // It writes no data, so it is atomic and has at most one choice.
             let takes_effect = choices.into_iter().any(choose);
             if takes_effect {
                 let _ = self.execute(request, None);
@@ -47,7 +48,8 @@ impl Disk {
             // A prefix of the pages takes effect. The write may start within the first of them.
             let offset = write_offset(request).unwrap_or(file_length);
             let page_count = choices.into_iter().take_while(|choice| choose(*choice)).count() as u64;
-            let length = (page_count * PAGE).saturating_sub(offset % PAGE).min(bytes.len() as u64);
+            let bytes_in_pages = (page_count * PAGE).saturating_sub(offset % PAGE);
+            let length = bytes_in_pages.min(bytes.len() as u64);
             let _ = self.write_inode(inode, offset, &bytes.slice(..length as usize), None);
         } else if let Some(mut offset) = write_offset(request) {
             // Each sector of a write takes effect independently.

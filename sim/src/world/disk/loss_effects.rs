@@ -9,6 +9,7 @@ use super::history::{EffectOrigin, FalsePromise};
 use super::{Disk, EntryId};
 use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
 use crate::sorted::SortedMap;
+use crate::units::FaultId;
 use groundhog_engine::host::disk::DiskPath;
 
 /// A change that was not durable.
@@ -26,6 +27,7 @@ struct PendingChange {
 struct PathState {
     inode_number: Option<u64>,
     version: FileVersion,
+    /// The effects of earlier faults that still persist in the file.
     damage: Vec<Effect>,
     name_changes: Vec<PendingChange>,
 }
@@ -50,6 +52,28 @@ struct UnflushedFile {
 /// By inode number.
 type UnflushedFiles = SortedMap<u64, UnflushedFile>;
 
+/// Why a power failure left a path with the `remaining` version, and which fault of the plan is to blame.
+fn cause_of_loss(
+    undone: Option<&PendingChange>,
+    before: &PathState,
+    remaining: &FileVersion,
+    crash_fault: Option<FaultId>,
+) -> (EffectCause, Option<FaultId>) {
+    if let Some(promise) = undone.and_then(|change| change.promise) {
+        return (promise.cause, promise.origin.fault);
+    }
+    let has_failed_flush = undone.is_some_and(|change| change.has_failed_flush);
+    if !has_failed_flush {
+        return (EffectCause::PowerFailure, crash_fault);
+    }
+    match before.damage.last() {
+        // Only a rewrite repairs a failed flush, and a program cannot rewrite a file that it could not read.
+        // So if a damaged file has vanished, the damage is to blame.
+        Some(damage) if *remaining == FileVersion::Absent => (damage.cause, damage.fault),
+        _ => (EffectCause::FailedFlush, crash_fault),
+    }
+}
+
 impl Disk {
     /// Runs `fail_power`, which must be a power failure, and records what it undid.
     pub(crate) fn record_power_failure<T>(&mut self, fail_power: impl FnOnce(&mut Self) -> T) -> T {
@@ -58,6 +82,7 @@ impl Disk {
         let result = fail_power(self);
         self.history.false_promises.clear();
         let crash_origin = self.history.origin;
+        // Record an effect for each path that has changed.
         for (path, state) in &before {
             let remaining = self.version_at(path.as_str());
             if remaining == state.version {
@@ -67,28 +92,15 @@ impl Disk {
             let undone = self.undone_changes(path, &before, &unflushed);
             let promised = undone.iter().find(|change| change.promise.is_some());
             let change = promised.or(undone.last());
-            let (cause, fault) = match (change, state.damage.last()) {
-                (Some(PendingChange { promise: Some(promise), .. }), _) => {
-                    (promise.cause, promise.origin.fault)
-                }
-                // Only a rewrite repairs a failed flush, and a program cannot rewrite a file that it could
-                // not read.
-                (Some(PendingChange { has_failed_flush: true, .. }), Some(damage))
-                    if remaining == FileVersion::Absent =>
-                {
-                    (damage.cause, damage.fault)
-                }
-                (Some(PendingChange { has_failed_flush: true, .. }), _) => {
-                    (EffectCause::FailedFlush, crash_origin.fault)
-                }
-                _ => (EffectCause::PowerFailure, crash_origin.fault),
-            };
+            let (cause, fault) = cause_of_loss(change, state, &remaining, crash_origin.fault);
             let kind = change.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
+            // `record_loss` copies these two fields of the history into the new effect.
             self.history.origin = EffectOrigin { fault, ..crash_origin };
             self.history.undone_operation = undone.iter().map(|change| change.operation).max();
             self.record_loss(path, state, cause, kind);
             self.history.undone_operation = None;
         }
+        // Writes over damaged bytes have repaired them only if the file survived intact.
         for inode in self.inodes.iter().map(|(_, inode)| inode) {
             if let (Some(file), Some(content)) = (unflushed.get(&inode.number), &inode.file) {
                 if file.cached == content.version() {
@@ -141,7 +153,8 @@ impl Disk {
             let state = before.get(&path).unwrap_or(&ABSENT_PATH);
             self.record_loss(&path, state, EffectCause::Backup, EffectKind::RolledBack);
         }
-        // The program may have flushed these changes after the backup was taken.
+        // The backup can hold pending changes, and the program is not to blame if they are lost later.
+        // It may have flushed them after the backup was taken.
         let files = self.inodes.iter().filter_map(|(_, inode)| inode.file.as_ref());
         let writes = files.flat_map(|content| &content.changes).map(|change| change.operation);
         let pending: Vec<u64> = self.name_changes.keys().copied().chain(writes).collect();

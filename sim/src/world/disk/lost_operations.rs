@@ -2,6 +2,9 @@
 //!
 //! A power failure decides single sectors, sizes and name changes. This module maps the lost ones back to the
 //! operations that the program issued, for [`Disk::lost_operations`].
+//!
+//! An *entry* is a name in a directory. It has a `visible` inode, which readers find, and a `durable` one. A
+//! [`Part`] is one sector or the new size of a change, and its [`Choice`] identifies the decision about it.
 
 use super::change::{ContentChange, Part};
 use super::names::NameChange;
@@ -128,6 +131,7 @@ impl Disk {
                 && !dropped
                     .contains(&Choice::Size { inode: content.inode_number, operation: change.operation })
         };
+        // The number of the last truncation that survived, or 0, which is below all operation numbers.
         let last_truncation =
             content.changes.iter().rfind(is_surviving_truncation).map_or(0, |change| change.operation);
         // An interrupted write has one change for each sector.
@@ -155,8 +159,12 @@ fn classify_loss(
     let written = changes[0].written.start..last.written.end;
     let is_resize = written.is_empty();
     if is_resize {
-        let lost_size = last.size_part().filter(|part| is_dropped(*part))?;
-        return Some(LostKind::SetLen { length: lost_size.size()? as u64 });
+        // A resize has only one part: its size.
+        let size_part = last.size_part()?;
+        if !is_dropped(size_part) {
+            return None;
+        }
+        return Some(LostKind::SetLen { length: size_part.size()? as u64 });
     }
     let sectors_up_to = |end: usize| {
         (written.start / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES)).map(|sector| Part::Sector(sector as u32))

@@ -21,7 +21,7 @@ use groundhog_engine::units::{Sequence, WallMs};
 /// Flood frames are numbered above any sequence number of the workload.
 const FIRST_FLOOD_SEQUENCE: u64 = 1 << 48;
 
-/// The first party number used for mail floods.
+/// A mail flood's party number is this plus the id of its action.
 const FIRST_MAIL_PARTY: u32 = 1 << 20;
 
 /// Out-of-band signals do not cross a link, so their frame numbers start above those of the network.
@@ -50,6 +50,7 @@ impl Recorder {
 
     /// Records the first transmission of a frame, if an action will replay it.
     pub fn record_frame(&mut self, name: &FrameName, bytes: &Bytes) {
+        // Skip frames that no action replays, and those that are already recorded.
         let Some(slot @ None) = self.frames.get_mut(name) else { return };
         if bytes.len() > MAX_RECORDED_BYTES - self.recorded_bytes {
             return;
@@ -100,8 +101,10 @@ impl FloodTransaction<'_> {
         let network_id = network_for(Forgery::Delegation);
         let delegation = Delegation::sign(&account, *delegatee.public(), validity, network_id, crypto);
         let signer = Signer::new(delegatee.clone(), delegation);
+        // The data starts with the message's kind, which determines its class.
         let mut data = vec![0; (bytes as usize).max(1)];
         data[0] = MessageKind::plain(class) as u8;
+        // The id is unique to the party, the account and the sequence.
         let mut id = [0; 16];
         id[..4].copy_from_slice(&party.to_le_bytes());
         id[4..8].copy_from_slice(&self.account_index.to_le_bytes());
@@ -192,6 +195,7 @@ impl StreamsWorld<'_> {
 
     /// Signs and encodes one transaction of a flood, using the clock of `node`.
     pub(super) fn sign_flood_transaction(&mut self, node: NodeId, flood: &Flood, ordinal: u32) -> Bytes {
+        // `stamp_ms` shifts the timestamp away from that clock.
         let issued = WallMs(self.wall_now(node).0.saturating_add_signed(flood.stamp_ms));
         let derive_delegatee = || derive_key(&[b"groundhog minted delegatee", &flood.keys.to_le_bytes()]);
         let delegatee =
@@ -210,7 +214,9 @@ mod tests {
 
     #[test]
     fn flood_accounts_are_distinct_and_sign_deterministically() {
-        let (nodes, messages_per_node, every_us) = (10, 4, 1_000);
+        let nodes = 10;
+        let messages_per_node = 4;
+        let every_us = 1_000;
         let plan = Plan::of(&benchmark_plans::messages(nodes, messages_per_node, every_us).into()).unwrap();
         let delegatee = KeyPair::from_seed(&[1; 32]);
         let party = 3;

@@ -17,8 +17,8 @@ use groundhog_engine::store::name::record_name;
 use groundhog_engine::streams::record::storage_key;
 
 impl StreamsWorld<'_> {
-    /// Starts a fault, stopping the node first if the plan says so. Returns whether the world must schedule
-    /// its end.
+    /// Starts a streams-specific fault. Tampering with a store first stops the node for `stopped_us`, unless
+    /// that is 0. Returns whether the world must schedule the fault's end.
     pub(super) fn begin_own_fault(&mut self, index: usize) -> bool {
         let plan = Arc::clone(&self.streams().plan);
         let fault = &plan.faults[index];
@@ -40,6 +40,7 @@ impl StreamsWorld<'_> {
             }
             self.crash_for_fault(index, node, Death::Process, stopped_us);
         }
+        // The fault's options may specify how to replace a record's value.
         let rewrite_option = Rewrite::read(&fault.kind).expect("the plan was checked");
         let rewrite = rewrite_option.map(|(rewrite, _record)| rewrite);
         self.tamper_with_store(node, fault.id, act, rewrite);

@@ -77,6 +77,7 @@ impl StreamsWorld<'_> {
         *handed_over += 1;
         let frame = FrameNumber(FIRST_MAIL_FRAME + *handed_over);
         let copy = if message.is_some() { name.copy } else { REPLAYED };
+        // The mail goes straight into the holder's receiving lane, without crossing the network.
         let defaults = Inbound::without_connection(frame, bytes.clone(), FrameTag::new(name, self.now()));
         let inbound = Inbound { message, copy, duplicate: false, is_mail: true, ..defaults };
         self.push_to_lane(sender, holder, Box::new(inbound));
@@ -128,14 +129,14 @@ impl StreamsWorld<'_> {
         let signer = self.signer(holder);
         let held = HeldMail::sign(payload.clone(), self.wall_now(holder), &signer, network_id, crypto);
         let account = self.account_of(to);
-        let asked = replicas.len() as u8;
-        let mut copies = 0;
+        let asked_carriers = replicas.len() as u8;
+        let mut stored_copies = 0;
         let mut pushed_out = Vec::new();
         for node in replicas {
             let now = self.wall_now(node);
             match self.node_state(node).carrier.hold(account, *digest, held.encoded(), now) {
                 Ok(evicted) => {
-                    copies += 1;
+                    stored_copies += 1;
                     self.sample_carrier(node);
                     self.streams_mut().mail_expiry.invalidate(node);
                     pushed_out.extend(evicted.into_iter().map(|mail| mail.digest));
@@ -144,10 +145,11 @@ impl StreamsWorld<'_> {
                 Err(_) => {}
             }
         }
-        (MailStep::Held { owner: holder, copies, asked }, pushed_out)
+        (MailStep::Held { owner: holder, copies: stored_copies, asked: asked_carriers }, pushed_out)
     }
 
-    /// Starts a drain pass if mail is waiting, or was waiting at the previous maintenance pass.
+    /// Called at a ring member's periodic maintenance. Starts a drain pass if mail is waiting, or was waiting
+    /// at the previous maintenance.
     pub(super) fn drain_at_maintenance(&mut self, node: NodeId) {
         let NodeState { volatile, mails_waiting, .. } = self.node_state(node);
         let has_mail = *mails_waiting > 0;
@@ -164,7 +166,8 @@ impl StreamsWorld<'_> {
         let account = self.account_of(node);
         let mut mail_by_digest: IndexMap<Digest, Bytes, FxBuildHasher> = IndexMap::default();
         let carriers = self.carriers(node, node, |carrier| self.reaches(node, carrier));
-        for carrier in carriers.take(copies(self.streams().bugs)).collect::<Vec<_>>() {
+        let max_copies = copies(self.streams().bugs);
+        for carrier in carriers.take(max_copies).collect::<Vec<_>>() {
             for Fetched { digest, mail, .. } in self.node_state(carrier).carrier.read(account) {
                 mail_by_digest.entry(digest).or_insert(mail);
             }
@@ -229,7 +232,7 @@ impl StreamsWorld<'_> {
         volatile.untaken.pop(waker).map(|(_, mail_id)| NextTake::Now(mail_id))
     }
 
-    /// Runs an action on a node's mail.
+    /// Runs repetition `ordinal` of an action of the plan on a node's mail.
     pub(super) fn run_mail_action(&mut self, action: &Action, ordinal: u32, act: &MailAct) {
         let node = action.node;
         let account = self.account_of(node);
@@ -327,7 +330,7 @@ impl StreamsWorld<'_> {
             return 0;
         }
         self.expire_mail();
-        let giver_stays = self.can_be_reached(from);
+        let source_stays_in_ring = self.can_be_reached(from);
         let mut new_mails = 0;
         for destination in (0..self.streams().nodes.len()).map(|index| NodeId(index as u16)) {
             let account = self.account_of(destination);
@@ -343,13 +346,13 @@ impl StreamsWorld<'_> {
                 let Some(expiry) = self.node_state(from).carrier.keeps_until(account, &digest) else {
                     continue;
                 };
-                let taker = &mut self.node_state(to).carrier;
-                let already_held = taker.keeps(account, &digest);
+                let recipient = &mut self.node_state(to).carrier;
+                let already_held = recipient.keeps(account, &digest);
                 // If the recipient has no room, `from` keeps the mail.
-                let Ok(pushed_out) = taker.hold_until(account, digest, &mail, expiry) else { continue };
+                let Ok(pushed_out) = recipient.hold_until(account, digest, &mail, expiry) else { continue };
                 self.streams_mut().mail_expiry.invalidate(to);
                 self.sample_carrier(to);
-                if !giver_stays {
+                if !source_stays_in_ring {
                     self.node_state(from).carrier.remove(account, &digest);
                 }
                 new_mails += u32::from(!already_held);

@@ -25,7 +25,8 @@ use crate::world::Node;
 use crate::world::recently_accepted::RecentlyAccepted;
 use futures_util::future::BoxFuture;
 
-/// Events that expose a node's state to others, which the node must honour after a crash.
+/// Events that expose a node's state to others, which the node must honour after a crash. Crash sweeps use
+/// them. Each prefix is the event's source, and `Seen` is the simulator's observation of a node.
 const EXPOSING_EVENTS: EventMask = kinds![
     Seen::ReserveAnswered,
     Seen::Exposed,
@@ -50,11 +51,12 @@ impl Protection for Streams {
         &VOCABULARY
     }
 
+    /// Adapts the scenario for one seed. A *quiet* seed keeps only the load and the stalls of `[scenes]`.
     fn scenario(&self, scenario: &Scenario, seed: u64) -> Scenario {
         overtaking::scenario_for_seed(scenario, seed)
     }
 
-    /// Tells users how to keep `scenario` from replacing one of their settings.
+    /// Tells users how to keep a quiet seed from replacing one of their settings.
     fn scenario_remedy(&self) -> &str {
         "this is a quiet seed; set scenes.quiet_per_mille to 0"
     }
@@ -101,6 +103,7 @@ impl Protection for Streams {
         if !is_valid_pair {
             return None;
         }
+        // `own` is the part of the plan that is specific to streams.
         let Own { ring } = plan.own.read::<Own>().ok()?;
         Some(ring?.links.link(plan.seed, node, peer))
     }
@@ -110,6 +113,7 @@ impl Protection for Streams {
         let plan = Arc::new(Plan::of(plan)?);
         let bugs = VOCABULARY.bugs(&plan.bugs).map_err(|what| PlanError::wrong("plan", what))?;
         let audit = Audit::new(selection);
+        // Compare the engine's defaults with the documented ones. No node is involved, so node 0 reports.
         defaults::check(&audit.auditor(Component::Defaults, NodeId(0)));
         let state = RunState::new(Arc::clone(&plan), bugs, accepted, Arc::clone(&audit));
         let owners = plan.accounts();
@@ -118,6 +122,7 @@ impl Protection for Streams {
         // A second runtime shares an account, which is named after the original node.
         let original_nodes = node_ids.zip(accounts).filter(|(node, _)| owners.of(*node) == *node);
         let names = Names::new(original_nodes);
+        // The consumers of the run's events: the invariants, and the naming and filtering of timelines.
         let readers = Readers {
             monitor: Box::new(
                 StreamsMonitor::new(&plan, &names, catalogue::build_all(), selection).with_audit(&audit),
@@ -126,6 +131,7 @@ impl Protection for Streams {
             subjects: Box::new(Subjects::new(&plan)),
         };
         Ok(Setup {
+            // The world stores this, and `protection_state` returns it.
             kept: Box::new(state),
             store_root: node::store_root(),
             gives_out: EXPOSING_EVENTS,
@@ -154,7 +160,7 @@ impl Protection for Streams {
         Box::pin(node::run_boot(node))
     }
 
-    /// A restore action first runs when its backup is taken.
+    /// When an action first runs. For a restore (`PutBack`), that is when its backup is taken.
     fn first_due_us(&self, world: &World, index: u32) -> u64 {
         let action = &world.protection_state::<RunState>().plan.actions[index as usize];
         if let Act::PutBack { taken_us, .. } = action.act { taken_us } else { action.at_us }
@@ -175,6 +181,7 @@ impl Protection for Streams {
         world.protection_state::<RunState>().nodes[node.index()].should_run
     }
 
+    /// Joins the ring and, after a crash, lets the adversary replay the node's latest frames.
     fn ready(&self, world: &mut World, node: NodeId) {
         StreamsWorld(world).enter_ring(node);
         StreamsWorld(world).replay_recent(node);
@@ -243,7 +250,8 @@ impl Protection for Streams {
         world.volatile(peer).connection_changes.push(ConnectionChange { peer: node, generation, kind });
     }
 
-    /// Notifies the sender and resolves the frame's references before it is queued.
+    /// Called when a frame reaches the receiver's transport. Notifies the sender, resolves the frame's
+    /// delegation references, and hands it on to `received`.
     fn arrives(&self, world: &mut World, frame: Frame, duplicate: bool) {
         let mut world = StreamsWorld(world);
         let FrameTag { transfer, ends_transfer, .. } = *FrameTag::of_frame(&frame.sent);
@@ -258,6 +266,7 @@ impl Protection for Streams {
         }
     }
 
+    /// Queues a frame for the receiver's engine.
     fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
         StreamsWorld(world).push_to_lane(
             frame.sent.from,
@@ -266,6 +275,7 @@ impl Protection for Streams {
         );
     }
 
+    /// Called when a frame is lost in flight. Its sender stops waiting for it at `given_up_at`.
     fn lost(&self, world: &mut World, sent: &Outgoing, given_up_at: SimTime) {
         StreamsWorld(world).frame_lost(sent, given_up_at);
     }

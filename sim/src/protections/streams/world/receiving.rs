@@ -13,7 +13,9 @@ use std::task::ready;
 /// A frame that has reached its receiver.
 #[derive(Clone, Debug)]
 pub struct Inbound {
+    /// Its number in events.
     pub(super) frame: FrameNumber,
+    /// The workload's message, or `None` for an adversary's frame.
     pub(super) message: Option<MessageId>,
     /// The workload's copy number, from 0, or [`REPLAYED`] for an adversary's frame.
     pub(super) copy: u32,
@@ -25,6 +27,7 @@ pub struct Inbound {
     pub(super) path: Option<ReturnPath>,
     /// Whether its receiver is to hold it for its destination.
     pub(super) is_mail: bool,
+    /// The simulator's metadata, which the engine never sees.
     pub(super) tag: FrameTag,
 }
 
@@ -75,7 +78,8 @@ impl StreamsWorld<'_> {
         lane.push(inbound);
     }
 
-    /// Polls for the next frame of a lane, skipping those whose delegation references cannot be resolved.
+    /// Polls for the next frame of the lane `(peer, class)`. Skips frames that refer to a delegation that the
+    /// node no longer has cached.
     pub(super) fn take_inbound(
         &mut self,
         node: NodeId,
@@ -88,6 +92,7 @@ impl StreamsWorld<'_> {
                 break inbound;
             }
         };
+        // Track the frame until `finish_inbound`, so that a crash can record it as lost.
         if !inbound.duplicate {
             self.volatile(node).unreleased_frames.insert(inbound.frame, inbound.message);
         }
@@ -100,7 +105,7 @@ impl StreamsWorld<'_> {
             return;
         }
         self.volatile(node).unreleased_frames.remove(&inbound.frame);
-        // The sender's lane waits for the credit of each transfer, once.
+        // A frame without a `transfer` bypassed the sender's lanes, so it used no credit.
         if let Some(path) = inbound.path
             && inbound.tag.transfer.is_some()
         {

@@ -4,6 +4,8 @@
 //! it. A reference *misses* if the receiver has evicted the delegation since, and the frame is then dropped.
 //! This module passes frames through the engine's reference tables at both ends of a connection, and carries
 //! the answers back.
+//!
+//! `duplicate` marks the second delivery of a frame that the network has duplicated.
 
 use super::prelude::*;
 use super::sending::Answers;
@@ -36,6 +38,7 @@ impl StreamsWorld<'_> {
         let sending = self.streams_mut().sending.get_mut(&direction);
         let Some(table) = sending.and_then(|sending| sending.references.as_mut()) else { return payload };
         let Ok(decoded) = Payload::decode(payload.clone()) else { return payload };
+        // The growth of the table's counter is the number of references in this frame.
         let referenced_before = table.counters().referenced;
         let frame = table.frame(&decoded, now);
         let references = u8::try_from(table.counters().referenced - referenced_before)
@@ -69,7 +72,8 @@ impl StreamsWorld<'_> {
         Some(frame)
     }
 
-    /// Passes a frame that leaves its lane to the resolver, which acts only if a bug is injected.
+    /// Passes a frame that leaves its lane to the resolver. It returns the frame unchanged, unless an
+    /// injected bug has postponed resolution until now.
     pub(super) fn resolve_on_dequeue(&mut self, mut inbound: Box<Inbound>) -> Option<Box<Inbound>> {
         let Some(path) = inbound.path else { return Some(inbound) };
         let now = self.monotonic_now(path.receiving_end);
@@ -114,18 +118,20 @@ impl StreamsWorld<'_> {
             self.sample(buffer_gauges::REFERENCES_RECEIVED, node, entries as u64);
         }
         self.send_answers(path, answers);
-        // The request for a missing delegation travels like an answer.
+        // Only an injected bug requests a missing delegation. The request travels like an answer.
         if let Some(request) = request {
             self.send_answers(path, smallvec![request]);
         }
         if references > 0 {
             self.record_link(node, LinkEvent::Resolved { frame, references });
         }
-        if payload.is_none() && !is_held {
+        let is_dropped = payload.is_none() && !is_held;
+        if is_dropped {
             // Delivery accounting follows only the first delivery of a duplicated frame.
             if !duplicate {
                 self.record(&Event::FrameLost { frame, message, cause: LossCause::REFERENCE_MISS });
             }
+            // Return the frame's flow-control credit.
             self.finish_inbound(node, inbound);
         }
         payload
@@ -167,6 +173,7 @@ impl StreamsWorld<'_> {
         let resolved = resolver.tables.release_held(direction.from, sent_delegations.iter(), now);
         for (payload, HeldFrame { mut frame, duplicate }) in resolved {
             frame.sent.bytes = payload;
+            // Deliver the frame late, which a correct receiver never does.
             self.hand_on(frame, duplicate);
         }
     }

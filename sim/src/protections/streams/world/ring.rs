@@ -33,7 +33,7 @@ pub(super) struct Member {
     pub present: bool,
     /// The members that it knows.
     pub view: View,
-    /// The number of reachability changes that its view reflects.
+    /// The run's count of reachability changes, `ring_changes`, when its view was last refreshed.
     changes_seen: u64,
     /// The peers that it has a ring connection to.
     connected: SortedSet<NodeId>,
@@ -125,11 +125,12 @@ impl StreamsWorld<'_> {
 
     /// Rebuilds a member's view from the reachable members, and opens and closes connections to match.
     fn refresh_view(&mut self, node: NodeId) {
+        // Take the view out, so that the rest of the state can be borrowed while it is refreshed.
         let mut view = std::mem::take(&mut self.member_mut(node).view);
         let RunState { plan, ring_order, nodes, ring_changes, .. } = self.streams();
         let network = self.network();
-        let successors = plan.ring.as_ref().map_or(0, |ring| ring.successors.into());
-        view.refresh(ring_order, node, successors, |peer| {
+        let successor_count = plan.ring.as_ref().map_or(0, |ring| ring.successors.into());
+        view.refresh(ring_order, node, successor_count, |peer| {
             nodes[peer.index()].member.present && !network.is_cut(node, peer)
         });
         let peers = view.peers().to_vec();
@@ -163,7 +164,7 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Removes the node from the ring, with an announcement or by crashing it.
+    /// Removes the node from the ring: with an announcement if `hand_off` is set, or else by crashing it.
     pub(super) fn leave(&mut self, node: NodeId, hand_off: bool) {
         let was_member = std::mem::replace(&mut self.node_state(node).should_run, false);
         if !was_member {

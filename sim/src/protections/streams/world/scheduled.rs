@@ -2,6 +2,9 @@
 //!
 //! The world's timers carry only a number. Each event is therefore stored in a slab, and its key is that
 //! number.
+//!
+//! `life` is the boot of the node that scheduled the event. A [`LinkGeneration`] distinguishes successive
+//! connections between two nodes.
 
 use super::prelude::*;
 use crate::world::network::Signal;
@@ -17,17 +20,17 @@ pub(super) enum ScheduledEvent {
         transfer: TransferId,
         ends_transfer: bool,
     },
-    /// A credit, a delivery notice or an answer about references reaches the sender.
+    /// A receiver's signal reaches the sender. The [`Notice`] is its content, such as flow-control credit.
     Signal(Signal, Notice),
     /// Sends another copy of a message. `copy` starts at 1.
     SendCopy { message: MessageId, copy: u32 },
-    /// A caller's deadline has passed. Wakes the sending task, which drops the job.
+    /// A caller's deadline has passed. Wakes the sending task, which drops the caller's message.
     CallerGivesUp { node: NodeId, life: Life, class: Class },
-    /// A ring member runs a maintenance pass.
+    /// A ring member runs a maintenance pass, which refreshes its view of the ring.
     Maintain { node: NodeId, life: Life },
     /// A member that announced its departure stops.
     FinishLeaving { node: NodeId, life: Life },
-    /// One member hands its part of the ring to another.
+    /// One member hands over the mail for which another has become responsible.
     HandOff { from: NodeId, to: NodeId },
 }
 
@@ -58,12 +61,13 @@ impl StreamsWorld<'_> {
         let event = self.streams_mut().scheduled_events.remove(key);
         self.describe_step(event.description());
         match event {
-            // `life` is the boot that set the timer. A crash since then cancels it.
+            // A crash cancels the timers of its boot.
             ScheduledEvent::CallerGivesUp { node, life, .. }
             | ScheduledEvent::Maintain { node, life }
             | ScheduledEvent::FinishLeaving { node, life }
                 if !self.is_alive(node, life) => {}
             ScheduledEvent::FrameGivenUp { direction, generation, transfer, ends_transfer } => {
+                // Unblock the lane as if the frame had been delivered and its credit returned.
                 let finished_transfer = ends_transfer.then_some(transfer);
                 let credit = Some(transfer.class);
                 self.advance_lane(direction, generation, finished_transfer, credit);

@@ -30,7 +30,7 @@ pub(super) struct QueuedFrame {
     /// The workload's message, or `None` for an adversary's frame that is being relayed.
     pub message: Option<MessageId>,
     pub bytes: Bytes,
-    /// Its remaining fields are set when the frame is sent.
+    /// The simulator's metadata. Its `transfer`, `sent_at` and `ends_transfer` are set when it is sent.
     pub tag: FrameTag,
 }
 
@@ -157,7 +157,8 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Puts a copy of a signed message into the lane of its first hop.
+    /// Puts a signed message into the lane of its first hop. The workload may send it repeatedly, and `copy`
+    /// is 0 the first time.
     pub(super) fn push_copy(&mut self, message: MessageId, copy: u32) {
         let now = self.now();
         let RunState { signed_messages, plan, .. } = self.streams();
@@ -247,7 +248,8 @@ impl StreamsWorld<'_> {
         };
         let QueuedFrame { message, tag: FrameTag { name, .. }, .. } = frames[0];
         let frame_count = frames.len();
-        if sending.outbound.push(name.class, frames).is_none() {
+        let is_lane_full = sending.outbound.push(name.class, frames).is_none();
+        if is_lane_full {
             return self.record_not_sent(message, name.copy, direction.from, LossCause::LANE_FULL);
         }
         sending.waiting[name.class.index()]
@@ -263,6 +265,7 @@ impl StreamsWorld<'_> {
             _ => return self.record_not_sent(message, name.copy, node, cause),
         };
         if node == name.origin {
+            // The message leaves its origin here instead of in `send_frame`.
             self.mark_exposed(mail);
         }
         if !self.give_to_holder(node, queued) {
@@ -303,7 +306,7 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Sends a frame, and lets the adversary record it.
+    /// Sends a frame, lets the adversary record it, and notes when a message leaves its origin.
     fn send_frame(&mut self, outgoing: Outgoing) {
         let tag = *FrameTag::of_frame(&outgoing);
         self.streams_mut().recorder.record_frame(&tag.name, &outgoing.bytes);
@@ -341,6 +344,7 @@ impl StreamsWorld<'_> {
             return self.record(&Event::ReplayMissed { node: from });
         };
         if let Some(FrameName { origin, destination, class, sequence, .. }) = replayed {
+            // Label the frame in the timeline.
             self.name_replayed(|| format!("n{}->n{}/{class}#{sequence}", origin.0, destination.0));
         }
         let tag = FrameTag { attack: Some(id), hops: ring_hops, ..tag };

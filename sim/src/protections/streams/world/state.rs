@@ -1,5 +1,8 @@
 //! The state that the world keeps for streams: of the run ([`RunState`]), of each node ([`NodeState`]), and
 //! of a node's current boot ([`VolatileState`]).
+//!
+//! This file only declares and initialises it. The sibling modules named in the imports implement each part.
+//! Arrays of four have one element per class.
 
 use super::adversary::{AcceptedFrame, Recorder};
 use super::hostile::HostilePeer;
@@ -33,7 +36,8 @@ pub(super) struct RunState {
     pub nodes: Vec<NodeState>,
     /// The order of nodes on the ring.
     pub ring_order: Order,
-    /// Counts reachability changes. A maintenance pass that has seen the latest one has nothing to do.
+    /// Counts changes in which nodes can reach each other. A member refreshes its view of the ring only if
+    /// this has changed.
     pub ring_changes: u64,
     /// The outbound lanes of each direction of each open connection.
     pub sending: IndexMap<Direction, SendingSide, FxBuildHasher>,
@@ -45,15 +49,17 @@ pub(super) struct RunState {
     pub recorder: Recorder,
     /// The frames that each node dispatched last, which are replayed after it crashes.
     pub recently_accepted: RecentlyAccepted<AcceptedFrame>,
-    /// Message pairs that injected nondeterminism has already ordered.
+    /// Used only to test the determinism check, which swaps pairs of messages: those already decided.
     pub ordered_pairs: SortedSet<MessageId>,
     /// All mail that carriers have held, by destination and digest.
     pub known_mail: IndexMap<(NodeId, Digest), KnownMail, FxBuildHasher>,
     /// The number of mails that were handed to a holder. It numbers their frames.
     pub mails_handed_over: u64,
+    /// When each carrier must next be checked for expired mail.
     pub mail_expiry: ExpiryIndex,
     /// Disk backups, by the action that will restore them.
     pub backups: SortedMap<ActionId, Box<Disk>>,
+    /// The events of pending timers, by the number that the timer carries.
     pub scheduled_events: Slab<ScheduledEvent>,
     /// The key that signs for all of one attacker's accounts, by the attacker's number.
     pub flood_delegatees: SortedMap<u32, KeyPair>,
@@ -81,7 +87,7 @@ pub(super) struct NodeState {
     pub lowered_budget_bytes: Option<u64>,
     /// Whether the current boot started with a lowered budget.
     pub has_low_budget: bool,
-    /// The number of active handler stalls per class.
+    /// The number of active faults that stall the application's handler, per class.
     pub handler_stalls: [u32; 4],
     /// The latest epoch of its namespace, which changes at each boot. Senders address their payloads to it.
     pub epoch: Option<Epoch>,
@@ -89,6 +95,7 @@ pub(super) struct NodeState {
     pub member: Member,
     /// The mail that it holds for others.
     pub carrier: CheckedCarrier,
+    /// The carriers from which it cannot fetch its own mail for a while.
     pub unreachable: UnreachableCarriers,
     /// The number of mails that carriers hold for this node.
     pub mails_waiting: u32,
@@ -124,7 +131,7 @@ pub(super) struct VolatileState {
     pub unfinished_mail_calls: u32,
     /// Signals a ring member to drain its inbox.
     pub drain_requests: Queue<()>,
-    /// Whether mail was waiting at the previous maintenance pass.
+    /// Whether mail was waiting at the node's previous periodic maintenance of the ring.
     pub had_mail_at_maintenance: bool,
 }
 
@@ -136,7 +143,8 @@ impl RunState {
         recently_accepted: RecentlyAccepted<AcceptedFrame>,
         audit: Arc<Audit>,
     ) -> Self {
-        // `owners.of` is the node itself, or for a second runtime the node whose account it shares.
+        // `owners.of` is the node whose account a node uses. That is the node itself, except for a second
+        // runtime: a copy of another node, which starts only when an action boots it.
         let owners = plan.accounts();
         let mail = plan.config.mail;
         // If the plan has no mail, the carriers have no room and the lifetime is a placeholder.
@@ -145,10 +153,10 @@ impl RunState {
             budget_bytes: mail.map_or(0, |mail| mail.carrier_bytes),
             bugs,
         };
-        let is_outside = |node| plan.ring.as_ref().is_some_and(|ring| ring.outside.contains(&node));
+        let starts_outside_ring = |node| plan.ring.as_ref().is_some_and(|ring| ring.outside.contains(&node));
         let nodes = plan.nodes.iter().map(|node| NodeState {
             identity: Identity::new(&plan, owners.of(node.id)),
-            should_run: owners.of(node.id) == node.id && !is_outside(node.id),
+            should_run: owners.of(node.id) == node.id && !starts_outside_ring(node.id),
             lowered_budget_bytes: None,
             has_low_budget: false,
             handler_stalls: [0; 4],

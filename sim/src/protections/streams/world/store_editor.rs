@@ -1,4 +1,7 @@
 //! Changes a store's files as an operator or another program would. Every change is durable at once.
+//!
+//! Each stream has a *record* file, and an empty *marker* file that reveals if the record is lost. A record
+//! file holds one `frame`: a header, a key and a value, with a checksum.
 
 use crate::protections::streams::StoreAct;
 use crate::protections::streams::workload::rewrites::Rewrite;
@@ -33,7 +36,8 @@ impl StoreEditor<'_> {
         let paths: Vec<DiskPath> = names.iter().map(|name| record_path(&self.root, *name)).collect();
         let markers: Vec<DiskPath> = names.iter().map(|name| marker_path(&self.root, *name)).collect();
         match act {
-            // Removing a record without a marker is undetectable. That is what `StoreAct::Clear` is for.
+            // Skip these acts if the record has no marker: the engine could not detect its loss. Only
+            // `StoreAct::Clear` is meant to remove a record without a trace.
             StoreAct::RemoveRecord { .. } | StoreAct::Rename { .. } | StoreAct::UpperCase { .. }
                 if self.disk.visible(&markers[0]).is_none() => {}
             StoreAct::RemoveRecord { .. } => self.remove(&paths[0]),

@@ -64,6 +64,8 @@ impl StreamsWorld<'_> {
             Act::Join {} => self.join(node),
             Act::Leave { hand_off } => self.leave(node, *hand_off),
             &Act::Replay(Replay { frame, to, lane, readdressed }) => {
+                // A replay sends the recorded bytes unchanged. `readdressed` changes only where they are
+                // routed.
                 let recorded = self.streams_mut().recorder.recorded(&frame).cloned();
                 let name =
                     FrameName { destination: if readdressed { to } else { frame.destination }, ..frame };
@@ -107,6 +109,7 @@ impl StreamsWorld<'_> {
         if !self.is_ready(node) {
             return self.record(&Event::NotSent { message, node, cause: LossCause::NOT_READY });
         }
+        // The burst can make every Nth caller give up while it waits for its sequence number.
         let gives_up = is_every_nth(burst.cancel_reserve_every, message.ordinal);
         let give_up_at = gives_up.then(|| now.plus_ns(burst.cancel_after_us.saturating_mul(1_000)));
         if let Some(at) = give_up_at {
@@ -117,6 +120,7 @@ impl StreamsWorld<'_> {
                 ScheduledEvent::CallerGivesUp { node, life, class: burst.class },
             );
         }
+        // `Route::Search` marks a lookup, whose final node is not known yet.
         let first_hop = if burst.route == Route::Search { self.hop_towards(node, burst.to) } else { None };
         let signed_for = first_hop.unwrap_or(burst.to);
         let queue = &mut self.volatile(node).jobs[burst.class.index()];
@@ -180,6 +184,7 @@ fn pop_in_hash_order(
     plan: &Plan,
 ) -> Option<SendJob> {
     let first = jobs.front()?.message;
+    // Flipping the lowest bit gives the other message of the pair.
     let second = MessageId { ordinal: first.ordinal ^ 1, ..first };
     let has_no_later_partner = first.ordinal % 2 == 1 || second.ordinal >= burst_of(plan, first).count;
     if has_no_later_partner || ordered_pairs.contains(&first) {
@@ -187,8 +192,8 @@ fn pop_in_hash_order(
     }
     let second_index = jobs.iter().position(|job| job.message == second)?;
     ordered_pairs.extend([first, second]);
-    let pair_hash = u64::from(first.action.0) * 31 + u64::from(first.ordinal / 2);
-    if nondeterminism.swaps(pair_hash) {
+    let pair_key = u64::from(first.action.0) * 31 + u64::from(first.ordinal / 2);
+    if nondeterminism.swaps(pair_key) {
         jobs.swap(0, second_index);
     }
     jobs.pop_front()

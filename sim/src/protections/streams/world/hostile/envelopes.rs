@@ -55,15 +55,16 @@ impl HostilePeer {
         if self.dice.per_mille(500) {
             self.flip_a_bit(&mut second.transaction.id);
         } else {
-            let account = self.new_key();
-            second.transaction.seal.delegation = self.delegation(&account, 0, u64::MAX);
+            // The delegation determines the origin. This one is valid at all times.
+            let other_account = self.new_key();
+            second.transaction.seal.delegation = self.delegation(&other_account, 0, u64::MAX);
         }
         self.queue_chunks(first);
         self.queue_chunks(second);
         self.dice.shuffle(&mut self.unsent_chunks);
     }
 
-    /// An unsigned application message of the action's size. The first byte of its data is its kind.
+    /// An unsigned application message (`CUSTOM`) of the planned size. Its data starts with its kind.
     fn long_payload(&mut self, now: WallMs) -> WirePayload {
         let mut payload = self.next_payload(CUSTOM, now);
         let mut data = vec![0; self.message_bytes];

@@ -176,6 +176,7 @@ impl HostilePeer {
         let latest_valid_ms = now.0 + CLOCK_TOLERANCE_MS;
         let beyond_lifetime_ms = now.0.saturating_sub(self.lifetime_ms + 1);
         let longest_held_ms = now.0.saturating_sub(RELAY_INBOX_MAX_MS);
+        // The time at which the holder claims to have stored the mail: now, or at the edge of a limit.
         let held_at_ms =
             self.pick(&[now.0, latest_valid_ms, latest_valid_ms + 1, beyond_lifetime_ms, longest_held_ms]);
         // The defect is either in the payload or in the mail around it.
@@ -221,6 +222,8 @@ impl HostilePeer {
         payload
     }
 
+    /// Returns a payload and its label. Odd times and destinations count as [`Form::WellFormed`], because the
+    /// payload still decodes and its signatures match.
     fn payload_with_odd_field(&mut self, kind: u8, now: WallMs) -> (Bytes, Form) {
         let mut payload = self.next_payload(kind, now);
         match self.dice.weighted(PAYLOAD_DEFECTS) {
@@ -357,12 +360,14 @@ impl HostilePeer {
 
     /// A correctly signed payload with a wrong marker, an unknown kind or no data.
     fn undecodable(&mut self, mut payload: WirePayload) -> Bytes {
-        // Of these kinds only 0 is known. It selects the wrong marker.
+        // Only the first of these kinds exists. With that one, the defect is the marker instead.
         let kind = self.pick(&[0, KIND_COUNT as u8, 0x80 | CUSTOM, u8::MAX]);
-        if class_of(kind).is_some() {
+        let is_known_kind = class_of(kind).is_some();
+        if is_known_kind {
             self.sign_payload(&mut payload);
             return self.with_other_marker(payload.encode(), PAYLOAD_MARKER);
         }
+        // The data is either empty or, twice as often, just the unknown kind.
         let data_bytes = self.pick(&[0, 1, 1]);
         payload.transaction.data = vec![kind; data_bytes].into();
         self.sign_payload(&mut payload);

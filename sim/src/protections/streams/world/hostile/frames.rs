@@ -18,7 +18,7 @@ const TRANSACTION_ID_BYTES: usize = 16;
 /// A payload's sequence number follows its marker, destination and id.
 const SEQUENCE_OFFSET: usize = PAYLOAD_MARKER.len() + ACCOUNT_BYTES + TRANSACTION_ID_BYTES;
 
-/// Numbers for namespace payloads. They are adjacent or about one of the namespace's windows apart.
+/// Numbers for namespace payloads. They are adjacent, or apart by about the width of the namespace's window.
 const PAYLOAD_NUMBERS: &[u64] = &[0, 1, 2, 63, 64, 65];
 
 /// The peer pretends to restart after this many payloads.
@@ -60,6 +60,7 @@ impl HostilePeer {
                 (bytes.into(), Form::BadSignature)
             }
             Damage::LinkFrameLength => {
+                // A sender's table of delegation references produces that format. Its state does not matter.
                 let mut reference_table = SentReferences::new(1);
                 let frame = reference_table.frame(&payload, MonotonicNs(0));
                 (self.truncate_or_pad(&frame, LINK_FRAME_MARKER.len()), Form::UndecodableLinkFrame)
@@ -82,6 +83,7 @@ impl HostilePeer {
         };
         let mut data = payload.encode();
         if self.dice.per_mille(50) {
+            // Cut the payload off inside its header.
             let header_bytes = data.len() - content.len();
             data.truncate(header_bytes - 1);
         }

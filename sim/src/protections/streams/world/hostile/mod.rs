@@ -74,7 +74,7 @@ impl HostilePeer {
         let mut dice = Dice::new(plan.seed, "hostile-peer", flood.keys.into());
         let key = KeyPair::from_seed(&sha256(&[&dice.bits().to_le_bytes()]));
         let network_id = NetworkId(plan.config.network_id);
-        // Valid on any clock. The bounds are also the shortest and the longest encoded number.
+        // Valid on any clock. These bounds also exercise the shortest and the longest encoding of a number.
         let validity = (WallMs(0), WallMs(u64::MAX));
         let delegation = Delegation::sign(&key, *key.public(), validity, network_id, plan.crypto);
         Self {
@@ -160,7 +160,7 @@ impl StreamsWorld<'_> {
         let peer = hostile_peers
             .entry(action.id)
             .or_insert_with(|| HostilePeer::new(plan, action.id, flood, victim));
-        // Building a frame runs the engine's encoder. `call` reports a panic there as a violation, and
+        // Some frames are built with the engine's encoder. `call` reports a panic there as a violation, and
         // returns `None`.
         let framing = audit.auditor(Component::Framing, node);
         let frame = match hostility {
@@ -195,6 +195,7 @@ impl StreamsWorld<'_> {
         if hostility != Hostility::Batches {
             return self.send_as_adversary(action, to, class, tag, Some(bytes));
         }
+        // Collect the frames of a batch in random lanes, and queue them together.
         tag.name.class = peer.dice.weighted(BATCH_LANES);
         peer.batch.push(QueuedFrame { message: None, bytes, tag });
         let is_last_repetition = ordinal + 1 == flood.count;

@@ -18,7 +18,7 @@ const INTEGER_EDGES: &[u64] =
     &[0, 1 << 7, 1 << 8, 1 << 15, 1 << 16, 1 << 31, 1 << 32, 1 << 53, 1 << 63, u64::MAX];
 
 /// Distances from the highest sequence number. Those around 32 are at the edge of the window. The large ones
-/// look small if they are truncated.
+/// look small if they are truncated. A repeated value is picked more often.
 const DISTANCES: &[u64] = &[
     0,
     1,
@@ -132,6 +132,7 @@ impl HostilePeer {
     fn change_one_component(&mut self, stream: &mut EdgeStream) {
         match self.pick(&[KeyComponent::Origin, KeyComponent::Destination, KeyComponent::Class]) {
             KeyComponent::Origin => {
+                // A new account, with a delegation that is valid at all times.
                 let account = self.new_key();
                 stream.delegation = self.delegation(&account, 0, u64::MAX);
                 stream.highest_sequence = self.pick(INTEGER_EDGES).saturating_sub(self.dice.below(8));

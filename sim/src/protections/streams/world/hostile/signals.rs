@@ -1,8 +1,9 @@
 //! False signals from a hostile receiver: acknowledgements, flow-control credit and answers about
 //! delegations.
 //!
-//! They reach the victim's sending side without delay. Its lanes and its reference table each run beside a
-//! reference model, which checks how they react, so the results are ignored here.
+//! They reach the victim's sending side without delay. That side has outbound lanes, in which each message is
+//! one *transfer*, and a table of the delegations that the receiver has cached (`references`). Both run
+//! beside a model that checks how they react, so the results are ignored here.
 
 use super::HostilePeer;
 use crate::protections::streams::world::sending::SendingSide;

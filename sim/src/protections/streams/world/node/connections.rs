@@ -67,11 +67,13 @@ impl Process {
         let mut connections = self.connections();
         if let ChangeKind::Closed { lost } = kind {
             if let Some(OpenConnection { connection, .. }) = connections.open.remove(&peer) {
+                // `lost` counts the frames and messages that were still in flight or queued.
                 let freed = Freed { slot: connection.slot(), under_way: lost };
                 self.record(&Observed::ConnectionRetired { node, life, peer, freed });
             }
             return;
         }
+        // The connection was opened.
         let account = self.with_world(|world| world.account_of(peer));
         let connection =
             self.engine.connect(account).expect("no node is connected to more peers than it has slots");

@@ -23,8 +23,10 @@ use groundhog_engine::streams::{AdmitError, Refusal};
 /// Identifies one admission in the ledger.
 #[derive(Clone, Copy)]
 pub(super) struct Admission {
+    /// The workload's message, or `None` for an adversary's frame.
     pub message: Option<MessageId>,
     pub transaction: Transaction,
+    /// How it reached the node, for example directly from its origin or as a replay.
     pub passage: Passage,
     /// Whether it belongs to the declared namespace and arrived over its origin's open connection.
     pub is_link_local: bool,
@@ -37,6 +39,7 @@ impl Process {
         let Admission { message, transaction, passage, is_link_local } = admission;
         match step {
             Step::Admitting { message: verified, introducer, .. } => self.with_world(|world| {
+                // If the run checks fork evidence, remember the transaction for `check_refusal`.
                 if self.evidence_auditor.is_selected() {
                     let submitted = SubmittedTransaction {
                         sequence: transaction.sequence.0,
@@ -52,6 +55,7 @@ impl Process {
                         payer: StreamKey { destination: self.config.account, ..transaction.stream },
                         // `streams/verification` compares this length with the wire.
                         data_bytes: verified.transaction().data().len() as u64,
+                        // A namespace can take over the quota on the number of messages.
                         is_delegated: is_link_local
                             && namespace.is_some_and(|namespace| namespace.delegates_message_limit),
                     };
@@ -69,6 +73,7 @@ impl Process {
                 });
             }),
             Step::Answered { message: verified, record, result, .. } => {
+                // The engine names the stream's record only if the admission reached its tables.
                 let record =
                     record.unwrap_or_else(|| record_name(&storage_key(Table::Receiver, verified.stream())));
                 if let Err(error) = result {
@@ -90,7 +95,8 @@ impl Process {
         }
     }
 
-    /// Checks that the engine did not refuse a message as misrouted, and that its evidence of a fork is true.
+    /// Checks that any evidence of a fork is true, and that the refusal is not for a misrouted message or a
+    /// chunk: the pipeline must not submit those for admission.
     fn check_refusal(&self, refused: &Verified, error: &AdmitError) {
         let is_misrouted =
             matches!(error, AdmitError::NotDestination { .. } | AdmitError::ChunkEnvelope { .. });

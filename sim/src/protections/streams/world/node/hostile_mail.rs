@@ -2,6 +2,9 @@
 //!
 //! Each repetition of a hostile action queues one request. The task then has the action's peer generate mail
 //! for the node's current clock, and runs a pass of the engine over an inbox that holds only this mail.
+//!
+//! The *oracle* is an independent implementation of verification, and `compare(subject, actual, expected)`
+//! reports a violation if the two values differ.
 
 use super::Process;
 use crate::protections::streams::conformance::verification::mail::is_held_ahead;
@@ -26,7 +29,7 @@ pub(super) async fn drain(process: Arc<Process>) {
     loop {
         let action = process.wait_for(|world, waker| world.volatile(node).hostile_mail.pop(waker)).await;
         if process.plan.hostilities[&action] == Hostility::MailFields {
-            drain_altered(&process, action).await;
+            drain_mail_with_odd_fields(&process, action).await;
             continue;
         }
         let mail = process.with_world(|world| {
@@ -55,7 +58,7 @@ pub(super) async fn drain(process: Arc<Process>) {
 
 /// Runs a pass over mail with altered fields. Some of it is valid, but the engine must not admit it, because
 /// no carrier of the simulation knows it. Such mail is only verified, outside the pass.
-async fn drain_altered(process: &Process, action: ActionId) {
+async fn drain_mail_with_odd_fields(process: &Process, action: ActionId) {
     let mut inbox = Vec::new();
     for _ in 0..MAILS_PER_PASS {
         let (now, bytes) = process.with_world(|world| {
@@ -79,6 +82,7 @@ async fn drain_altered(process: &Process, action: ActionId) {
 fn check_without_admission(process: &Process, bytes: &Bytes, now: WallMs) {
     let config = &process.config;
     let mut verifier = Verifier::new(config.network_id, config.crypto, config.bugs);
+    // `witness` checks the mail's kind, destination, hold time and signatures.
     let verdict = match HeldMail::decode(bytes.clone()) {
         Ok(mail) => mail.witness(config.account, now, &mut verifier).map_err(|error| error.id()),
         Err(_) => Err("undecodable"),

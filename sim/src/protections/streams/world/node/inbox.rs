@@ -2,7 +2,7 @@
 //!
 //! The engine passes a caller-defined *tag* back with each step of a mail. [`CheckedPass`] wraps the caller's
 //! [`Application`] and tags, so that it sees every step. It checks each verdict against an independent
-//! prediction. At the end, each mail that was left or deleted must have a reason.
+//! prediction, that of the *oracle*. At the end, each mail that was left or deleted must have a reason.
 
 use super::Process;
 use crate::protections::streams::conformance::drain::{DrainedMail, check_pass};
@@ -35,10 +35,11 @@ impl<A> CheckedPass<'_, A> {
     /// The node's clock, unless the node has crashed or a clock has been adjusted during the pass.
     fn now_if_clock_unadjusted(&self) -> Option<WallMs> {
         let node = self.process.node;
-        self.process.if_alive(|world| {
+        let now = self.process.if_alive(|world| {
             let is_unadjusted = world.clock_changes() == self.clock_changes;
             is_unadjusted.then(|| world.wall_now(node))
-        })?
+        });
+        now.flatten()
     }
 }
 
@@ -87,6 +88,7 @@ impl Process {
         let mut digests = Vec::new();
         let mut mails = Vec::new();
         for (digest, bytes, tag) in inbox {
+            // A mail is untaken if an earlier pass dispatched it and the application has not taken it yet.
             let is_untaken = self.untaken_mail().contains(&digest);
             let history = DrainedMail::new(bytes, is_untaken);
             mails.push(TrackedMail { tag, history, is_first: digests.is_empty() });
@@ -100,11 +102,14 @@ impl Process {
             mail.history.is_deleted = true;
             discard(&mail.tag);
         };
+        // Count the call while it runs, so that the end of the run can detect one that hangs.
         self.if_alive(|world| world.volatile(node).unfinished_mail_calls += 1);
         self.engine.drain_inbox(offered, &pass, delete).await;
         let is_alive = self.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1).is_some();
         if is_alive {
-            let earliest_clock = pass.now_if_clock_unadjusted().is_some().then_some(started_at);
+            // The start of the pass is a lower bound on the engine's readings, unless a clock was adjusted.
+            let is_clock_unadjusted = pass.now_if_clock_unadjusted().is_some();
+            let earliest_clock = is_clock_unadjusted.then_some(started_at);
             check_pass(mails.iter().map(|mail| &mail.history), earliest_clock, &self.mail_drain_auditor);
         }
     }

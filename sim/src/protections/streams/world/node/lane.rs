@@ -6,6 +6,8 @@
 //! code here records those steps as events and checks them. The *oracle* is an independent implementation of
 //! decoding and verification, and `auditor.compare(subject, actual, expected)` reports a violation if the two
 //! values differ.
+//!
+//! `if_alive` accesses the simulated world unless the node has crashed, and `life` is the number of its boot.
 
 use super::Process;
 use super::events::{Admission, answer_of};
@@ -49,6 +51,7 @@ struct SimLane<'a> {
 
 /// What the simulator knows about a frame while the engine processes it.
 struct TrackedFrame {
+    /// The frame, with the metadata (`tag`) that the network carries beside it.
     inbound: Box<Inbound>,
     /// Set when its admission starts.
     admission: Option<Admission>,
@@ -150,6 +153,7 @@ impl Application<TrackedFrame> for SimLane<'_> {
             process.if_alive(|world| world.record_link(node, LinkEvent::Dropped { message }));
             return;
         }
+        // Latency metrics start from these two times.
         let intended_ns = frame.inbound.tag.intended_at.0;
         let sent_ns = frame.inbound.tag.sent_at.0;
         process.record(&Observed::Dispatched {
@@ -161,6 +165,7 @@ impl Application<TrackedFrame> for SimLane<'_> {
             intended_ns,
             sent_ns,
         });
+        // Let the adversary replay the frame after the node's next crash.
         process.if_alive(|world| world.record_accepted(node, &frame.inbound, verified.payload()));
         let data = verified.transaction().data();
         if let Some(namespace) = &process.namespace
@@ -303,10 +308,12 @@ impl SimLane<'_> {
         // An adversary's frames name its node as their origin, but are signed by other accounts.
         let is_signed_by_peer = || origin == self.process.with_world(|world| world.account_of(self.peer));
         let is_link_local = in_namespace && connected && is_signed_by_peer();
+        // Link-local traffic is checked per connection, so its events name the connection.
         let link_generation = match inbound.path {
             Some(path) if is_link_local && is_from_origin => Some(path.generation.0),
             _ => None,
         };
+        // `streams/honest` requires that such a frame is never mistaken for a replay.
         let honest = is_from_origin && tag.in_order && tag.attack.is_none() && !duplicate;
         Admission {
             message,
@@ -321,6 +328,7 @@ impl SimLane<'_> {
         let Process { node, life, .. } = *self.process;
         let class = self.class;
         let shared = self.process.machine.shared();
+        // `Wait` sleeps on the timer that its closure returns.
         let stall = Wait::new(shared.clone(), move |world| {
             let may_proceed = world.is_alive(node, life)
                 && StreamsWorld(world).node_state(node).handler_stalls[class.index()] == 0;
@@ -328,6 +336,7 @@ impl SimLane<'_> {
                 // Work of zero duration completes immediately.
                 world.start_busy(node, life, 0)
             } else {
+                // The end of the stall wakes the tasks that wait with this class as their tag.
                 world.wait_for_release(node, life, class as u8)
             }
         });

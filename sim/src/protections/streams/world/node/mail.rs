@@ -3,6 +3,8 @@
 //! [`drain`] fetches the relay inbox and has the engine admit each mail, which puts it in custody and
 //! dispatches it. [`take`] plays the application: it later takes each dispatched mail out of custody and
 //! deletes it from the carriers.
+//!
+//! `if_alive` accesses the simulated world unless the node has crashed, and `life` is the number of its boot.
 
 use super::Process;
 use super::events::Admission;
@@ -64,6 +66,7 @@ impl Application<MailId> for MailApplication<'_> {
                 life,
                 transaction,
                 verdict,
+                // Mail is left out of the latency metrics.
                 intended_ns: NO_LATENCY,
                 sent_ns: NO_LATENCY,
             });
@@ -123,6 +126,7 @@ pub(super) async fn take(process: Arc<Process>) {
         };
         process.if_alive(|world| world.record_mail(node, mail_id, MailStep::Taking));
         let Transaction { stream, sequence, digest, .. } = mail_id.transaction;
+        // Count the call while it runs, so that the end of the run can detect one that hangs.
         process.if_alive(|world| world.volatile(node).unfinished_mail_calls += 1);
         let result = process.engine.take_mail(&stream, sequence, &digest).await;
         process.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1);

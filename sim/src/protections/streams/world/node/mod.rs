@@ -101,6 +101,7 @@ impl Process {
             let application =
                 NamespaceApplication::open(&machine, config.bugs, auditor).await.map_err(|_| "disk")?;
             shared.with(|world| StreamsWorld(world).node_state(node).epoch = Some(application.epoch));
+            // Tell the engine that the namespace has its own replay protection.
             streams = streams.declaring(namespace::declaration(settings.delegates_message_limit));
             namespace = Some(application);
         }

@@ -3,6 +3,9 @@
 //! For each [`SendJob`], the task asks the engine to *reserve* a sequence number, which completes once the
 //! number is durable. Many reservations may be pending at once. When the oldest completes, its message is
 //! signed and handed to the simulated transport.
+//!
+//! `if_alive` accesses the simulated world unless the node has crashed. `nondeterminism` is set only in runs
+//! that test the determinism check.
 
 use super::Process;
 use crate::protections::streams::event::transaction::Transaction;
@@ -153,7 +156,7 @@ fn check_signed(draft: &Draft<'_>, signed: &SignedTransaction, auditor: &Auditor
 }
 
 /// The message's kind, its id and zero padding, wrapped in a namespace payload if its burst (the action that
-/// sends it) has a nonzero `envelopes`.
+/// sends it) uses the namespace.
 fn message_data(process: &Process, message: MessageId) -> Vec<u8> {
     let burst = burst_of(&process.plan, message);
     let injected_length = process.nondeterminism.as_ref().and_then(|nondeterminism| nondeterminism.bytes());
@@ -168,12 +171,14 @@ fn message_data(process: &Process, message: MessageId) -> Vec<u8> {
     data.push(kind as u8);
     data.extend(transaction_id(message).0);
     data.resize(length, 0);
+    // The number of consecutive messages that share a namespace payload, or 0 without the namespace.
+    let group_size = burst.envelopes;
     match &process.namespace {
-        Some(namespace) if burst.envelopes > 0 => {
+        Some(namespace) if group_size > 0 => {
             let epoch = process.with_world(|world| world.node_state(burst.to).epoch);
             // A destination that has never booted has no epoch yet.
             let epoch = epoch.unwrap_or(Epoch([0; 16]));
-            namespace.payload(message, burst.envelopes, epoch, &data)
+            namespace.payload(message, group_size, epoch, &data)
         }
         _ => data,
     }
