@@ -1,8 +1,8 @@
 //! Tracks the disk operations of nodes from submission to completion, and applies faults and crashes to them.
 //!
 //! An operation takes effect once, when it completes. One that is in flight at a crash takes effect fully,
-//! partly or not at all. The plan's list of survivors decides that if there is one, and otherwise random
-//! values keyed by identity do. Neither depends on the task schedule.
+//! partly or not at all. [`Survival`] decides which, from the plan or from random values that are derived
+//! from the operation's number. Neither depends on the task schedule.
 //!
 //! Each operation occupies a slot in `World::disk_calls`. The slot holds its [`DiskCallMeta`], and is
 //! filled with the result when the operation completes. A planned crash can strike at one of three phases of
@@ -80,6 +80,7 @@ impl World {
         }
         self.apply_disk_faults(&mut call);
         if call.struck_by.is_some() {
+            // Invariants count the node as delayed by a fault until this operation ends.
             self.node(node).fault_record.delays.start_operation();
         }
         let planned_crash = call.planned_crash;
@@ -98,6 +99,7 @@ impl World {
     /// crashes the node and returns `true`.
     #[inline]
     fn crash_at_phase(&mut self, key: SlotKey, planned_crash: Option<(usize, Phase)>, phase: Phase) -> bool {
+        // A crash sweep lists every phase as a crash point.
         self.probe_operation(key, phase);
         let Some((fault_index, crash_phase)) = planned_crash else { return false };
         if crash_phase != phase {
@@ -140,6 +142,7 @@ impl World {
         let bytes = meta.request.payload().map_or(0, |(_, bytes)| bytes.len());
         let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");
         let error = answer.as_ref().err().map(|error| error.kind);
+        // Name the files in the timeline's line for the next event.
         self.ledger.annotate(|| Annotation::Files(self.disks[node.index()].files_of(&meta.request)));
         if self.crash_at_phase(key, planned_crash, Phase::After) {
             return;

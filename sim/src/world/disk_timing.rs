@@ -1,11 +1,11 @@
 //! When a disk operation completes: its service time, and the queue in front of the disk.
 //!
-//! Each node has two FIFO queues, one for flushes and one for all other operations. Each queue has a limited
-//! number of *slots*, and a call holds one while it is served. A call is identified by its [`SlotKey`] in the
-//! world's table of disk answers.
+//! A *call* is an operation in flight, identified by the key of its slot in `World::disk_calls`. Each node
+//! has two FIFO queues, one for flushes and one for all other calls. A queue's *depth* limits how many calls
+//! it serves at once. A slowed call is served for longer, and a stuck one does not enter a queue.
 //!
 //! Waiting flushes can be merged and served as one. A flush never joins one that has already started, because
-//! that one need not cover its data. A slowed operation holds its slot for longer; a stuck one holds none.
+//! that one need not cover its data.
 
 use super::World;
 use super::completions::SlotKey;
@@ -39,7 +39,7 @@ impl DiskQueues {
 
 #[derive(Debug, Default)]
 struct Queue {
-    /// The calls that hold a slot. A merged flush is represented by its first call.
+    /// The calls that are being served. A merged flush is represented by its first call.
     serving: Vec<SlotKey>,
     waiting: VecDeque<WaitingCall>,
 }
@@ -51,11 +51,11 @@ struct WaitingCall {
 }
 
 impl Queue {
-    /// Frees the slot that `key` holds, if any, and returns the calls that take it over: the first waiting
+    /// Stops serving `key`, if it is being served, and returns the calls to serve instead: the first waiting
     /// call and, if `merge` is set, all waiting calls of the same class.
     fn release(&mut self, key: SlotKey, merge: bool) -> Option<Vec<SlotKey>> {
-        let slot = self.serving.iter().position(|serving| *serving == key)?;
-        self.serving.swap_remove(slot);
+        let position = self.serving.iter().position(|serving| *serving == key)?;
+        self.serving.swap_remove(position);
         let WaitingCall { key: first, operation } = self.waiting.pop_front()?;
         self.serving.push(first);
         let mut group = vec![first];
@@ -94,8 +94,8 @@ impl World {
         self.serve_disk_calls(&[key]);
     }
 
-    /// Passes the slot of a completed call to the next in its queue. A completed name change also adds to
-    /// the time of the next directory flush.
+    /// Serves the next call in the queue of a completed one. A completed creation, rename or removal also
+    /// adds to the time of the next directory flush.
     pub(super) fn advance_disk_queue(&mut self, node: NodeId, operation: DiskOperation, completed: SlotKey) {
         if let Some(model) = self.plan.disk_model()
             && model.flush_name_ns > 0
@@ -119,8 +119,9 @@ impl World {
         let first = self.disk_calls.meta(group[0]).expect("the slot is open");
         let node = first.node;
         let first_ns = first.latency_ns(&self.plan, &self.disks[node.index()]);
-        let merged_ns = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
-        let mut latency_ns = first_ns + merged_ns * (group.len() as u64 - 1);
+        let ns_per_merged_flush = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
+        let merged_flushes = group.len() as u64 - 1;
+        let mut latency_ns = first_ns + ns_per_merged_flush * merged_flushes;
         if first.queue_class() == DiskOperation::FlushDirectory
             && let Some(queues) = self.disk_queues.get_mut(&first.node)
         {
@@ -194,7 +195,8 @@ impl DiskCallMeta {
         // If the model specifies a distribution for this kind of flush, sample it. Otherwise add uniform
         // jitter.
         if let Some(percentiles) = percentiles.filter(|percentiles| percentiles.highest_ns().is_some()) {
-            return transfer_ns + percentiles.latency_ns(fixed_ns, random.between(0, QUANTILES));
+            let quantile = random.between(0, QUANTILES);
+            return transfer_ns + percentiles.latency_ns(fixed_ns, quantile);
         }
         let base_ns = fixed_ns + transfer_ns;
         let max_jitter_ns = u128::from(base_ns) * u128::from(latency.jitter_per_mille) / 1_000;

@@ -32,8 +32,8 @@ pub(super) struct Drain {
     initial_backlog: u64,
     /// The lowest count of unfinished work so far.
     lowest_unfinished: u64,
-    /// The time of the last progress, or the arrival of the frames that were then queued on links if that is
-    /// later.
+    /// The start of the current period without progress. Progress is a new low in unfinished work, and the
+    /// period starts once the frames that were in flight at that moment have arrived.
     idle_from: SimTime,
     /// The number of disk operations submitted by the time of the last progress.
     disk_operations_at_progress: u32,
@@ -47,6 +47,27 @@ pub(super) struct Drain {
 }
 
 impl Drain {
+    /// Takes note of the unfinished work and the number of disk operations submitted so far.
+    fn record_check(&mut self, now: SimTime, idle_from: SimTime, unfinished: u64, disk_operations: u32) {
+        if unfinished < self.lowest_unfinished {
+            self.lowest_unfinished = unfinished;
+            self.idle_from = idle_from;
+            self.disk_operations_at_progress = disk_operations;
+        }
+        if disk_operations != self.latest_disk_operations {
+            self.latest_disk_operations = disk_operations;
+            self.disk_active_at = now;
+        }
+    }
+
+    /// Whether recent disk operations could be one long batch that will still make progress.
+    fn may_be_in_long_batch(&self, now: SimTime) -> bool {
+        let operations_without_progress =
+            self.latest_disk_operations.wrapping_sub(self.disk_operations_at_progress);
+        let is_disk_active = now < self.disk_active_at.plus_ns(self.stuck_after_ns);
+        is_disk_active && operations_without_progress < MAX_DISK_OPERATIONS_WITHOUT_PROGRESS
+    }
+
     /// Whether the run reached [`TIME_LIMIT`], so that unfinished work is not a violation.
     pub(super) const fn is_abandoned(&self) -> bool {
         self.is_abandoned
@@ -87,8 +108,10 @@ impl World {
         let disk_operations = self.disk_calls.opened_count();
         let plan = &self.plan;
         let drain = self.drain.get_or_insert_with(|| {
-            // On slow machines one step can take as long as the protection's estimate for all of the work.
-            let settle_us = plan.protection.at_rest_us(plan).max(plan.end_us) - plan.quiesce_us;
+            // On slow machines one step can take as long as the protection's estimate for all of the work
+            // that remains when the faults end.
+            let work_ends_us = plan.protection.at_rest_us(plan).max(plan.end_us);
+            let settle_us = work_ends_us - plan.quiesce_us;
             Drain {
                 began_at: now,
                 initial_backlog: backlog,
@@ -101,19 +124,8 @@ impl World {
                 is_abandoned: false,
             }
         });
-        if unfinished < drain.lowest_unfinished {
-            drain.lowest_unfinished = unfinished;
-            drain.idle_from = idle_from;
-            drain.disk_operations_at_progress = disk_operations;
-        }
-        if disk_operations != drain.latest_disk_operations {
-            drain.latest_disk_operations = disk_operations;
-            drain.disk_active_at = now;
-        }
-        let operations_without_progress = disk_operations.wrapping_sub(drain.disk_operations_at_progress);
-        let waits_for_disk = self.disk_calls.any_waiting()
-            && now < drain.disk_active_at.plus_ns(drain.stuck_after_ns)
-            && operations_without_progress < MAX_DISK_OPERATIONS_WITHOUT_PROGRESS;
+        drain.record_check(now, idle_from, unfinished, disk_operations);
+        let waits_for_disk = self.disk_calls.any_waiting() && drain.may_be_in_long_batch(now);
         let is_stuck = !waits_for_disk && now >= drain.idle_from.plus_ns(drain.stuck_after_ns);
         drain.is_abandoned = !is_stuck && now >= TIME_LIMIT;
         if is_stuck || drain.is_abandoned {

@@ -17,6 +17,7 @@ use std::time::{Duration, SystemTime};
 
 /// The number of queue entries between two progress reports.
 const ENTRIES_PER_BATCH: u64 = 10_000;
+
 /// Pruning finished tasks from the executor visits every task. To keep its cost per entry constant, the
 /// number of batches between two prunes is the number of nodes divided by this.
 const NODES_PER_PRUNE_BATCH: usize = 100;
@@ -32,6 +33,7 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
     // What `Instant` and `SystemTime` show to node code, if the executor simulates them.
     let std_clocks = StdClocks::starting_at(SystemTime::UNIX_EPOCH + Duration::from_millis(EPOCH_MS));
     let mut last_polled_at = SimTime(0);
+    // Too many polls without time advancing count as a livelock.
     ready_tasks.reset_limit_per_instant();
     loop {
         // Handle entries that wake no task in one go, without unlocking the world or yielding to the
@@ -42,8 +44,9 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
             }
             (world.now(), world.ended)
         });
-        if entries_in_batch >= ENTRIES_PER_BATCH && stop.load(Ordering::Relaxed) {
-            // The tasks of an unfinished instant must not run.
+        let is_batch_full = entries_in_batch >= ENTRIES_PER_BATCH;
+        if is_batch_full && stop.load(Ordering::Relaxed) {
+            // `process_instant` may have stopped early, and the tasks of an unfinished instant must not run.
             return Some(Cut::Interrupted);
         }
         if ready_tasks.any_ready() {
@@ -57,7 +60,7 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
         if let Some(cut) = ready_tasks.exceeded_limit() {
             return Some(cut);
         }
-        if entries_in_batch >= ENTRIES_PER_BATCH {
+        if is_batch_full {
             entries_in_batch = 0;
             batches += 1;
             if batches.is_multiple_of(batches_per_prune) {
@@ -87,6 +90,7 @@ impl World {
     /// One instant can hold a whole workload, so a request to stop ends it early.
     fn process_instant(&mut self, stop: &AtomicBool) -> u64 {
         let mut processed = 0;
+        // The first entry advances time. The others are those that are due at that same time.
         while processed == 0 || (!self.ended && self.timeline.is_due()) {
             let entry = self.timeline.pop().expect("the end is always due");
             self.process_entry(entry);

@@ -1,8 +1,11 @@
 //! Starts and ends the plan's faults, and applies active disk faults to operations.
 //!
 //! A fault begins at a time, or when an incarnation (one boot of a node, `Life`) reaches a [`TriggerPoint`].
-//! Faults are identified by their index in the plan. At quiescence, the end of the period with faults, all
-//! active faults end and pending ones are cancelled. Damage to data remains.
+//! Crashes can also wait for a point that is counted from a time, which [`WaitingCrashes`] tracks. Faults are
+//! identified by their index in the plan.
+//!
+//! At quiescence, the end of the period with faults, all active faults end and pending ones are cancelled.
+//! Damage to data remains.
 
 use super::World;
 use super::clock::{Clock, ClockChange};
@@ -48,7 +51,7 @@ enum TriggerPoint {
 #[derive(Debug)]
 struct WaitingFault {
     index: usize,
-    /// Only steps that touch this table count.
+    /// If set, only steps that touch this table of the store (sender or receiver records) count.
     table: Option<Table>,
     /// How many more times the point must be reached.
     remaining: u32,
@@ -104,6 +107,7 @@ impl ActiveFaults {
     /// The first poll from `from` on that triggers a fault in this incarnation, or `u64::MAX` if there is
     /// none.
     pub fn next_fault_poll(&self, node: NodeId, life: Life, from: u64) -> u64 {
+        // Polls sort last among an incarnation's points, so only the next key can be the answer.
         let mut later_points = self.waiting.range((node, life, TriggerPoint::Poll(from))..);
         let Some((&(next_node, next_life, next_point), _)) = later_points.next() else { return u64::MAX };
         match next_point {
@@ -130,13 +134,18 @@ impl ActiveFaults {
     }
 }
 
+/// The table filter for points other than steps, which count for every waiting fault.
+const fn any_table(_: Table) -> bool {
+    true
+}
+
 impl World {
     /// Starts the faults that this operation triggers. A crash is not started: its index is returned, with
     /// the phase of the operation in which it strikes.
     pub(super) fn begin_faults_at_operation(&mut self, call: &DiskCallMeta) -> Option<(usize, Phase)> {
         let mut crash = None;
         let point = (call.node, call.life, TriggerPoint::Operation(call.number));
-        for index in self.faults.count_arrival(point, |_| true) {
+        for index in self.faults.count_arrival(point, any_table) {
             let Fault { at, kind, .. } = &self.plan.faults[index];
             match (at, kind) {
                 (When::Operation { phase, .. }, FaultKind::Crash { .. }) => {
@@ -184,8 +193,8 @@ impl World {
                     let identity = call.identity(self.plan.seed);
                     let sector = identity.draw(Purpose::DiskSector).below(1 << 16);
                     let sector = u32::try_from(sector).expect("below 2^16");
-                    let place = identity.draw(Purpose::DiskBit).below(1 << 32);
-                    call.effect.fault = Some(OpFault { kind, sector, place });
+                    let bit_or_victim_sector = identity.draw(Purpose::DiskBit).below(1 << 32);
+                    call.effect.fault = Some(OpFault { kind, sector, place: bit_or_victim_sector });
                 }
             }
             self.faults.without_effect.remove(&id);
@@ -209,7 +218,8 @@ impl World {
         }
     }
 
-    /// Starts the faults that this step of the engine triggers, with crashes last.
+    /// Starts the faults that this step of the engine triggers, with crashes last. `roles` counts the sender
+    /// records (leases) and receiver records (windows) that the step touches.
     pub(super) fn begin_fault_at_step(&mut self, node: NodeId, life: Life, step: Step, roles: Roles) {
         let touches = |table| match table {
             Table::Sender => roles.leases > 0,
@@ -224,7 +234,9 @@ impl World {
         for index in due {
             match self.plan.faults[index].kind {
                 // A node can crash only once at one step.
-                FaultKind::Crash { node, .. } => _ = crashes_by_node.entry(node).or_insert(index),
+                FaultKind::Crash { node, .. } => {
+                    crashes_by_node.entry(node).or_insert(index);
+                }
                 _ => self.begin_fault(index),
             }
         }
@@ -235,7 +247,7 @@ impl World {
 
     /// Starts the faults that wait for this poll.
     pub(super) fn begin_faults_at_poll(&mut self, node: NodeId, life: Life, poll: u64) {
-        for index in self.faults.count_arrival((node, life, TriggerPoint::Poll(poll)), |_| true) {
+        for index in self.faults.count_arrival((node, life, TriggerPoint::Poll(poll)), any_table) {
             self.begin_fault(index);
         }
         let fault_poll = self.faults.next_fault_poll(node, life, poll + 1);
@@ -263,11 +275,14 @@ impl World {
             return self.begin_crash(index, node);
         }
         self.faults.is_active[index] = true;
-        if !matches!(fault.kind, FaultKind::Own(_)) {
+        if matches!(fault.kind, FaultKind::Own(_)) {
+            // The protection starts and records the faults that are specific to it.
+            let needs_scheduled_end = self.protection().begin_fault(self, index);
+            if !needs_scheduled_end {
+                return;
+            }
+        } else {
             self.record(&Event::FaultBegan { fault: fault.id });
-        } else if !self.protection().begin_fault(self, index) {
-            // The protection records the start of its own faults, and this one needs no scheduled end.
-            return;
         }
         let end_us = fault.until_us.unwrap_or(plan.quiesce_us).min(plan.quiesce_us);
         let end_entry =

@@ -213,7 +213,7 @@ impl World {
 
     /// Boots a node, unless it is already up or the protection keeps it down.
     pub(super) fn boot(&mut self, node: NodeId) {
-        if self.nodes[node.index()].status != Status::Down || !self.protection().boots(self, node) {
+        if self.is_up(node) || !self.protection().boots(self, node) {
             return;
         }
         let now = self.now();
@@ -223,10 +223,12 @@ impl World {
         let executor = executor::restart(&self.executor, state.executor);
         let life = state.life;
         state.status = Status::Opening;
-        state.incarnation = IncarnationState::new(self.faults.next_fault_poll(node, life, 0));
+        // A fault can be triggered by the n-th poll of the incarnation's tasks, counted from 0.
+        let first_fault_poll = self.faults.next_fault_poll(node, life, 0);
+        state.incarnation = IncarnationState::new(first_fault_poll);
         state.next_operation = 0;
         state.fault_record.reads.start_boot();
-        let change = state.clock.boot(now, state.last_crash_kind);
+        let clock_change = state.clock.boot(now, state.last_crash_kind);
         let wall = state.clock.wall_now(now);
         let machine = SimMachine {
             shared,
@@ -239,9 +241,10 @@ impl World {
         if let Some(index) = state.fault_ended_by_boot.take() {
             self.end_fault(index);
         }
+        // `with_effects` changes the disk, and adds any loss of data to the node's fault record.
         self.with_effects(node, self.origin_without_fault(node), Disk::start_life);
         self.record(&Event::Booted { node, life, wall });
-        self.clock_changed(node, change);
+        self.clock_changed(node, clock_change);
         let host = Host::new(Arc::new(machine.clone()));
         // `Protection::live` is the node's main task.
         machine.start(Task::Open, self.protection().live(Node { host, machine: machine.clone() }));
@@ -286,16 +289,24 @@ impl World {
     /// Ends an incarnation and schedules the next boot. `survival` decides which disk changes survive.
     pub(super) fn end_incarnation(&mut self, death: Death, down_us: u64, mut survival: Survival) {
         let Survival { node, life, fault, .. } = survival;
+        // The time, boot and fault with which the fault record labels whatever this crash loses.
         let origin = self.effect_origin(node, fault);
         let state = self.node(node);
         assert!(state.status != Status::Down && state.life == life, "only a running incarnation can crash");
-        let during = state.current_step.take();
-        let gathering = std::mem::take(&mut state.is_gathering);
+        let interrupted_step = state.current_step.take();
+        let was_gathering = std::mem::take(&mut state.is_gathering);
         state.status = Status::Down;
         state.last_crash_kind = Some(death);
         state.incarnation.mark_ended();
         // Invariants can still read the published state at the crash event, so it is removed afterwards.
-        self.record(&Event::Died { node, life, death, during, gathering, fault });
+        self.record(&Event::Died {
+            node,
+            life,
+            death,
+            during: interrupted_step,
+            gathering: was_gathering,
+            fault,
+        });
         self.node(node).state_provider = None;
         self.close_connections_of_crashed(node);
         self.protection().died(self, node);

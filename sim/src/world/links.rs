@@ -1,6 +1,9 @@
 //! Connects the network model to the rest of the world: schedules the delivery of frames, records their
 //! events, applies link faults, and notifies the protection.
 //!
+//! A frame reaches the receiver's transport first (`Protection::arrives`), and then the receiver itself
+//! (`Protection::received`). A fault that stalls the receiver holds frames between these two steps.
+//!
 //! Each frame lost with a connection is recorded once, with its cause. By default, each end notices a closed
 //! connection separately.
 
@@ -182,6 +185,7 @@ impl World {
         for connection in closed.connections {
             self.protection().peer_died(self, node, connection);
         }
+        // The frames that waited for the node's stalled receivers are lost too.
         let queues = self.held_frames.iter_mut().filter(|((direction, _), _)| direction.to == node);
         let held_frames: Vec<HeldFrame> = queues.flat_map(|(_, queue)| std::mem::take(queue)).collect();
         // Only the first delivery of a frame can count as lost.
@@ -216,13 +220,13 @@ impl World {
 
     /// Ends a link fault, reschedules the frames that it delayed, and reconnects nodes.
     pub(super) fn end_link_fault(&mut self, fault: FaultId) {
-        let scheduled = self.network.end_fault(self.timeline.now(), fault);
-        // Receivers that are no longer stalled get their held frames, in order.
+        let rescheduled = self.network.end_fault(self.timeline.now(), fault);
+        // Offer all held frames again, in order. Those whose receiver is still stalled are held again.
         for HeldFrame { frame, duplicate } in std::mem::take(&mut self.held_frames).into_values().flatten() {
             self.hand_on(frame, duplicate);
         }
         self.protection().reachability_changed(self);
-        for Scheduled { handle, deliver_at } in scheduled {
+        for Scheduled { handle, deliver_at } in rescheduled {
             if let Some(to) = self.network.receiver(handle) {
                 self.timeline.schedule(deliver_at, QueueEntry::Deliver { to, frame: handle });
             }

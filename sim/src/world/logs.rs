@@ -55,12 +55,13 @@ fn crate_of<'a>(metadata: &Metadata<'a>) -> &'a str {
 impl World {
     /// Declares an additional name under which a message appears in the timeline.
     ///
-    /// `make_alias` is called only if logs are captured. It receives a function that maps an account's DID to
-    /// the number of its node.
+    /// `make_alias` is called only if logs are captured. It receives a function that maps an account's
+    /// identifier (DID) to the number of its node.
     pub(crate) fn alias(&mut self, make_alias: impl FnOnce(NodeLookup<'_>) -> Alias) {
         if !self.ended {
-            let with_names = |names: &Names| make_alias(&|did| (names.account_of)(did).map(|node| node.0));
-            self.ledger.show_alias(self.timeline.now(), &self.actor, with_names);
+            let alias_from_names =
+                |names: &Names| make_alias(&|did| (names.account_of)(did).map(|node| node.0));
+            self.ledger.show_alias(self.timeline.now(), &self.actor, alias_from_names);
         }
     }
 
@@ -80,7 +81,7 @@ impl io::Write for TimelineWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let Shared(world_lock) = &self.shared;
         // Drop the lines that belong to no node: those of invariants, which run while the world is locked,
-        // and those logged outside a task.
+        // and those logged outside a task, when the current actor has no node (`place`).
         if let Ok(mut guard) = world_lock.try_lock()
             && let Some(world) = guard.as_deref_mut()
             && let Some((node, life)) = world.actor.place()
@@ -107,7 +108,7 @@ struct Log {
 }
 
 impl Line<'_> {
-    /// Whether this is a log line from `run_with_logs`. Its `index` is that of the next event.
+    /// Whether this is a log line or an alias from `run_with_logs`. Its `index` is that of the next event.
     pub fn is_log(&self) -> bool {
         self.alias().is_some()
             || matches!(*self.event, Event::Seen { event } if (event as &dyn Any).is::<Log>())

@@ -2,6 +2,9 @@
 //!
 //! Each incarnation (one boot of a node, `Life`) has its own machine. After a crash, its calls have no effect
 //! and its futures never complete.
+//!
+//! An operation that takes simulated time opens a *slot* in the world and returns a [`Wait`] future. The
+//! world fills the slot with the result when the operation completes, which wakes the task.
 
 use super::completions::SlotKey;
 use super::disk::Request;

@@ -166,8 +166,11 @@ pub struct World {
     unnoticed_closes: Slots<UnnoticedClose, ()>,
     /// Whether all faults have ended.
     quiesced: bool,
+    /// Tracks each node's restarts and failures to start.
     recovery: Recovery,
+    /// Until when faults have delayed the frames between each pair of nodes.
     link_delays: LinkDelays,
+    /// The causes that invariants have given for their violations.
     explanations: Explanations,
     /// Whether the invariant `recovery/ready` is checked.
     checks_readiness: bool,
@@ -205,17 +208,18 @@ impl World {
         nondeterminism: Option<InjectedNondeterminism>,
         probe: Option<Probe>,
     ) -> Result<Shared, PlanError> {
-        let LedgerOptions { invariants, unhashed, sink } = options.ledger;
+        let LedgerOptions { invariants: selected_invariants, unhashed, sink } = options.ledger;
         let Setup { kept: protection_state, store_root, gives_out: externally_visible_events, readers } =
-            plan.protection.set_up(&plan, &invariants)?;
+            plan.protection.set_up(&plan, &selected_invariants)?;
         let nodes = plan.nodes.iter().map(|node| NodeState::new(node, executor::add_node(&executor)));
         let nodes = nodes.collect();
         let ledger = Ledger::new(readers, unhashed, sink);
+        // Only a protection with an instrument, which measures its messages, supports steady traffic.
         let instrument = plan.protection.instrument(&plan);
         let pacer = if instrument.is_some() { Pacer::new(&plan) } else { Pacer::default() };
         let meter = instrument.map(|instrument| Meter::new(instrument, &plan, pacer.window.clone()));
         let audits_resources = plan.protection.vocabulary().invariants.contains(&RESOURCES)
-            && invariants.takes(RESOURCES.id, RESOURCES.kind);
+            && selected_invariants.takes(RESOURCES.id, RESOURCES.kind);
         let world = Arc::new_cyclic(|shared| {
             Mutex::new(Some(Box::new(World {
                 protection_state,
@@ -241,7 +245,7 @@ impl World {
                 recovery: Recovery::new(&plan),
                 link_delays: LinkDelays::default(),
                 explanations: Explanations::default(),
-                checks_readiness: invariants.takes(READY.id, READY.kind),
+                checks_readiness: selected_invariants.takes(READY.id, READY.kind),
                 resource_audit: audits_resources.then(ResourceAudit::default),
                 has_instant_boots: plan.protection.has_instant_boots(&plan),
                 drain: None,
@@ -274,10 +278,10 @@ impl World {
         for (index, _) in (0..).zip(&plan.actions) {
             if self.pacer.controls(index) {
                 self.pacer.schedule_next(index, &mut self.timeline);
-                continue;
+            } else {
+                let first_us = plan.protection.first_due_us(self, index);
+                self.timeline.schedule(SimTime::from_us(first_us), QueueEntry::Act { index, ordinal: 0 });
             }
-            let first_us = plan.protection.first_due_us(self, index);
-            self.timeline.schedule(SimTime::from_us(first_us), QueueEntry::Act { index, ordinal: 0 });
         }
         self.timeline.schedule(SimTime::from_us(self.plan.quiesce_us), QueueEntry::Quiesce);
         self.timeline.schedule(SimTime::from_us(self.plan.end_us), QueueEntry::End);

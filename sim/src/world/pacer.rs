@@ -86,6 +86,7 @@ impl Pacer {
         }
         match flow.send_times.as_mut().and_then(Iterator::next) {
             Some(offset_ns) => flow.schedule(flow.start.plus_ns(offset_ns), action_index, timeline),
+            // A closed loop starts with all of its messages at once.
             None => {
                 for _ in 0..flow.count {
                     flow.schedule(flow.start, action_index, timeline);

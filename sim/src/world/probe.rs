@@ -5,6 +5,9 @@
 //! An *image* is a disk state that a crash could leave, with the *survivors* that produce it: the unflushed
 //! changes that the crash keeps.
 //!
+//! Each point also has a digest of the node's *externally visible* events so far, such as passing a message to
+//! the application. Two crashes that leave the same image can still differ in what the node must honour.
+//!
 //! Probing changes no event, and a plan can reproduce every listed point and state.
 
 #[doc(hidden)]
@@ -133,15 +136,17 @@ impl Prober {
 
     /// Tracks the probed incarnation's lifecycle and externally visible events.
     pub(super) fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        let Some(ProbedIncarnation { node, life, opening, .. }) = self.target else { return };
+        let Some(ProbedIncarnation { node, life, opening: is_startup_only, .. }) = self.target else {
+            return;
+        };
         let (event_node, event_life) = event.place();
         let concerns_node = event_node == Some(node);
         let concerns_target = concerns_node && event_life == Some(life);
         match event {
             Event::Booted { .. } if concerns_target => {
                 self.is_running = true;
-                // A probe of the startup counts as late until the node becomes ready or crashes.
-                self.results.late = opening;
+                // Assume that quiescence will cut the startup short, until the node becomes ready or crashes.
+                self.results.late = is_startup_only;
             }
             Event::Ready { .. } if concerns_target => self.results.late = false,
             Event::Died { .. } if concerns_target => {
@@ -151,14 +156,19 @@ impl Prober {
             // Stop probing, so that no later event clears `late`.
             Event::Quiesced if self.results.late => self.target = None,
             _ if self.is_running && concerns_node && self.visible_events.holds(event.number()) => {
-                let mut bytes = self.visible_events_digest.to_le_bytes().to_vec();
-                event.encode(at, &mut bytes);
-                let digest = Sha256::digest(&bytes);
-                self.visible_events_digest =
-                    u128::from_le_bytes(*digest.first_chunk().expect("a digest has 32 bytes"));
+                self.hash_visible_event(at, event);
             }
             _ => {}
         }
+    }
+
+    /// Extends the hash chain of externally visible events.
+    fn hash_visible_event(&mut self, at: SimTime, event: &Event<'_>) {
+        let mut bytes = self.visible_events_digest.to_le_bytes().to_vec();
+        event.encode(at, &mut bytes);
+        let digest = Sha256::digest(&bytes);
+        self.visible_events_digest =
+            u128::from_le_bytes(*digest.first_chunk().expect("a digest has 32 bytes"));
     }
 
     /// Prepares the images of one kind of crash for the results. With `only_new`, omits those reported
@@ -260,8 +270,9 @@ impl World {
         let point_index = prober.results.points.len() as u64;
         if target.images_of.contains(&point_index) {
             let states = self.crash_states(&mut prober, &target, at);
-            point.process = prober.report_images(Death::Process, states.process, target.once);
-            point.power = prober.report_images(Death::Power, states.power, target.once);
+            let only_new = target.once;
+            point.process = prober.report_images(Death::Process, states.process, only_new);
+            point.power = prober.report_images(Death::Power, states.power, only_new);
         }
         prober.results.points.push(point);
         self.prober = Some(prober);
@@ -269,6 +280,7 @@ impl World {
 
     /// The disk states that a crash at the current point, `at`, could leave.
     fn crash_states(&mut self, prober: &mut Prober, target: &ProbedIncarnation, at: When) -> CrashStates {
+        // The operations in flight with their numbers, in the order in which a real crash decides them.
         let mut interrupted: Vec<(u64, Request)> = Vec::new();
         for (number, key) in self.outstanding_disk_calls(target.node, target.life) {
             let Some(call) = self.disk_calls.meta_if_waiting(key) else { continue };
@@ -292,7 +304,7 @@ impl World {
         }
         let unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
         let disk = &self.disks[target.node.index()];
-        // The states of an external program are sampled instead of enumerated.
+        // An external program leaves too many unflushed changes to enumerate, so its states are sampled.
         let states = if self.protection().is_external() {
             disk.sampled_crash_states(&requests, unread, target.most_images)
         } else {

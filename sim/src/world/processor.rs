@@ -2,7 +2,7 @@
 //!
 //! Work starts on the first core to become free, never before it is submitted, and each core does one thing
 //! at a time. It takes its cost multiplied by the slowdowns that were active at submission. At quiescence,
-//! the remaining work returns to normal speed.
+//! when all faults end, the remaining work returns to normal speed.
 
 use super::completions::SlotKey;
 use crate::plan::Costs;
@@ -83,6 +83,7 @@ impl Processor {
         let starts_at = (*first_free).max(now);
         let ends_at = starts_at.plus_ns(cost_ns.saturating_mul(factor));
         *first_free = ends_at;
+        // Remember the work that `heal_all` may have to reschedule.
         if factor > 1 || !self.slowed_work.is_empty() {
             self.slowed_work.retain(|work| work.ends_at > now);
             self.slowed_work.push(SlowedWork { timer, core, cost_ns, starts_at, ends_at });

@@ -16,8 +16,9 @@ use crate::units::{FaultId, Life, NodeId};
 /// entry.
 const KEPT_PER_MILLE: [u16; 8] = [0, 0, 100, 500, 500, 500, 900, 1_000];
 
-/// The same for changes that are decided independently. A fair coin alone would leave a long chain of ordered
-/// changes almost always short: some crashes must lose little, and some nearly everything.
+/// The same for [`survives`], which decides each change independently. With a fair coin alone, only the first
+/// few changes of a long ordered chain would ever survive. Some crashes must lose little, and some nearly
+/// everything.
 const INDEPENDENTLY_KEPT_PER_MILLE: [u16; 4] = [500, 500, 900, 100];
 
 impl World {
@@ -113,8 +114,8 @@ pub(super) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, ch
         Choice::Sector { inode, operation, sector } => (2, operation, inode, sector),
         Choice::Effect { operation } => (3, operation, 0, 0),
     };
-    // Identifies the crash, and leaves the low byte free for `kind`.
-    let crash_key = u64::from(node.0) << 40 | u64::from(life.0) << 8;
+    // Packs the node and its 32-bit boot number to identify the crash. The low byte is left for `kind`.
+    let crash_key = (u64::from(node.0) << 40) | (u64::from(life.0) << 8);
     let random = RandomSource::new(seed);
     let kept_per_mille = pick_share(&INDEPENDENTLY_KEPT_PER_MILLE, random.draw(purpose, [crash_key]));
     random
@@ -159,12 +160,17 @@ fn surviving_versions(seed: u64, node: NodeId, life: Life, pending: Vec<Choice>)
         if !random_for(ANY_VERSION_SURVIVES).chance_per_mille(kept_per_mille) {
             continue;
         }
-        let count = versions.len() as u64;
+        let version_count = versions.len() as u64;
+        // A failure that keeps much also tends to keep the newest version. Otherwise any is equally likely.
         let is_newest = random_for(NEWEST_VERSION_SURVIVES).chance_per_mille(kept_per_mille);
-        let chosen = if is_newest { count - 1 } else { random_for(WHICH_VERSION_SURVIVES).below(count) };
+        let chosen = if is_newest {
+            version_count - 1
+        } else {
+            random_for(WHICH_VERSION_SURVIVES).below(version_count)
+        };
         for (index, version) in (0..=chosen).zip(versions) {
-            // A sector includes its earlier versions. A length can survive although an earlier truncation
-            // does not.
+            // The chosen version survives, and so do the earlier writes to a sector. Each earlier length is
+            // decided separately, because a length can survive although an earlier truncation does not.
             let is_earlier_length = index < chosen && matches!(version, Choice::Size { .. });
             if !is_earlier_length || random_for(FIRST_EARLIER_LENGTH + index).chance_per_mille(kept_per_mille)
             {

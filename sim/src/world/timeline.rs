@@ -1,7 +1,7 @@
 //! The event queue. Entries with equal times keep the order in which they were scheduled.
 //!
 //! Time never goes back, which allows a radix heap (Ahuja, Mehlhorn, Orlin and Tarjan 1990). Bucket `i` holds
-//! the entries whose time first differs from the current time in bit `i`, counting down from the highest bit.
+//! the entries for which `i` is the highest bit in which their time differs from the current time.
 //! The lowest non-empty bucket therefore holds the earliest entry. When time advances to that entry, the rest
 //! of its bucket moves to lower buckets.
 
@@ -155,6 +155,7 @@ impl Timeline {
 
     fn insert(&mut self, at: SimTime, entry: QueueEntry) {
         let differing_bits = at.0 ^ self.now.0;
+        // The logarithm is the index of the highest set bit, and is `None` if the times are equal.
         let Some(bucket) = differing_bits.checked_ilog2() else {
             self.due_now.push_back(entry);
             return;

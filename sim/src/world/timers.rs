@@ -1,7 +1,8 @@
 //! The timers that tasks wait for: sleeps, work on a processor, and stalls that the protection ends.
 //!
-//! Each timer is a slot, which is filled when the timer fires, and belongs to one incarnation (one boot of a
-//! node, `Life`). A sleep follows the node's monotonic clock even if its rate changes.
+//! A timer occupies a slot in `World::timers`, with its [`Timer`] as the slot's metadata. Filling the slot
+//! fires the timer and wakes its task. A timer belongs to one incarnation (one boot of a node, `Life`). A
+//! sleep follows the node's monotonic clock even if its rate changes.
 
 use super::World;
 use super::completions::SlotKey;
@@ -75,14 +76,16 @@ impl World {
             return Some(key);
         }
         let state = &mut self.nodes[node.index()];
-        let until = state.processor.occupy(key, self.timeline.now(), cost_ns);
+        let ends_at = state.processor.occupy(key, self.timeline.now(), cost_ns);
+        // The work may queue for a core first. Only the time on the core counts for the capacity metrics.
         let slowed_ns = cost_ns.saturating_mul(state.processor.slowdown_factor());
-        let starts_at = SimTime(until.0.saturating_sub(slowed_ns));
-        self.capacity.use_core(node, starts_at..until);
+        let starts_at = SimTime(ends_at.0.saturating_sub(slowed_ns));
+        self.capacity.use_core(node, starts_at..ends_at);
         if state.processor.is_slowed() {
-            state.fault_record.delays.extend(until);
+            // Invariants allow for delays that a fault caused.
+            state.fault_record.delays.extend(ends_at);
         }
-        self.timeline.schedule(until, QueueEntry::Timer(key));
+        self.timeline.schedule(ends_at, QueueEntry::Timer(key));
         Some(key)
     }
 
@@ -126,7 +129,7 @@ impl World {
         }
     }
 
-    /// The node whose pause delays a queue entry, if any.
+    /// The node that a queue entry runs on, if any. The entry must wait while a fault pauses that node.
     pub(super) fn node_whose_pause_delays(&mut self, entry: QueueEntry) -> Option<NodeId> {
         match entry {
             QueueEntry::Timer(key) => self.timers.meta(key).map(|timer| timer.node),

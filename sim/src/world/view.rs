@@ -90,8 +90,9 @@ fn parse_record(content: Option<Option<Bytes>>) -> RecordImage {
 }
 
 impl View for DiskView<'_> {
+    /// Appends the record's version number in each state that a power failure could leave.
     fn surviving_generations(&self, node: NodeId, record: RecordName, into: &mut Vec<Option<u64>>) {
-        // This is a hot path: it runs for every released result.
+        // This is a hot path, so `with_record_path` is used to save allocations.
         let contents = with_record_path(self.root, record, |path| self.disk(node).possible_contents(path));
         into.extend(contents.iter().map(|content| content.generation()));
     }
@@ -182,6 +183,7 @@ impl View for DiskView<'_> {
             return load_visible_records(self, node);
         };
         let loaded = listed.map(|name| self.loaded_record(node, name));
+        // A missing record counts only if its marker shows that it once existed.
         loaded.filter(|record| record.is_marked || record.image != RecordImage::Absent).collect()
     }
 
@@ -209,6 +211,7 @@ impl View for DiskView<'_> {
         }
     }
 
+    /// The state that the node publishes to invariants, if it is ready.
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {
         let published_state = self.nodes[node.index()].state_provider.as_ref()?;
         published_state()

@@ -1,6 +1,7 @@
 //! Damage to durable data, independent of any operation on the damaged file.
 //!
-//! Readers see the damage unless the page cache has newer data. Rewriting the sector repairs it.
+//! Readers see the damage unless the page cache has newer data. Rewriting the sector repairs it. Each damage
+//! is recorded for the invariants, with the version of the file that a reader would have seen before.
 
 use super::content::with_flipped_bit;
 use super::{Disk, InodeId, SECTOR_BYTES};

@@ -90,7 +90,8 @@ pub struct DiskConfig {
     pub capacity_bytes: Option<u64>,
     /// Directories that exist durably from the start, each listed after its parent. The root always exists.
     pub directories: Vec<DiskPath>,
-    /// Extracts a record's generation from a file's content.
+    /// Parses a file as a record of the engine's store, and returns its generation (version number) if it is
+    /// complete.
     pub tag: Tag,
 }
 
@@ -148,7 +149,7 @@ pub struct Disk {
     last_handle: u64,
     /// The spellings of names. `None` if the volume is case-sensitive.
     spellings: Option<ignore_case::Spellings>,
-    /// Set by [`Disk::count_files`].
+    /// Selects the files that are counted for the store's metrics. Set by [`Disk::count_files`].
     count_filter: Option<CountFilter>,
     /// The source of garbage for torn appends, if that fault is enabled.
     garbage: Option<RandomSource>,

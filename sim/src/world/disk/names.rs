@@ -2,9 +2,10 @@
 //! between the two.
 //!
 //! A creation, removal or rename is a [`NameChange`], identified by the number of its operation. To *settle*
-//! a change is to make its entries durable, which supersedes earlier changes to them. The two halves of a
-//! rename, its source and its target, can be settled separately, but a rename is never half durable while its
-//! old name could still reappear.
+//! a change is to make its entries durable, which supersedes earlier changes to them.
+//!
+//! A rename has two halves, its source entry and its target entry, which are settled one at a time. Settling
+//! the source also settles the target, so that the file cannot lose both names.
 //!
 //! An entry belongs to a directory's inode, not to its path. A directory that is recreated under the same
 //! path therefore starts empty, and one whose removal a power failure undoes gets its own entries back. The
@@ -42,7 +43,7 @@ pub(super) struct NameChange {
     pub(super) to: Option<EntryId>,
     /// The inode numbers of the directories whose flush makes it durable (`strict` profile).
     directory_numbers: [u64; 2],
-    /// The operation that gave the inode to `from`, if that was pending.
+    /// The operation that gave the inode to `from`, if that was pending. It links a chain of renames.
     previous_change: Option<u64>,
     /// Whether it is a creation, which applies only if the name is free.
     pub(super) creates: bool,
@@ -147,6 +148,7 @@ impl Disk {
 
     pub(super) fn set_durable(&mut self, entry: EntryId, inode: Option<InodeId>) {
         if inode.is_some() {
+            // A durable file at this path ends the effect of any fault that made it disappear.
             self.history.missing_paths.remove(&self.entries[entry].path);
         }
         let old = std::mem::replace(&mut self.entries[entry].durable, inode);
@@ -286,8 +288,9 @@ impl Disk {
         let mut touched: SmallVec<[EntryId; 4]> = SmallVec::new();
         while let Some(Settlement { entry, operation }) = work.pop() {
             let Some(Entry { changes, .. }) = self.entries.get(entry) else { continue };
-            let count = changes.iter().take_while(|other| **other <= operation).count();
-            let settled: SmallVec<[u64; 4]> = self.entries[entry].changes.drain(..count).collect();
+            let settled_count = changes.iter().take_while(|other| **other <= operation).count();
+            let settled: SmallVec<[u64; 4]> = self.entries[entry].changes.drain(..settled_count).collect();
+            // The newest of these changes decides the durable state: it either fills the name or frees it.
             let Some(newest) = settled.last().map(|newest| self.name_changes[newest]) else { continue };
             if newest.to == Some(entry) {
                 self.set_durable(entry, Some(newest.inode));
@@ -328,6 +331,7 @@ impl Disk {
         } else {
             change.to = None;
         }
+        // Once both halves are detached, drop the change and everything that refers to it.
         if let NameChange { inode, from: None, to: None, replaces, .. } = *change {
             self.name_changes.remove(&operation);
             self.pending_directory_changes -= usize::from(self.is_directory(inode));
@@ -365,6 +369,7 @@ impl Disk {
     pub(super) fn entry_in(&self, directory: InodeId, path: &str) -> Option<EntryId> {
         let is_match = |entry: &Entry| entry.directory == directory && entry.path.as_str() == path;
         let indexed = self.entry_id(path).filter(|id| is_match(&self.entries[*id]));
+        // The index omits the entries of removed directories, so fall back to a scan.
         indexed.or_else(|| self.entries.iter().find(|(_, entry)| is_match(entry)).map(|(id, _)| id))
     }
 
@@ -385,7 +390,7 @@ impl Disk {
         self.entries.remove(id);
     }
 
-    /// Rebuilds `names` after a power failure. Drops the entries of lost directories, and shows those of
+    /// Rebuilds `name_index` after a power failure. Drops the entries of lost directories, and shows those of
     /// directories that reappeared.
     pub(super) fn rebuild_name_index(&mut self) {
         let reachable = self.reachable_directories(&|id| self.entries[id].durable);

@@ -3,6 +3,8 @@
 //! A failed operation changes nothing, except for a write that runs out of space and a failed flush. A fault
 //! affects exactly one operation. A listing is complete and sorted by name. A directory has one lock. Handles
 //! are never reused, so a closed or stale one cannot refer to another file.
+//!
+//! Operations on names and handles are implemented here. Reads, writes and file flushes are in `file_io`.
 
 use super::file_io::FlushScope;
 use super::{Disk, INODE_BYTES, InodeId, Request};
@@ -122,8 +124,9 @@ impl Disk {
         original: &Request,
         fault: Option<&OpFault>,
     ) -> Result<DiskAnswer, DiskError> {
-        let folded = self.with_lowercase_paths(original);
-        let request = folded.as_ref().unwrap_or(original);
+        // A volume that ignores case looks paths up in lower case, but keeps their spelling for listings.
+        let lowercased = self.with_lowercase_paths(original);
+        let request = lowercased.as_ref().unwrap_or(original);
         self.latest_operation += 1;
         self.limit_pending_names();
         let outcome = match fault.map(|fault| fault.kind) {
@@ -203,6 +206,7 @@ impl Disk {
         }
         let inode = self.new_inode(kind);
         let entry = self.get_or_create_entry(path, directory);
+        // A creation moves the inode from no entry to one. A removal does the reverse.
         self.change_names(inode, None, Some(entry));
         Ok(inode)
     }
@@ -298,6 +302,7 @@ impl Disk {
     }
 
     fn rename(&mut self, from: &DiskPath, to: &DiskPath) -> Outcome {
+        // Errors about either directory take precedence over a missing source file.
         self.directory_of(from)?;
         let directory = self.directory_of(to)?;
         let inode = self.file_at(from)?;

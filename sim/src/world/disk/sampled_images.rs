@@ -1,7 +1,8 @@
 //! Samples the disk states that a crash can leave.
 //!
 //! Programs with page-sized writes have too many pending changes to enumerate every outcome, as
-//! `crash_images` does. Each sample instead crashes one copy of the disk with its own set of survivors.
+//! `crash_images` does. Each sample instead crashes one copy of the disk with its own set of *survivors*, the
+//! unflushed changes ([`Choice`]) that it keeps. The resulting state is an *image*.
 
 use super::{Choice, CrashStates, Disk, Images, IsDeletedUnread, Request};
 use crate::plan::{Dice, Survivors};
@@ -31,6 +32,7 @@ impl Sample {
             let survives = if position < self.index_bits {
                 (self.index >> position) & 1 == 1
             } else {
+                // The probability is `index / last_index`.
                 let last_index = (1 << self.index_bits) - 1;
                 self.index > 0 && self.dice.below(last_index) < self.index
             };
@@ -66,6 +68,7 @@ impl Disk {
             let dice = Dice::new(self.latest_operation, "crash-sample", index);
             let survivors = Survivors { of: 0, kept: Vec::new() };
             let mut sample = Sample { index, index_bits, dice, survivors };
+            // A power failure is a process crash followed by the loss of the cache, so one copy serves both.
             let mut disk = self.clone();
             for request in interrupted {
                 disk.interrupt(request, &mut sample.decide(disk.interruption_choices(request)));

@@ -1,4 +1,7 @@
-//! A digest of the disk state that the next boot finds.
+//! A digest of the disk state that the next boot finds. Crash sweeps use it to skip equivalent crashes.
+//!
+//! An *entry* is one name in a directory. It has a *visible* inode, which readers find, and a *durable* one
+//! on the medium. A *pending* change is visible but not yet durable.
 //!
 //! Two disks with equal digests read the same, and after any identical operations a power failure can leave
 //! the same states on both. The digest omits history, such as inode and operation numbers.
@@ -47,7 +50,9 @@ impl Scope {
                 continue;
             }
             read.insert(id);
-            if entry.durable.is_some() && entry.changes.is_empty() && !entry.path.as_str().is_empty() {
+            let is_certain_to_survive = entry.durable.is_some() && entry.changes.is_empty();
+            let is_root = entry.path.as_str().is_empty();
+            if is_certain_to_survive && !is_root {
                 dirs_with_read_names.insert(entry.directory);
             }
         }
@@ -193,9 +198,8 @@ impl Disk {
             });
         }
         for directory in dirs_with_unread_names.difference(&dirs_with_read_names) {
-            state = state.plus_term(unread_only_term(
-                self.path_of_directory(*directory, &|id| self.entries[id].visible),
-            ));
+            let path = self.path_of_directory(*directory, &|id| self.entries[id].visible);
+            state = state.plus_term(unread_only_term(path));
         }
         let pending = PendingEncoder::encode(self, &scope);
         if pending.is_empty() { state } else { state.plus_term(digest(b'p', &[&pending])) }
@@ -208,6 +212,7 @@ impl Disk {
         let is_relevant = |path: &DiskPath| match self.entry_id(path.as_str()) {
             Some(entry) => scope.relevant.contains(&entry),
             None => {
+                // A new name matters if it is read, or if it could be the only one in its directory.
                 let may_be_empty = |parent: InodeId| !scope.dirs_with_read_names.contains(&parent);
                 !is_unread(path) || self.directory_of(path).is_ok_and(may_be_empty)
             }
@@ -251,7 +256,9 @@ impl Disk {
     }
 }
 
-/// Encodes the relevant pending changes for hashing. Inodes are renumbered in order of first appearance.
+/// Encodes the relevant pending changes for hashing. Inodes are renumbered in order of first appearance, so
+/// that history does not affect the result. A letter marks each item: `n` for a name change, `e` for an
+/// entry, and `d` or `f` for the inode of a directory or a file.
 struct PendingEncoder<'a> {
     disk: &'a Disk,
     bytes: Vec<u8>,
@@ -326,7 +333,10 @@ impl<'a> PendingEncoder<'a> {
     /// with the number of its operation.
     fn encode_inode(&mut self, inode: InodeId, changes: &[(u64, NameChange)]) {
         let disk = self.disk;
-        let Some(file) = &disk.inodes[inode].file else { return self.bytes.push(b'd') };
+        let Some(file) = &disk.inodes[inode].file else {
+            self.bytes.push(b'd');
+            return;
+        };
         self.bytes.push(b'f');
         self.encode_bytes(&file.visible);
         self.encode_bytes(&file.durable.blocks);

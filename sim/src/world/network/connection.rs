@@ -2,7 +2,8 @@
 //! closes it, or a fault drops it.
 //!
 //! A link carries at most one connection at a time. Each connection between two nodes has a new *generation*
-//! number. Each frame in flight on a closed connection is lost exactly once.
+//! number. Each frame on a closed connection is lost exactly once, whether it was in flight or *held* by a
+//! stalled channel. A *loopback* link connects a node to itself.
 
 use super::Network;
 use super::frame::{Frame, LinkGeneration};
@@ -28,7 +29,8 @@ impl Connection {
     /// Returns the peer, and the connection as the peer sees it. `node` is this end.
     #[must_use]
     pub fn other_end(self, node: NodeId) -> (NodeId, Self) {
-        let generation = self.generation.at_other_end(node == self.peer);
+        let is_loopback = node == self.peer;
+        let generation = self.generation.at_other_end(is_loopback);
         (self.peer, Self { peer: node, generation, ..self })
     }
 }
@@ -120,7 +122,8 @@ impl Network {
         closed
     }
 
-    /// Closes a link's connection, if it is open. `node` is one of its ends.
+    /// Closes a link's connection, if it is open, and adds it and its frames to `closed`. `node` is one of
+    /// its ends.
     fn close(
         &mut self,
         link_index: u32,
@@ -195,6 +198,7 @@ impl Network {
 
     /// Whether a fault cuts either direction of a link between two nodes, or keeps them from being connected.
     pub fn is_cut(&self, node: NodeId, peer: NodeId) -> bool {
+        // A fast path: a fault on a link between them would count at both ends.
         if self.fault_counts[node.index()] == 0 || self.fault_counts[peer.index()] == 0 {
             return false;
         }

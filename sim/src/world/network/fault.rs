@@ -2,7 +2,8 @@
 //! faults end. A link's two directions are indexed by *side*, 0 or 1.
 //!
 //! When a fault ends, the frames that it slowed or held are rescheduled, never for later than before. A
-//! backlog therefore cannot prolong the fault.
+//! backlog therefore cannot prolong the fault. To reschedule a frame, `Frames::restamp` issues a new handle
+//! for it, which makes the delivery that was already scheduled stale.
 
 use super::Network;
 use super::frame::{Frame, Frames, Scheduled};

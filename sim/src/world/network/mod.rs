@@ -5,6 +5,9 @@
 //! message does not change them for any other. A node's cost depends on its own links, not on the size of the
 //! network.
 //!
+//! A frame's *lane* is the sender's queue for its class of traffic, and a lane's *window* limits its frames
+//! in flight. The network does not enforce windows, but it reports when the sender gives up on a lost frame.
+//!
 //! The network schedules nothing itself. It returns the time of each delivery, and the driver calls it again
 //! then.
 
@@ -183,11 +186,12 @@ impl Network {
         };
         let link = &mut self.links[index as usize];
         assert!(outgoing.channel < link.plan.channels, "the connection has this channel");
+        // `side` selects one of the link's two directions, and `identity` keys the frame's random values.
         let side = link.side(outgoing.from, outgoing.generation);
         let round_trip_ns = link.round_trip_ns();
         let identity = link.identity(self.random.identity(outgoing.identity), side);
-        let base_ns = link.latency_ns();
-        let jitter_ns = link.jitter_ns();
+        let base_latency_ns = link.latency_ns();
+        let max_jitter_ns = link.jitter_ns();
         let ordered = link.plan.ordered;
         let direction = &mut link.directions[side];
         let conditions = direction.conditions;
@@ -206,8 +210,8 @@ impl Network {
             let left_at = transmitted_at.min(now.plus_ns(RETRY_NS));
             return lost(LossCause::LINK_LOSS, left_at.plus_ns(round_trip_ns));
         }
-        let jitter = identity.draw(Purpose::Latency).below(jitter_ns.saturating_add(1));
-        let latency_ns = base_ns.saturating_add(jitter);
+        let jitter_ns = identity.draw(Purpose::Latency).below(max_jitter_ns.saturating_add(1));
+        let latency_ns = base_latency_ns.saturating_add(jitter_ns);
         let channel = &mut direction.channels[usize::from(outgoing.channel)];
         let mut deliver_at = transmitted_at.plus_ns(latency_ns).plus_ns(conditions.delay_ns);
         if ordered {
@@ -253,6 +257,7 @@ impl Network {
             return Delivery::Held;
         }
         let Direction { conditions, channels, duplicates, .. } = direction;
+        // A chain lists frames in send order. On an ordered channel, only its head may be delivered.
         let chain = if duplicate { &mut *duplicates } else { &mut channels[usize::from(channel)].chain };
         let head = *chain.front().expect("the frame is in its chain");
         if ordered && !duplicate && head != slot {
@@ -265,6 +270,7 @@ impl Network {
             if duplicate {
                 return Delivery::Gone;
             }
+            // The sender gives up when the acknowledgement would have reached it.
             let given_up_at = now.plus_ns(one_way_ns);
             return Delivery::Lost { frame: transit.frame, cause: LossCause::PARTITION, given_up_at };
         }

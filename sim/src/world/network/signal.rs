@@ -128,6 +128,7 @@ fn arrival_time(link: &Link, signal: &Signal, delay_ns: u64) -> SimTime {
         SignalKind::Credit => Purpose::CreditLatency,
         SignalKind::DeliveryNotice => Purpose::NoticeLatency,
     };
+    // The jitter is derived from the identity of the frame, so every retry computes the same value.
     let jitter = signal.path.identity.draw(purpose).below(link.jitter_ns().saturating_add(1));
     signal.sent_at.plus_ns(link.latency_ns()).plus_ns(jitter).plus_ns(delay_ns)
 }

@@ -1,9 +1,10 @@
 //! Records what a node read from its disk, and which damage it encountered.
 //!
-//! Invariants use this to judge a boot (`Life`) by the data that it really loaded. While it opens, a node
-//! lists its *store*, a directory with one file per record, and reads the records. An empty *marker* file
-//! beside each record reveals if the record is lost. *Damage* is the [`Effect`]s of faults on the data that a
-//! read returns.
+//! Invariants use this to judge a boot (`Life`) by the data that it really loaded. *Damage* is the
+//! [`Effect`]s of faults on the data that a read returns.
+//!
+//! While it starts, a node lists its *store*, a directory with one file per record, and reads the records. An
+//! empty *marker* file beside each record reveals if the record is lost.
 
 use crate::ledger::effects::{Effect, FileVersion, LoadedRecord};
 use crate::plan::DiskOperation;
@@ -19,6 +20,7 @@ use groundhog_engine::store::name::{FileName, with_record_path};
 /// One record in the latest listing of the store.
 #[derive(Debug, Default)]
 struct ListedRecord {
+    /// Whether its marker was listed.
     is_marked: bool,
     /// The version that was read and the damage that it had, once the boot has tried to read it.
     read: Option<(FileVersion, Vec<Effect>)>,
@@ -53,6 +55,7 @@ impl Reads {
     /// A record as the current boot loaded it. `None` if the boot has not listed its store.
     pub fn loaded_record(&self, name: RecordName, disk: &Disk, root: &DiskPath) -> Option<LoadedRecord> {
         Some(match self.store.as_ref()?.get(&name) {
+            // The listing showed neither the record nor its marker.
             None => {
                 let is_marked = false;
                 LoadedRecord::read(name, &FileVersion::Absent, is_marked, &[])
@@ -153,8 +156,8 @@ impl World {
         let state = &mut self.nodes[node.index()];
         for effect in damage.into_iter().filter(|effect| effect.cause.is_unavoidable()) {
             state.fault_record.reads.damage.insert(effect.number, (state.life, effect.clone()));
-            let life = effect.life;
-            state.fault_record.add(effect, life);
+            let damaged_in_boot = effect.life;
+            state.fault_record.add(effect, damaged_in_boot);
         }
     }
 }

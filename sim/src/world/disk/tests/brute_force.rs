@@ -3,6 +3,9 @@
 //! An *image* is a state of the disk that a power failure can leave. The tests find all images by brute
 //! force, failing the power on one copy of the disk for each subset of its pending changes. They compare the
 //! result with the reference model, and with the disk's own faster ways to enumerate images.
+//!
+//! A `Choice` is one unflushed change that can survive or be lost. A *record* is file content that reveals
+//! its version, or *generation*, and whether it is complete.
 
 use super::reference_model::{Image, Reference, format_runs, mask_contains, parent};
 use super::*;
@@ -168,8 +171,10 @@ impl DiskPair {
                     assert_eq!(removed, Err(DiskErrorKind::WrongKind));
                 } else {
                     assert_eq!(removed, Ok(DiskAnswer::Done));
-                    return self.reference.remove(name);
+                    self.reference.remove(name);
+                    return;
                 }
+                // The disk numbers failed operations too.
                 self.reference.skip_operation();
             }
             Action::Write { file, offset, length, fill } => {
@@ -311,7 +316,7 @@ fn check_surviving_contents(disk: &Disk) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// The names that some tests treat as deleted unread.
+/// The names that some tests treat as temporary: a boot deletes them unread, so digests omit their content.
 const UNREAD: [&str; 3] = ["d/t", "d/e/y", "d/e/f/z"];
 
 /// The digests of every state that a power failure now could leave.
@@ -441,7 +446,9 @@ proptest! {
         }
         pairs.iter_mut().for_each(|pair| pair.disk.process_crash());
         let [plain, shifted] = &pairs;
-        if plain.disk.pending_choices().len().max(shifted.disk.pending_choices().len()) <= CHOICES_MAX + 2 {
+        let choice_count = plain.disk.pending_choices().len().max(shifted.disk.pending_choices().len());
+        // The last round may have passed the limit. Brute force is still feasible slightly above it.
+        if choice_count <= CHOICES_MAX + 2 {
             prop_assert_eq!(
                 brute_force_states(&plain.disk, &is_unread),
                 brute_force_states(&shifted.disk, &is_unread)

@@ -1,7 +1,8 @@
 //! Tests of crashes and of what the next boot finds.
 //!
 //! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
-//! disk starts with the durable directory `d`.
+//! disk starts with the durable directory `d`, and `start_life` boots it again. A crash asks a function, such
+//! as `lose_all`, whether each unflushed change (`Choice`) survives.
 
 use super::*;
 

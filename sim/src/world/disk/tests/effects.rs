@@ -2,7 +2,8 @@
 //!
 //! An effect names its cause, the version of the file that was `lost`, and the version that is `left`. It is
 //! *lasting* while it still affects what the file holds or could hold after a power failure. Every file here
-//! holds a short record whose generation identifies its version.
+//! holds a short record whose generation identifies its version. Changes made inside `record_tampering` have
+//! the cause `Operator`.
 
 use super::{DiskExt, FIRST_GEN, PROFILES, SECOND_GEN, is_name_change, lose_all, new_disk, path, record};
 use crate::invariants::{EffectCause, EffectKind, FileChange, FileVersion};

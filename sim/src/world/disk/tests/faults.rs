@@ -1,7 +1,8 @@
 //! Tests that each disk fault has its effect, and that the effect ends.
 //!
 //! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
-//! disk starts with the durable directory `d`.
+//! disk starts with the durable directory `d`. `possible_contents` lists what a power failure could leave of
+//! a file, so more than one result means that the file is not durable.
 
 use super::*;
 
@@ -30,11 +31,12 @@ fn an_error_strikes_one_operation_and_has_no_effect() {
         assert!(disk.pending_choices().is_empty(), "{request:?} has no effect");
     }
     assert_eq!(disk.read("d/a"), Ok(record(FIRST_GEN, SHORT_LEN)));
-    let rename = &requests[5];
+    let rename_index = 5;
+    let rename = &requests[rename_index];
     let error = disk.apply(rename, Some(&DiskFault::Error.into())).expect_err("the fault applies");
     assert_eq!((error.operation, error.path), ("rename", path("d/a")));
     // Without the fault, the requests before the rename succeed.
-    for request in &requests[..5] {
+    for request in &requests[..rename_index] {
         disk.must_succeed(request.clone());
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
 //! disk starts with the durable directory `d`. An empty file counts as a torn record.
+//!
+//! The last argument of `after_power_failure` selects the unflushed changes (`Choice`) that survive.
+//! `possible_contents` lists every outcome, and `disk.operations()` is the latest operation's number.
 
 use super::*;
 
@@ -177,6 +180,7 @@ fn losing_an_unflushed_directory_loses_everything_below_it() {
         (None, count - 3),
         "two directories and the file are freed"
     );
+    // The lost directory's name is free again. On the original disk, the last flush makes the file durable.
     lost.start_life();
     lost.must_succeed(DiskRequest::CreateDirectory { path: path("d/e") });
     disk.flush_directory("d");

@@ -1,7 +1,8 @@
 //! Durability of in-place updates: appends, resizes, fdatasync, `O_DSYNC`, garbage and eviction.
 //!
 //! Each test updates one file that starts out durable and filled with [`OLD`] bytes. Writes use other byte
-//! values, so the content after a crash shows which of them survived.
+//! values, so the content after a crash shows which of them survived. A crash asks a function, such as
+//! `lose_all`, whether each unflushed change (`Choice`) survives. An *image* is one resulting disk state.
 
 use super::*;
 use crate::plan::Dice;
@@ -180,6 +181,7 @@ fn an_interrupted_write_leaves_whole_pages_of_the_file_and_no_holes() {
         } else {
             Request::Basic(DiskRequest::Write { file: db.file, offset: INITIAL_LEN as u64, bytes })
         };
+        // The write has so few outcomes that sampling finds them all.
         let choices = db.disk.interruption_choices(&request);
         let interrupted = std::slice::from_ref(&request);
         let all = db.disk.crash_states(interrupted, &nothing_unread, ENOUGH_IMAGES).process;
@@ -204,13 +206,15 @@ fn an_interrupted_write_leaves_whole_pages_of_the_file_and_no_holes() {
 
 #[test]
 fn an_fsync_commits_other_names_only_if_its_file_has_changed() {
+    // Whether the creation of another file is certain to survive after `change` and an fsync of this file.
     let commits_journal = |model: &CrashModel, change: fn(&mut Database)| {
         let mut db = Database::with_length(DiskProfile::Ordered, INITIAL_LEN);
         db.disk.set_crash_model(model);
         db.disk.must_succeed(DiskRequest::Create { path: path("d/other") });
         change(&mut db);
         db.disk.must_succeed(DiskRequest::Flush { file: db.file });
-        !db.disk.surviving(&path("d/other")).contains(&None)
+        let may_be_missing = db.disk.surviving(&path("d/other")).contains(&None);
+        !may_be_missing
     };
     let current = current_crash_model();
     assert!(commits_journal(&CrashModel::default(), |_| {}), "stored plans keep their rule");
@@ -274,6 +278,7 @@ fn evicted_pages_read_as_the_old_data() {
 #[test]
 fn a_lost_file_lists_its_unflushed_writes() {
     let mut db = Database::with_length(DiskProfile::Strict, 1);
+    // The new file's name is never flushed. Of its two writes, only the second is unflushed.
     db.file = db.disk.create("d/new");
     db.fill(db.file, 0..10, NEW);
     db.flush_data(NO_FAULT).unwrap();
@@ -289,6 +294,7 @@ fn a_power_failure_lists_what_it_lost() {
     db.disk.create_durable("d/old", Bytes::new());
     db.fill(db.file, 0..10, NEW);
     db.fill(db.file, 0..1_024, NEW);
+    // The count of operations so far is also the number of the latest one.
     let first_lost = db.disk.operations();
     db.fill(db.file, 1_024..1_029, NEWER);
     db.set_len(9);
@@ -358,15 +364,16 @@ fn random_update(
 
 #[test]
 fn random_updates_never_lose_durable_bytes() {
+    const TRACKED_LEN: usize = 700;
     for seed in 0..1_000 {
         let mut dice = Dice::new(seed, "updates", 0);
-        // Large files take other code paths.
+        // Large files take other code paths, so one seed in ten puts an untouched prefix before the updates.
         let base = if seed % 10 == 0 { 300_000 } else { 0 };
         let evict_failed_pages = *dice.pick(&Eviction::ALL).unwrap();
         let model =
             DiskModel { garbage_appends: dice.per_mille(500), evict_failed_pages, ..DiskModel::default() };
-        let mut db = Database::with_model(*dice.pick(&PROFILES).unwrap(), base + 700, &model);
-        let mut durable = vec![Some(OLD); 700];
+        let mut db = Database::with_model(*dice.pick(&PROFILES).unwrap(), base + TRACKED_LEN, &model);
+        let mut durable = vec![Some(OLD); TRACKED_LEN];
         let mut has_failed = false;
         for _ in 0..20 {
             random_update(&mut db, base, &mut durable, &mut has_failed, &mut dice);

@@ -1,7 +1,7 @@
 //! Tests of parallel connections, loopback connections, and how a peer notices a close.
 //!
-//! A plain link has 10 ms of latency. The last argument of `send` and `send_over` is the frame's sequence
-//! number.
+//! A plain link has 10 ms of latency, and `FORWARD` leads from node 0 to node 1. The last argument of `send`
+//! and `send_over` is the frame's sequence number. A *generation* numbers the connections between two nodes.
 
 use super::*;
 use crate::units::Life;
@@ -23,6 +23,7 @@ fn parallel_connections_have_independent_latencies_and_ordering() {
     let mut run = Run::with_nodes(2, &two_links(&LinkPlan { jitter_us: 20_000, ..plain_link(0, 1) }));
     let [first, second] = run.connections(0, 1)[..] else { panic!("two connections") };
     assert_eq!((first.number, second.number, first.generation == second.generation), (0, 1, false));
+    // Send the same frames over both connections. Each copy must get its own jitter.
     let mut equal_latencies = 0;
     for sequence in 0..100 {
         let latency = [first, second].map(|connection| {
@@ -35,6 +36,7 @@ fn parallel_connections_have_independent_latencies_and_ordering() {
     }
     assert_eq!(equal_latencies, 0);
     run.finish();
+    // Each connection keeps its own order, but frames of one overtake those of the other.
     let sequences_over = |connection: Connection| {
         let arrivals =
             run.arrivals.iter().filter(move |arrival| arrival.frame.sent.generation == connection.generation);
@@ -68,6 +70,7 @@ fn a_loopback_connection_has_two_distinct_ends() {
     let mut run = Run::with_nodes(2, &[LinkPlan { jitter_us: 20_000, ..plain_link(1, 1) }, plain_link(0, 1)]);
     let loopback = Route::new(1, 1);
     let [first] = run.connections(1, 1)[..] else { panic!("one connection") };
+    // Both ends are on node 1, and each is the other end of the other.
     let (itself, second) = first.other_end(node(1));
     assert_eq!((itself, second.other_end(itself)), (node(1), (node(1), first)));
     // Send the same sequence number from each end.
@@ -95,6 +98,7 @@ fn a_loopback_connection_has_two_distinct_ends() {
     // A crash closes both of the node's links, and loses the two frames still in flight.
     assert_eq!(run.disconnect_crashed(1).connections.len(), 2);
     assert_eq!(run.lost.len(), 3);
+    // Connections reopen in order of peer, so the loopback connection is the second.
     let reopened = run.network.ready(node(1))[1];
     assert!(reopened.generation > second.generation, "generations are never reused");
 }

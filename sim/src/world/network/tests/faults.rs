@@ -76,7 +76,7 @@ fn duplication_delivers_a_marked_copy_later_until_it_ends() {
         sequence_of(&first_frame_arrivals[0].frame.sent),
         sequence_of(&first_frame_arrivals[1].frame.sent)
     );
-    assert_eq!(run.arrivals.len(), 5);
+    assert_eq!(run.arrivals.len(), 5, "the four frames and one duplicate");
 }
 
 #[test]
@@ -205,6 +205,7 @@ fn quiescence_ends_every_combination_of_faults() {
     for kinds_mask in 1u32..256 {
         let mut run = Run::with_nodes(3, &links);
         for (index, fault) in (0u32..).zip(EVERY_KIND).filter(|(index, _)| kinds_mask >> index & 1 == 1) {
+            // Fault ids only need to be distinct.
             run.begin_fault(FaultId(10 * index), OneWay { from: 0, to: 1 }, fault);
             run.begin_fault(FaultId(10 * index + 1), BothWays(2, 1), fault);
             run.begin_fault(FaultId(10 * index + 2), BothWays(0, 2), fault);
@@ -242,7 +243,7 @@ fn a_signal_arrives_once_a_partition_or_delay_ends() {
         let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
         run.send(SimTime(0), FORWARD, 0);
         run.finish();
-        // Only its own direction is touched.
+        // The receiver returns flow-control credit for the frame, through a fault that lasts until 500 ms.
         run.begin_fault(FaultId(0), OneWay { from: 1, to: 0 }, fault);
         let path = run.arrivals[0].frame.return_path();
         let (signal, mut due) = run.network.signal(at_ms(10), SignalKind::Credit, &path).unwrap();
@@ -262,6 +263,7 @@ fn a_signal_arrives_once_a_partition_or_delay_ends() {
                 SignalArrival::Gone => panic!("the connection is open"),
             }
         };
+        // Retries are at most 200 ms apart, so it takes about three to outlast the fault.
         assert!(arrived_at < SimTime(500 * MS + RETRY_NS), "{arrived_at}");
         assert!(attempts >= 3 && attempts <= max_attempts, "{attempts}");
     }

@@ -1,4 +1,7 @@
-//! Property tests over random sequences of sends, faults, crashes and boots.
+//! Property tests of the network over random sequences of sends, faults, crashes and boots.
+//!
+//! A `Run` is a network with its event queue, which collects all arrivals and losses. Each frame carries a
+//! sequence number that identifies it, and its lane selects one of the connection's channels.
 
 use super::*;
 use proptest::prelude::*;
@@ -48,20 +51,20 @@ fn any_step() -> impl Strategy<Value = Step> {
 }
 
 fn any_link(a: u16, b: u16, number: u8) -> impl Strategy<Value = LinkPlan> {
-    (0u64..20_000, 0u64..20_000, prop_oneof![Just(0), 10_000u64..900_000], 2u8..=4, any::<bool>(), 0u16..300)
-        .prop_map(move |(latency_us, jitter_us, bandwidth_bytes_per_s, channels, ordered, per_mille)| {
-            LinkPlan {
-                latency_us,
-                jitter_us,
-                bandwidth_bytes_per_s,
-                channels,
-                ordered,
-                loss_per_mille: per_mille / 3,
-                duplicate_per_mille: per_mille,
-                number,
-                ..plain_link(a, b)
-            }
-        })
+    let unlimited_or_low_bandwidth = prop_oneof![Just(0), 10_000u64..900_000];
+    (0u64..20_000, 0u64..20_000, unlimited_or_low_bandwidth, 2u8..=4, any::<bool>(), 0u16..300).prop_map(
+        move |(latency_us, jitter_us, bandwidth_bytes_per_s, channels, ordered, per_mille)| LinkPlan {
+            latency_us,
+            jitter_us,
+            bandwidth_bytes_per_s,
+            channels,
+            ordered,
+            loss_per_mille: per_mille / 3,
+            duplicate_per_mille: per_mille,
+            number,
+            ..plain_link(a, b)
+        },
+    )
 }
 
 /// Executes the steps, ends all faults and delivers the remaining frames. Returns the number of frames sent.
@@ -119,8 +122,8 @@ fn execute_steps(run: &mut Run, links: &[LinkPlan], steps: &[Step]) -> u64 {
 
 /// Random links and a script. Every pair of nodes is linked, nodes 0 and 1 twice, and node 2 also to itself.
 fn any_run() -> impl Strategy<Value = (Vec<LinkPlan>, Vec<Step>)> {
-    let links = [(0, 1, 0), (0, 2, 0), (1, 2, 0), (0, 1, 1), (2, 2, 0)];
-    let links = Vec::from(links.map(|(a, b, number)| any_link(a, b, number)));
+    let ends_and_numbers = [(0, 1, 0), (0, 2, 0), (1, 2, 0), (0, 1, 1), (2, 2, 0)];
+    let links = Vec::from(ends_and_numbers.map(|(a, b, number)| any_link(a, b, number)));
     (links, proptest::collection::vec(any_step(), 0..200))
 }
 
@@ -177,6 +180,7 @@ proptest! {
 
     #[test]
     fn removing_one_message_does_not_change_other_arrivals(
+        // Each send is its time in microseconds, its lane, and whether it goes from node 1 to node 0.
         mut sends in proptest::collection::vec((0u64..50_000, any_lane(), any::<bool>()), 2..60),
         removed: prop::sample::Index,
         loss_per_mille in 0u16..500,
