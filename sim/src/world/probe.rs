@@ -5,8 +5,8 @@
 //! An *image* is a disk state that a crash could leave, with the *survivors* that produce it: the unflushed
 //! changes that the crash keeps.
 //!
-//! Each point also has a digest of the node's *externally visible* events so far, such as passing a message to
-//! the application. Two crashes that leave the same image can still differ in what the node must honour.
+//! Each point also has a digest of the node's *externally visible* events so far, such as passing a message
+//! to the application. Two crashes that leave the same image can still differ in what the node must honour.
 //!
 //! Probing changes no event, and a plan can reproduce every listed point and state.
 
