@@ -102,7 +102,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
         results.add_unfinished(missing_shards.into_iter(), shard_count, "is missing");
         // Rerun the first failing seed of each cause, to write its report.
-        results.write_failing(&RunSettings::stopped_by(&monitor.stop), &monitor);
+        results.write_failure_reports(&RunSettings::stopped_by(&monitor.stop), &monitor);
     });
     Ok(results.finish(monitor.reason().as_ref()))
 }

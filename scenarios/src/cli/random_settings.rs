@@ -5,7 +5,7 @@
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::print_with_statistics;
-use crate::runner::options::{Jobs, enough_seeds};
+use crate::runner::options::{Jobs, check_seed_range};
 use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally};
 use crate::runner::results::Results;
 use crate::runner::seed_list::Shard;
@@ -55,7 +55,7 @@ pub struct Arguments {
 
 /// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    enough_seeds(arguments.from, arguments.runs)?;
+    check_seed_range(arguments.from, arguments.runs)?;
     let targets = select_targets(arguments)?;
     let monitor = Monitor::listen(Limits { memory_bytes: MAX_MEMORY_BYTES, ..Limits::NONE })?;
     let tally = Mutex::new(RandomTally::default());

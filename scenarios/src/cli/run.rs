@@ -14,7 +14,7 @@ use crate::runner::campaign::series::Seeds;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::corpus;
 use crate::runner::exit::claim_folder;
-use crate::runner::options::{Jobs, PlanOptions, Polls, enough_seeds};
+use crate::runner::options::{Jobs, PlanOptions, Polls, check_seed_range};
 use crate::runner::results::{Results, SummaryOptions, causes, failures};
 use crate::runner::shrinking::Budget;
 use crate::support::Result;
@@ -132,7 +132,7 @@ impl Arguments {
         if !self.folders.corpus.is_empty() && self.target != "all" {
             return Err("--corpus requires `run all`; to run only regression cases, use `corpus run`".into());
         }
-        enough_seeds(self.from.unwrap_or(0), self.seeds.unwrap_or(1))
+        check_seed_range(self.from.unwrap_or(0), self.seeds.unwrap_or(1))
     }
 
     /// The command that repeats one seed of one target, with every option that affects the result.
@@ -212,7 +212,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let stop_reason = monitor
         .enforce_limits(&on_forced_exit, || monitor.run_until(deadline, stop, &on_forced_exit, run_all));
     // The reported duration ends here, before shrinking.
-    results.runs_are_done();
+    results.stop_clock();
 
     let met_requirements = results.check_requirements(&arguments.require);
     // Do not shrink a run with injected nondeterminism (`--plant`), or a case that is already minimal.
@@ -225,7 +225,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // Rerun failing seeds to write their reports. The monitor's stop flag ignores `--for`, so this happens
     // even after the time limit.
     let run_settings = RunSettings { stop: Arc::clone(&monitor.stop), ..campaign.run_settings.clone() };
-    monitor.enforce_limits(&on_forced_exit, || results.write_failing(&run_settings, &monitor));
+    monitor.enforce_limits(&on_forced_exit, || results.write_failure_reports(&run_settings, &monitor));
     let exit = results.finish(stop_reason.as_ref());
     if !summary_options.json && exit == Exit::Passed {
         for requirement in met_requirements {

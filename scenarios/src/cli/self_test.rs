@@ -8,7 +8,7 @@
 use crate::runner::campaign::monitor::run_with_watcher;
 use crate::runner::campaign::{pool, signals};
 use crate::runner::exit::{claim_folder, interrupted, print_failures};
-use crate::runner::options::{Jobs, enough_seeds};
+use crate::runner::options::{Jobs, check_seed_range};
 use crate::runner::self_test::{Case, Controls, SEARCH_SPACING, SelfTestConfig, test_bug};
 use crate::support::catalogue::{SEEDS, scenario_of};
 use crate::support::invocation::{command, passed_options};
@@ -78,7 +78,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let searches = if arguments.quick { 1 } else { arguments.starts };
     let shrinks = !arguments.quick && !arguments.no_shrink;
     let last_search_offset = (searches - 1) * SEARCH_SPACING;
-    enough_seeds(from, last_search_offset + seeds)?;
+    check_seed_range(from, last_search_offset + seeds)?;
     signals::listen()?;
     let began = Instant::now();
     let width = text::width();

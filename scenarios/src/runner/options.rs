@@ -169,7 +169,7 @@ impl PlanOptions {
 }
 
 /// Rejects `count` consecutive seeds starting at `from` if they would exceed the largest seed.
-pub fn enough_seeds(from: u64, count: u64) -> Result<()> {
+pub fn check_seed_range(from: u64, count: u64) -> Result<()> {
     let last = u64::MAX;
     let seeds_after_first = last - from;
     if count.saturating_sub(1) <= seeds_after_first {

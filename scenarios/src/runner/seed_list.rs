@@ -90,7 +90,10 @@ pub fn weighted_by_history(
 
 /// Lowers the share of each scenario whose seeds have more events than the median, so that all get similar
 /// amounts of time.
-pub fn by_cost(mut shares: Vec<(String, u64)>, events_per_seed: &[Option<u64>]) -> Vec<(String, u64)> {
+pub fn weighted_by_cost(
+    mut shares: Vec<(String, u64)>,
+    events_per_seed: &[Option<u64>],
+) -> Vec<(String, u64)> {
     let mut known_costs: Vec<u64> = events_per_seed.iter().flatten().copied().collect();
     known_costs.sort_unstable();
     let Some(median) = known_costs.get(known_costs.len() / 2) else { return shares };
@@ -359,7 +362,8 @@ mod tests {
     fn expensive_scenarios_take_fewer_seeds_before_there_is_a_history() {
         let shares = [100, 1_000, 1_000, 1_000, 1_000, 70].map(|share| (String::new(), share));
         let events = [Some(1), Some(5), Some(10), Some(40), Some(1_000_000), None];
-        let shares: Vec<u64> = by_cost(shares.into(), &events).into_iter().map(|(_, share)| share).collect();
+        let shares: Vec<u64> =
+            weighted_by_cost(shares.into(), &events).into_iter().map(|(_, share)| share).collect();
         // The median is 10 events per seed, so 40 events give a quarter of the seeds. No share is raised.
         assert_eq!(shares, [100, 1_000, 1_000, 250, MIN_SHARE, 70]);
     }

@@ -26,6 +26,9 @@ pub struct PlanError(String);
 /// The longest run, in microseconds: a hundred days.
 pub(crate) const MAX_RUN_US: u64 = 100 * 86_400 * 1_000_000;
 
+/// The longest clock error or lifetime, in milliseconds: about 274 years, so a clock can show 1970.
+pub(crate) const MAX_CALENDAR_SPAN_MS: u64 = 100_000 * 86_400 * 1_000;
+
 /// The longest that one frame or one disk operation takes without a fault, in microseconds: a minute.
 pub(crate) const MAX_WAIT_US: u64 = 60_000_000;
 
@@ -210,8 +213,8 @@ impl Plan {
                 0,
                 MAX_DRIFT_PPM.unsigned_abs(),
             )?;
-            ensure_in_range(location, clock.offset_ms.unsigned_abs(), 0, MAX_RUN_US)?;
-            ensure_in_range(location, clock.wrong_at_boot_ms.unsigned_abs(), 0, MAX_RUN_US)?;
+            ensure_in_range(location, clock.offset_ms.unsigned_abs(), 0, MAX_CALENDAR_SPAN_MS)?;
+            ensure_in_range(location, clock.wrong_at_boot_ms.unsigned_abs(), 0, MAX_CALENDAR_SPAN_MS)?;
         }
         Ok(())
     }

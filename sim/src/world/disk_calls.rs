@@ -53,7 +53,7 @@ impl DiskCallMeta {
 
 impl World {
     /// Starts an operation. Returns `None` if the incarnation has ended.
-    pub(super) fn submit_disk(&mut self, node: NodeId, life: Life, request: Request) -> Option<SlotKey> {
+    pub(super) fn submit_disk_call(&mut self, node: NodeId, life: Life, request: Request) -> Option<SlotKey> {
         if !self.is_alive(node, life) {
             return None;
         }
@@ -118,7 +118,7 @@ impl World {
     }
 
     /// Called when the caller drops the operation's future.
-    pub(super) fn abandon_disk(&mut self, key: SlotKey) {
+    pub(super) fn abandon_disk_call(&mut self, key: SlotKey) {
         match self.disk_calls.meta_if_waiting(key) {
             Some(call) => call.abandoned = true,
             None => drop(self.disk_calls.free(key)),
@@ -126,7 +126,7 @@ impl World {
     }
 
     /// Executes an operation that is due, and delivers its result.
-    pub(super) fn complete_disk(&mut self, key: SlotKey) {
+    pub(super) fn complete_disk_call(&mut self, key: SlotKey) {
         let Some(call) = self.disk_calls.meta_if_waiting(key) else { return };
         let DiskCallMeta { node, planned_crash, .. } = *call;
         let operation = call.request.operation();
@@ -199,7 +199,7 @@ impl World {
             } else {
                 // Complete it immediately, so that at quiescence the failure comes before the end of the
                 // fault.
-                self.complete_disk(key);
+                self.complete_disk_call(key);
             }
         }
     }

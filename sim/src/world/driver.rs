@@ -115,7 +115,7 @@ impl World {
             return;
         }
         match entry {
-            QueueEntry::Disk(key) => self.complete_disk(key),
+            QueueEntry::Disk(key) => self.complete_disk_call(key),
             QueueEntry::Timer(key) => self.complete_timer(key),
             QueueEntry::Deliver { frame, .. } => self.deliver(frame),
             QueueEntry::Notice { key, .. } => self.recheck_unnoticed_close(key),

@@ -220,7 +220,7 @@ impl World {
 
     /// Starts the faults that this step of the engine triggers, with crashes last. `roles` counts the sender
     /// records (leases) and receiver records (windows) that the step touches.
-    pub(super) fn begin_fault_at_step(&mut self, node: NodeId, life: Life, step: Step, roles: Roles) {
+    pub(super) fn begin_faults_at_step(&mut self, node: NodeId, life: Life, step: Step, roles: Roles) {
         let touches = |table| match table {
             Table::Sender => roles.leases > 0,
             Table::Receiver => roles.windows > 0,

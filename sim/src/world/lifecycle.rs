@@ -352,7 +352,7 @@ impl World {
             CommitEvent::Step { step, batch, roles } => {
                 state.current_step = Some(LastStep(step, batch, roles));
                 state.is_gathering |= step == Step::Gathering;
-                self.begin_fault_at_step(node, life, step, roles);
+                self.begin_faults_at_step(node, life, step, roles);
             }
             CommitEvent::BatchClosed { .. } => state.is_gathering = false,
             CommitEvent::BatchFailed { .. } => {

@@ -58,10 +58,10 @@ impl SimMachine {
         // Once submitted, the operation executes even if this future is dropped.
         Box::pin(Wait {
             shared: self.shared.clone(),
-            open_slot: Some(move |world: &mut World| world.submit_disk(node, life, request)),
+            open_slot: Some(move |world: &mut World| world.submit_disk_call(node, life, request)),
             key: None,
             take_value: |world, key, waker| world.disk_calls.take_or_wait(key, waker),
-            abandon: World::abandon_disk,
+            abandon: World::abandon_disk_call,
         })
     }
 }

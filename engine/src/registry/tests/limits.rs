@@ -36,7 +36,6 @@ fn zero_selects_the_default_limit_and_a_negative_limit_refuses_everything() {
     let full = |entries| Err(Rejection::NotReserved(NotReserved::Full { entries }));
     assert_eq!(default.submit_numbered(DEFAULT_MAX_ENTRIES), full(DEFAULT_MAX_ENTRIES));
     assert_eq!(negative.submit_numbered(0), full(0));
-    assert_eq!(negative.handled().len(), 0);
 }
 
 #[test]

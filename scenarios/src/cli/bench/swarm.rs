@@ -6,7 +6,7 @@
 
 use crate::runner::campaign::pool;
 use crate::runner::exit::{exit_on_interrupt, print_answer};
-use crate::runner::options::{Jobs, enough_seeds};
+use crate::runner::options::{Jobs, check_seed_range};
 use crate::support::Result;
 use crate::support::catalogue::scenario_of;
 use crate::support::invocation::current_command_line;
@@ -55,7 +55,7 @@ type BothModes = [Detections; 2];
 /// Runs the benchmark.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { seeds, from, .. } = *arguments;
-    enough_seeds(from, seeds)?;
+    check_seed_range(from, seeds)?;
     let bugs = if arguments.bugs.is_empty() { protection::bugs() } else { arguments.bugs.clone() };
     let measure = |bug: &Bug| {
         let without_swarm = arguments.count_detections(*bug, /* swarm */ false)?;

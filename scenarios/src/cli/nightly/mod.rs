@@ -21,7 +21,7 @@ use crate::runner::campaign::executable;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus;
 use crate::runner::exit::claim_folder;
-use crate::runner::options::{Jobs, enough_seeds};
+use crate::runner::options::{Jobs, check_seed_range};
 use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::history_file::History;
 use crate::runner::results::run_identity::ShardSet;
@@ -311,7 +311,7 @@ fn load_seed_list(arguments: &Arguments, now_s: u64) -> Result<List> {
         ));
     }
     let first_seed = arguments.from.unwrap_or_else(|| default_first_seed(now_s, &past_runs));
-    enough_seeds(first_seed, arguments.seeds.unwrap_or(SEEDS_PER_DAY))?;
+    check_seed_range(first_seed, arguments.seeds.unwrap_or(SEEDS_PER_DAY))?;
     let spec = NightlySpec {
         first_seed,
         seeds: arguments.seeds,
@@ -352,7 +352,7 @@ fn unweighted_shares(arguments: &Arguments) -> Result<Vec<(String, u64)>> {
     // Under a time limit, expensive scenarios get fewer seeds, so that the time is shared evenly.
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
     let events: Vec<_> = targets.iter().map(|target| baselines.events_per_seed(target)).collect();
-    Ok(seed_list::by_cost(shares, &events))
+    Ok(seed_list::weighted_by_cost(shares, &events))
 }
 
 /// The git commit that is checked out in the working directory.

@@ -74,7 +74,7 @@ impl Worker<'_> {
         // Rerun the first failing seed of each cause, to write its report.
         let run_settings = RunSettings::default();
         self.run_until(self.deadline(RUN_END), &run_settings.stop, || {
-            self.results.write_failing(&run_settings, self.monitor)
+            self.results.write_failure_reports(&run_settings, self.monitor)
         });
     }
 

@@ -6,7 +6,7 @@
 
 use super::Arguments;
 use super::sampling::Sampling;
-use crate::runner::options::{PlanOptions, enough_seeds};
+use crate::runner::options::{PlanOptions, check_seed_range};
 use crate::support::Result;
 use crate::support::catalogue::{CATALOGUE, questions};
 use crate::support::quantity::Unit;
@@ -81,7 +81,7 @@ impl<'a> Experiment<'a> {
             seeds: question.seeds.map(u64::from),
             confirm_seeds: question.confirm_seeds.map(u64::from),
         };
-        enough_seeds(arguments.from, sampling.max_seeds())?;
+        check_seed_range(arguments.from, sampling.max_seeds())?;
 
         let (varied, values) = read_values(name, arguments, &vary, &question.by)?;
         let refusal_bound = refusal_bound(name, arguments, &vary, &question.by)?;

@@ -267,7 +267,7 @@ impl<'a> Results<'a> {
     }
 
     /// Stops the clock, so that the reported duration excludes shrinking.
-    pub fn runs_are_done(&self) {
+    pub fn stop_clock(&self) {
         self.extra().run_time = Some(self.started.elapsed());
     }
 

@@ -30,7 +30,7 @@ const WORKER: usize = 0;
 
 impl Results<'_> {
     /// Reruns the first failing seed of each cause with tracing, and writes its report.
-    pub fn write_failing(&self, run_settings: &RunSettings, monitor: &Monitor) {
+    pub fn write_failure_reports(&self, run_settings: &RunSettings, monitor: &Monitor) {
         // Causes are sorted with the most severe last.
         for cause in self.causes().iter().rev().take_while(|_| !monitor.is_stopped()) {
             self.explain_unshrunk(cause, run_settings, monitor);

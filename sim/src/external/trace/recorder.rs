@@ -145,9 +145,9 @@ impl Recorder {
             Class::Modelled(Model::Write) if call.argument(0).target().as_ref() == Some(&self.stdout) => {
                 return self.write_output(call);
             }
-            Class::Modelled(Model::Write) if call.begins => self.begin_sending(call.argument(0)),
+            Class::Modelled(Model::Write) if call.begins => self.note_reply_start(call.argument(0)),
             Class::Modelled(Model::Socket) if call.begins && call.name.starts_with("send") => {
-                self.begin_sending(call.argument(0));
+                self.note_reply_start(call.argument(0));
             }
             Class::Modelled(Model::Flush) if call.begins => {
                 self.flush_starts.insert(call.thread, self.batch.operations.len());

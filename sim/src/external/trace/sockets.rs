@@ -133,7 +133,7 @@ fn outside_socket_error(call: &str, address: &Address) -> String {
 impl Recorder {
     /// Handles the start of a write or a send. On an accepted connection it is a reply, so this notes its
     /// position among the file operations.
-    pub(super) fn begin_sending(&mut self, descriptor: Value<'_>) {
+    pub(super) fn note_reply_start(&mut self, descriptor: Value<'_>) {
         if !self.sockets.peer_ports.is_empty()
             && let Some(port) = descriptor.target().and_then(|socket| self.sockets.peer_ports.get(&socket))
         {

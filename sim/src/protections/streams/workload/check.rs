@@ -4,7 +4,7 @@
 use super::acts::ActionContext;
 use super::rewrites::Rewrite;
 use crate::plan::PlanError;
-use crate::plan::check::{MAX_RUN_US, MAX_WAIT_US, SHARE_TOO_HIGH, ensure, ensure_in_range};
+use crate::plan::check::{MAX_CALENDAR_SPAN_MS, MAX_WAIT_US, SHARE_TOO_HIGH, ensure, ensure_in_range};
 use crate::plan::message_limits::MessageTotal;
 use crate::protections::streams::{ChunksPlan, OwnFault, Plan, ReferencesPlan, RingPlan};
 use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES};
@@ -52,7 +52,12 @@ impl Plan {
             MIN_BUDGET_BYTES,
             MAX_BUDGET_BYTES,
         )?;
-        ensure_in_range("config.delegation_lifetime_ms", config.delegation_lifetime_ms, 1, MAX_RUN_US)?;
+        ensure_in_range(
+            "config.delegation_lifetime_ms",
+            config.delegation_lifetime_ms,
+            1,
+            MAX_CALENDAR_SPAN_MS,
+        )?;
         ensure_in_range(
             "config.transaction_lifetime_ms",
             config.transaction_lifetime_ms,

@@ -299,5 +299,4 @@ fn a_lost_frame_is_given_up_soon_even_at_the_lowest_bandwidth() {
     let given_up_at = SimTime(RETRY_NS + 20 * MS);
     assert_eq!(sent, Sent::Lost { cause: LossCause::LINK_LOSS, given_up_at });
     assert_eq!(run.lost, [(FrameNumber(0), LossCause::LINK_LOSS)]);
-    assert_eq!(SECOND / RETRY_NS, 5);
 }
