@@ -154,7 +154,7 @@ fn unlisted_invariants() -> Vec<Term> {
 fn percentile_term(percentile: &Percentile) -> Term {
     let mut numerator = percentile.per_100_000;
     let mut denominator = 100_000;
-    while numerator % 10 == 0 {
+    while numerator.is_multiple_of(10) {
         numerator /= 10;
         denominator /= 10;
     }

@@ -16,7 +16,6 @@ use bytes::Bytes;
 use std::sync::Arc;
 
 const MS: u64 = 1_000_000;
-const SECOND: u64 = 1_000 * MS;
 
 /// The seed of every test network.
 const SEED: u64 = 7;
