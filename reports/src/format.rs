@@ -114,6 +114,7 @@ fn significant(value: f64, digits: u8) -> String {
 pub(crate) fn percentage(part: u64, whole: u64) -> String {
     let part = u128::from(part);
     let whole = u128::from(whole);
+    // Adding half of the divisor rounds to the nearest.
     let per_mille = match (part * 1_000 + whole / 2) / whole.max(1) {
         _ if part == 0 || whole == 0 => 0,
         rounded if part < whole => rounded.clamp(1, 999),

@@ -222,8 +222,8 @@ mod tests {
         ];
         for (right, name, in_left, in_right) in cases {
             let difference = first_difference(&left, &right).expect("they differ");
-            let values = (difference.left.as_deref(), difference.right.as_deref());
-            assert_eq!((difference.name.as_str(), values), (name, (in_left, in_right)));
+            let actual = (difference.left.as_deref(), difference.right.as_deref());
+            assert_eq!((difference.name.as_str(), actual), (name, (in_left, in_right)));
         }
     }
 
@@ -234,11 +234,11 @@ mod tests {
             vec![Cell::Count(count), Cell::Limit(LimitUse { most, limit }), Cell::Longest { ns }]
         };
         // The first and last row both use half of their limits, so the smaller limit (5 of 10) is kept.
-        let seeds = [row(5, 50, 100, 3), row(7, 60, 200, 9), row(1, 5, 10, 4)];
+        let seed_rows = [row(5, 50, 100, 3), row(7, 60, 200, 9), row(1, 5, 10, 4)];
         for order in [[0, 1, 2], [2, 1, 0], [1, 0, 2]] {
             let mut rows = BTreeMap::new();
             for seed in order {
-                add_row(&mut rows, ROW_KEY, seeds[seed].clone());
+                add_row(&mut rows, ROW_KEY, seed_rows[seed].clone());
             }
             assert_eq!(rows, BTreeMap::from([(ROW_KEY, row(5 + 7 + 1, 5, 10, 9))]));
         }

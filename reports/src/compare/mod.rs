@@ -3,6 +3,9 @@
 //! A comparison has two sides, `before` and `after`, and each is a list of [`Measured`] scenarios.
 //! [`compare`] pairs the scenarios by name and their metrics by key, and checks the thresholds.
 //! Released fields call a metric a `figure`.
+//!
+//! A side is either the summary of many seeds, a baseline, or a *single run*. Only a single run includes its
+//! plan.
 
 mod brief;
 mod key;
@@ -158,6 +161,7 @@ impl<'a> ScenarioPair<'a> {
 
         // If the events are the same, an added metric comes from a newer version and is not a difference.
         let is_new_metric = |pair: &Pair<'_>| {
+            // A summary omits some metrics while they are zero. If one of those appears, it has changed.
             let is_added = !before.figures.contains_key(pair.figure) && !pair.after.is_null();
             has_same_events && is_added && !pair.key().is_omitted_when_zero()
         };
@@ -255,7 +259,8 @@ impl Comparison<'_> {
         all.into_iter().map(|slowdown| &slowdown.failure).collect()
     }
 
-    /// Whether there is enough data to compare latencies.
+    /// Whether the comparison shows anything: either some latency percentile can be compared, or all
+    /// scenarios are identical.
     fn has_enough_data(&self) -> bool {
         self.scenarios.iter().any(|pair| pair.highest_percentiles().next().is_some())
             || self.scenarios.iter().all(ScenarioPair::is_identical)

@@ -4,6 +4,9 @@
 //! Expanding and filtering need no script: style rules select rows by the state of the form controls. The
 //! filter option for the node or message with index 3 has the class `n3` or `m3`, and so does every row that
 //! it keeps.
+//!
+//! A step's `Place` is where it is drawn: `At` one node, `Between` two as an arrow, or `Across` all columns.
+//! `Broken` is a violated invariant. A `Fold` is a run of consecutive events that are hidden by default.
 
 use crate::sequence_diagram::{Mark, Place, Step};
 use crate::timeline::{Entry, Fold, Part, Timeline};
@@ -29,6 +32,7 @@ pub(super) fn filter_rules() -> String {
 pub(super) fn timeline(timeline: &Timeline) -> Markup {
     let table = Table::new(timeline);
     let columns = &timeline.diagram.nodes;
+    // Each shown row receives the time of the shown row before it, so that a repeated time can be dimmed.
     let mut previous_time = None;
     html! {
         div.timeline {

@@ -89,6 +89,7 @@ pub fn main(action: &Action) -> Result<Exit> {
 fn check(arguments: &Check) -> Result<Exit> {
     let targets = seed_list::select(&arguments.scenarios)?;
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
+    // `baseline_seeds` takes a selection of the targets, and this command selects all of them.
     let all_indices = Vec::from_iter(0..targets.len());
     let (seeds_by_target, missing_baselines) = slowdowns::baseline_seeds(&targets, &all_indices, &baselines);
     let Measurements { finished, mut failures } = measure(&targets, &seeds_by_target, arguments.jobs)?;
@@ -146,6 +147,7 @@ fn update(arguments: &Update) -> Result<Exit> {
     let seeds_of = |target: &Target| match baselines.for_target(target) {
         // Fingerprints are keyed by seed.
         Some(baseline) => baseline.fingerprints.keys().copied().collect(),
+        // `seeds_per_thousand` is the fraction of the seeds that this scenario runs.
         None => FIRST_SEEDS.runs(vec![target.seeds_per_thousand()]).map(|(seed, _target)| seed).collect(),
     };
     // Each entry is the index of a target and its seeds.
@@ -217,6 +219,7 @@ fn baseline_file_name(folder: &Path, scenario: &str, results: &[Measured]) -> Re
             return Ok(name.clone());
         }
     }
+    // `stem_among` gives the hashed stem if another scenario in `results` has the same plain one.
     let preferred =
         format!("{}.json", stem_among(scenario, results.iter().map(|result| result.scenario.as_str())));
     let unused_name = [&preferred, &hashed].into_iter().find(|name| !folder.join(name).exists());

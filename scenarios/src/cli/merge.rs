@@ -51,6 +51,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
     // Archive the previous report first, so that a merge that fails does not leave an old verdict in place.
     let out = claim_folder(&arguments.out, /* kept file */ None)?;
+    // Unlike the check above, this one opens the history file, and needs the output folder to exist.
     history::check(arguments.history.as_deref(), &arguments.out)?;
 
     let mut shards = Vec::new();
@@ -70,6 +71,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let shard_set = ShardSet::join(&shard_sets)?;
     shard_sets.iter().try_for_each(|(shard_set, folder)| check_program(shard_set, folder))?;
 
+    // `spec` describes what the nightly run was asked to test.
     let targets = shard_set.spec.targets()?;
     let bugs = shard_set.spec.bugs.iter().map(|id| target::parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
     let monitor = Monitor::listen(arguments.limits)?;

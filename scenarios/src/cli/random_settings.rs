@@ -60,7 +60,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let monitor = Monitor::listen(Limits { memory_bytes: MAX_MEMORY_BYTES, ..Limits::NONE })?;
     let tally = Mutex::new(RandomTally::default());
     let lock_tally = || tally.lock().expect("counting does not panic");
+    // Every run counts as not run until its result is recorded.
     lock_tally().not_run = arguments.runs;
+    // The monitor also calls this if it must exit the process because a run ignores a stop request.
     let finish = || print_results(&lock_tally(), &monitor, arguments.json);
     let runs = RandomRuns {
         targets: &targets,
@@ -118,6 +120,8 @@ fn print_results(tally: &RandomTally, monitor: &Monitor, json: bool) -> Exit {
     let runs = counted(tally.runs, "run");
     let mut failures = tally.failures();
     if let Some(reason) = monitor.reason() {
+        // The monitor stopped the command early. The closure names the stopped scenario; here it gives the
+        // name of the phase instead.
         let (subject, message) = reason.describe(&runs, |_| PHASE);
         failures.push(Failure::new(Exit::Incomplete, subject, message));
     }
@@ -171,6 +175,7 @@ impl NightlyPhase {
         runs.run(seeds, |seed, _repeat_command, verdict| {
             results.with_random(|tally| tally.record(seed, verdict));
             progress.step(|| results.with_random(|tally| tally.failed_runs()));
+            // Save an interim summary.
             results.write_so_far();
         });
         progress.finish();

@@ -79,6 +79,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
     let time = arguments.for_time.unwrap_or_else(shrinking::time_limit);
     let budget = Budget { time, max_polls: *max_polls, ..arguments.jobs.budget() };
+    // This is called just before the process exits, if a run ignores the request to stop.
     let on_forced_exit = || {
         text::err("error: a candidate run hangs and cannot be stopped; nothing was written\n");
         Exit::Incomplete
@@ -106,6 +107,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let written_path = write_errors.record(write_result).map(|()| file.display().to_string());
     let repeat = with_program(command(["replay", written_path.as_deref().unwrap_or(path)]));
     let mut failure = violation_failure(&minimal_case.shrunk.violation, repeat);
+    // A diagnosis is what the run shows about an external program. Passing it on saves another run.
     let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
     failure.details.extend(diagnosis::details(
         &minimal_case.shrunk.plan,
@@ -158,6 +160,7 @@ fn choose_invariant(arguments: &Arguments, plan: &Plan, outcome: &Outcome) -> Re
         return find_violated(requested)
             .ok_or_else(|| format!("{path} does not violate {requested} in this build"));
     }
+    // `shows` is the invariant that the plan was saved to demonstrate.
     let chosen = plan.shows.as_ref().and_then(find_violated).or_else(|| violated().next());
     chosen.ok_or_else(|| format!("{path} violates no invariant in this build: there is nothing to shrink"))
 }

@@ -30,8 +30,8 @@ pub fn print_failures(failures: &[Failure], json: bool) -> Exit {
     exit(failures)
 }
 
-/// Prints violations, then the statistics, then the other failures, which qualify the statistics. With
-/// `json`, the failures go to standard error.
+/// Prints violations, then the statistics, then the other failures. Those come last because they are caveats
+/// to the statistics, such as an interrupt. With `json`, the failures go to standard error.
 pub fn print_with_statistics(failures: &[Failure], json: bool, print_statistics: impl FnOnce()) -> Exit {
     let (violations, others): (Vec<_>, Vec<_>) =
         failures.iter().cloned().partition(|failure| failure.exit == Exit::Broken);
@@ -41,6 +41,7 @@ pub fn print_with_statistics(failures: &[Failure], json: bool, print_statistics:
         for (index, violation) in violations.iter().rev().enumerate() {
             text::out(&(block(std::slice::from_ref(violation), text::width(), text::colour()) + "\n"));
             let is_worst = index == 0;
+            // `story` is the sequence diagram of the violation, and `picture` renders it as text.
             if is_worst
                 && let Some(diagram) = &violation.story
                 && fits(diagram, text::width())
@@ -100,6 +101,7 @@ pub fn exit_on_interrupt_within<T>(memory_bytes: u64, repeat: &str, work: impl F
         let has_json_option = !passed_options(&["json"]).is_empty();
         print_failures(&[failure.repeat(repeat)], has_json_option)
     };
+    // There are no partial results to wait for, so exit as soon as the monitor asks to stop.
     let no_grace = Duration::ZERO;
     Ok(run_with_watcher(no_grace, || monitor.poll_stop(), &on_forced_exit, work))
 }

@@ -3,6 +3,9 @@
 //! It has two layers. [`Proxy`] is a [`Program`], so it gets the workload, the attacks and the invariants
 //! that every program has. [`Supervised`] wraps the result to add what real processes and a shared server
 //! need.
+//!
+//! The *gate* is the proxy that connects the replicas to their shared server. A *session* holds the running
+//! processes of one node.
 
 use super::boot::with_world;
 use super::gate::generate::{self, ServerKeys};
@@ -78,8 +81,8 @@ impl Program for Proxy {
     }
 }
 
-/// Adds what a [`Program`] has no hooks for: aimed replays, plan restrictions, a server, and stopping
-/// processes.
+/// Adds what a [`Program`] has no hooks for: replays that are timed to follow crashes, plan restrictions, a
+/// server, and stopping processes.
 struct Supervised {
     inner: Protected,
     vocabulary: Vocabulary,
@@ -98,6 +101,7 @@ impl Protection for Supervised {
         self.inner.draw(draft);
         generate::add_attacks_and_faults(draft);
         replays::generate(draft);
+        // Move each crash that waits for a trigger into a burst that its node receives.
         crash_times::spread(draft);
         let timed_boots: u8 = settings::sample(draft, &TIMING.timed_boots);
         // `own` holds the fields that a protection adds to a plan.
@@ -123,7 +127,7 @@ impl Protection for Supervised {
     /// Activates a fault of the gate, which connects the replicas to their server.
     fn begin_fault(&self, world: &mut World, index: usize) -> bool {
         faults::begin(world, index);
-        // The world is to end the fault at its planned time.
+        // Returning true asks the world to call `end_fault` at the fault's planned end.
         true
     }
 

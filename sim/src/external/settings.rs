@@ -1,4 +1,8 @@
 //! The scenario keys of an external program, and the settings that cannot work with one.
+//!
+//! The *gate* is the proxy between the replicas and their shared server, which injects faults into their
+//! calls. *Tracing* means running the program under strace, so that its file operations reach the simulated
+//! disk.
 
 use super::ExternalProgram;
 use super::gate::faults;
@@ -84,7 +88,7 @@ const TRACED_ONLY: &[&str] = &[
     "stores.put_backs",
 ];
 
-/// Whether the program runs under strace, which is the default if none is installed.
+/// Whether the program runs under strace. This is also true if no external program has been registered.
 pub fn is_traced() -> bool {
     ExternalProgram::installed().is_none_or(|program| program.is_traced)
 }

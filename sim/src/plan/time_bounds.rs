@@ -39,6 +39,8 @@ impl Plan {
     #[doc(hidden)]
     pub fn disk_latency_bound(&self) -> DiskLatency {
         let latency = self.profile.disk_latency;
+        // The disk model adds queues and latency percentiles. Without one, the profile's latencies apply as
+        // they are.
         let Some(model) = self.disk_model() else { return latency };
         let in_flight = model.concurrent_files.map_or(CONCURRENT_FILES, NonZero::get) as u64;
         // Callers assume `CONCURRENT_FILES` files at once. If the plan allows fewer, they take several
@@ -60,7 +62,8 @@ impl Plan {
         };
         let metadata_ns = latency.metadata_ns.max(model.create_ns).max(model.rename_ns).max(model.replace_ns);
         DiskLatency {
-            // Each changed name delays one later directory flush.
+            // Each changed name adds `flush_name_ns` to a later directory flush. The bound charges that time
+            // to the operation that changes the name.
             metadata_ns: metadata_ns
                 .saturating_mul(slowdown(model.queue_depth))
                 .saturating_add(model.flush_name_ns),

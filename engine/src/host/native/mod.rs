@@ -215,6 +215,7 @@ mod tests {
             std::os::unix::fs::symlink("nowhere", base.join("c")).expect("a link");
             let lock = host.lock_directory(&DiskPath::root()).await.expect("locked");
             let entries = host.list(&DiskPath::root()).await.expect("listed");
+            // The listing omits the lock file that locking has just created.
             let listing: Vec<_> =
                 entries.iter().map(|entry| (entry.name.as_str(), entry.kind, entry.length)).collect();
             assert_eq!(
@@ -323,6 +324,7 @@ mod tests {
             machine.shutdown();
             assert_eq!(host.spawn("after", async {}), Err(Unscheduled));
         });
+        // Outside a runtime, no machine can be created.
         assert!(matches!(NativeMachine::new(Path::new("/tmp")), Err(NativeError::NoRuntime)));
     }
 

@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const PEER: Did = Did([1; 20]);
 const OTHER: Did = Did([2; 20]);
 
+// `Delegates` lists the checks that a namespace takes over from the engine.
 const BOTH: Delegates = Delegates { replay: true, message_limit: true };
 const LIMIT_ONLY: Delegates = Delegates { replay: false, message_limit: true };
 const REPLAY_ONLY: Delegates = Delegates { replay: true, message_limit: false };
@@ -94,6 +95,7 @@ fn a_link_window_gives_the_usual_verdicts_and_ends_with_the_link() {
     assert_eq!(verdict(&link, 50, DIGEST), "replay");
     assert_eq!(verdict(&link, 49, DIGEST), "late");
     assert_eq!(verdict(&link, 90, DIGEST), "advance");
+    // The window now covers the 32 sequences up to 90.
     assert_eq!(verdict(&link, 50, DIGEST), "stale");
     assert_eq!(verdict(&link, 90, OTHER_DIGEST), "fork");
     let reconnected = Link::authenticated(PEER);
@@ -106,6 +108,7 @@ fn an_acceptance_can_be_undone_after_its_link_is_dropped() {
     let (_, first_undo) = link.observe(Sequence(1), &[1; 32]);
     let (_, second_undo) = link.observe(Sequence(2), &[2; 32]);
     drop(link);
+    // The test passes if neither undo panics.
     second_undo.unwrap().undo();
     first_undo.unwrap().undo();
 }

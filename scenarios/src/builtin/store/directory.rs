@@ -52,6 +52,7 @@ pub fn contents(path: &Path) -> Result<StoreContents> {
     if let Err(error) = std::fs::read_dir(path) {
         return path_error(format!("cannot be read: {error}; run this command as a user with read access"));
     }
+    // A store has at least a lock file or a record. An empty directory also takes this branch.
     if file_names(path).iter().all(is_foreign) {
         // The user may have passed the node's data directory, so suggest a store inside it.
         let is_store = |child: &PathBuf| {
@@ -78,7 +79,8 @@ fn with_host<T>(
 ) -> Result<T> {
     // Tokio's I/O driver is not needed, and panics if it runs out of file descriptors.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-    // The machine is opened inside the runtime. An error from that passes through without advice.
+    // The machine must be opened inside the runtime. If that fails, `?` returns the error as it is. Only the
+    // errors of `work` are turned into advice below.
     let result = runtime.block_on(async { Ok::<_, NativeError>(work(open_machine(path)?.host()).await) })?;
     result.map_err(|error| {
         let problem = match error {

@@ -69,8 +69,9 @@ mod tests {
         // "week" and "costly" were skipped last time. "file" has no baseline, so it counts as the most
         // expensive.
         let mut backlog = Backlog::default();
-        backlog.set("seeds", vec!["week".to_owned(), "costly".to_owned()], items.len());
-        order(&mut items, &backlog, "seeds");
+        let phase = "seeds";
+        backlog.set(phase, vec!["week".to_owned(), "costly".to_owned()], items.len());
+        order(&mut items, &backlog, phase);
         assert_eq!(items.map(|item| item.name), ["week", "costly", "cheap", "mid", "file"]);
     }
 

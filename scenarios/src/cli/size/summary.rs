@@ -1,4 +1,7 @@
 //! The JSON summary of the searches of `size`, as docs/summary.schema.json describes it.
+//!
+//! A *search* varies one key to find where the requirements stop holding. There is one search for each
+//! combination of `--by` values. A *trial* runs the scenario with one value of the varied key.
 
 use super::answer::Answer;
 use super::output::Results;
@@ -31,6 +34,7 @@ pub fn to_json(results: &Results<'_>) -> Value {
 }
 
 fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) -> Value {
+    // `varied.number` converts a stored value of the varied key to a JSON number.
     let varied = results.experiment.varied;
     json!({
         "by": search.by_values(),
@@ -38,6 +42,7 @@ fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) ->
         "answer": answer.sentence,
         "last_good": answer.boundary.map(|boundary| varied.number(boundary.good)),
         "first_bad": answer.boundary.map(|boundary| varied.number(boundary.bad)),
+        // The nearest value that fails beyond doubt. Between it and the answer, noise decides.
         "clearly_bad": answer.clearly_bad.map(|value| varied.number(value)),
         "assumes": answer.assumptions,
         "binding_limit": answer.binding_limit,

@@ -36,14 +36,19 @@ pub(super) const NAMES_PER_BATCH: u64 = (NAMES_PER_COMMIT + 1) * SUSTAINED_FILES
 /// Times per operation. Unless noted, a list holds the mean of each round.
 #[derive(Debug, Default)]
 pub(super) struct DiskSamples {
+    /// Creating a file, without a flush.
     pub create_ns: Vec<u64>,
+    /// Writing one record, without a flush.
     pub write_ns: Vec<u64>,
+    /// Opening and closing an existing file.
     pub open_ns: Vec<u64>,
+    /// The mean time to rename one flushed file over another. A round does not measure it.
     pub replace_ns: u64,
     /// Every sample of create, write and flush on an idle disk.
     pub durable_write_ns: Vec<u64>,
     /// Every sample of rename and directory flush on an idle disk.
     pub durable_rename_ns: Vec<u64>,
+    /// A durable write, if a few start together on an idle disk.
     pub burst_ns: Vec<u64>,
     pub batches: Vec<BatchTimes>,
 }
@@ -75,6 +80,7 @@ impl DiskProbe {
         self.time_commits(samples).await?;
         samples.burst_ns.push(self.bursts().await?);
         self.time_unflushed_operations(samples).await?;
+        // Flush the names that were just created, so that the batch does not pay for them.
         self.host.flush_directory(&self.directory).await?;
         samples.batches.push(self.batch().await?);
         Ok(())

@@ -23,7 +23,8 @@ const NANOSECONDS_PER_MS: i128 = 1_000_000;
 /// Parsing a larger JSON float may change its integer part.
 const MAX_EXACT_FLOAT: f64 = 1e15;
 
-/// Keeps a whole timestamp that was parsed to the float just below it from being rounded down.
+/// A whole timestamp may be parsed to a float slightly below it. Adding this tolerance before rounding down
+/// gives the whole number back.
 const FLOAT_TOLERANCE: f64 = 0.0005;
 
 /// A deserializer for one field.
@@ -51,7 +52,7 @@ impl FieldValue<'_> {
         (per_second != expected_per_second).then_some(unit)
     }
 
-    /// Whether this is a numeric timestamp that is rounded down to its unit.
+    /// Whether this is a numeric timestamp with a fraction, which [`Self::integer`] drops.
     pub fn is_rounded(self) -> bool {
         self.timestamp_unit_ms().is_some()
             && self.float().is_some_and(|float| (float - float.round()).abs() > FLOAT_TOLERANCE)
@@ -80,6 +81,7 @@ impl FieldValue<'_> {
         let unit_ms = self.timestamp_unit_ms();
         let unit = match unit_ms {
             Some(unit_ms) => Unit::Time(i128::from(unit_ms) * NANOSECONDS_PER_MS),
+            // The name of any other field implies its unit.
             None => Unit::of(self.name),
         };
         match (unit.parse(text), unit_ms) {
@@ -162,6 +164,7 @@ impl<'de> Deserializer<'de> for FieldValue<'de> {
         variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
+        // The search ignores letter case and separators, so `PowerLoss` matches `power-loss`.
         match self.value.as_str().and_then(|word| keywords::find(word, variants)) {
             Some(variant) => visitor.visit_enum(variant.into_deserializer()),
             None => self.value.deserialize_enum(name, variants, visitor),

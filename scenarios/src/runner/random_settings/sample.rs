@@ -44,6 +44,7 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     let max_nodes = MAX_NODES.min(u64::from(base.nodes) + 2);
     scenario.nodes = dice.between(2, max_nodes) as u32;
     settings.push(setting("nodes", scenario.nodes));
+    // This is much cheaper to simulate than real signatures.
     settings.push(setting("crypto", "keyed-hash"));
     // A long fault must not lengthen the run beyond the budget.
     if base.protection.vocabulary().keys().any(|key| key.path == FIT_FAULTS) {
@@ -138,8 +139,8 @@ fn target_value(key: &Key, original: i64, dice: &mut Dice) -> i64 {
 
 /// The values to try on the way from `original` to `target`, which is the last.
 fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
-    // Periods are named like `every_us`. A period of 0 often means "never", which is nearest to the longest
-    // period.
+    // Periods are named like `every_us`, and a period of 0 often means "never". The longest period adds the
+    // least work to that, so the steps start from the top of the range.
     let is_never = original == 0 && key.path.contains("every");
     let start = if is_never { *key.range.end() } else { original };
     let mut current = start.max(1);
@@ -156,7 +157,8 @@ fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
     steps
 }
 
-/// The conventional fields by which an action multiplies its work.
+/// The fields of an action that multiply its work. Each protection defines its own actions, but all use these
+/// names. A missing field is read as 0 and counts as 1.
 #[derive(Default, serde::Deserialize)]
 #[serde(default)]
 struct ActionSize {

@@ -212,6 +212,7 @@ impl SimTest {
     /// the error.
     fn run_seed(&self, plan: &Plan, totals: &mut Totals) -> Result<(), SimTestError> {
         let outcome = run(plan, RunOptions::default())?;
+        // Nondeterminism is returned as an error below, so the totals never count it.
         let is_nondeterministic = false;
         totals.add(Totals::of_run(plan, &outcome, is_nondeterministic));
         // `cut` is the reason why the run ended early, if it did.
@@ -225,6 +226,7 @@ impl SimTest {
         if is_first_seed || !violations.is_empty() {
             determinism::check(plan, &outcome)?;
         }
+        // The vocabulary lists the invariants of the protection, the most severe first.
         let by_severity = &self.protection.vocabulary().invariants;
         let rank = |id| by_severity.iter().position(|about| about.id == id);
         let most_severe = violations.iter().min_by_key(|violation| rank(violation.invariant));
@@ -239,7 +241,8 @@ impl SimTest {
 /// author wrote.
 fn warn_about_adjustments(totals: &Totals) {
     let mut adjustments = totals.adjustments();
-    // A crash that finds its node already down is routine, and is not a changed setting.
+    // The key `faults` marks a crash that found its node already down. That is routine, and is not a
+    // changed setting.
     adjustments.retain(|adjustment| adjustment.key != "faults");
     let thread = std::thread::current();
     let test = thread.name().unwrap_or(&totals.scenario);

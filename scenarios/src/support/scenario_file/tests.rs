@@ -8,7 +8,7 @@ use groundhog_sim::plan::{Draw, Entry, Plan, Scenario, generate, generate_swarm}
 use groundhog_sim::protection::all;
 use std::ops::Range;
 
-/// Three lines, so a key in a section that is appended to it is on line 5.
+/// It has three lines. If a test appends a section, its header is on line 4 and its first key on line 5.
 const MINIMAL_SCENARIO: &str = "format = 1\nname = \"test\"\nnodes = 4\n";
 
 fn setting(key: &str, value: &str) -> Setting {
@@ -107,6 +107,7 @@ fn a_scenario_that_contradicts_itself_or_sends_nothing_names_the_key() {
     ] {
         read("test.toml", &text, &[]).expect(&text);
     }
+    // Eight hubs are valid on two nodes if `--set` lowers the nodes, because the hubs are scaled down too.
     let fewer = [setting("nodes", "2")];
     read("test.toml", &with_nodes(8, "[links]\nhubs = 8"), &fewer).expect("counts are scaled to the nodes");
     assert!(setting_error("links.hubs", "5").starts_with("--set: links.hubs: expected at most as many hubs"));
@@ -118,6 +119,7 @@ fn every_value_can_be_a_distribution_that_a_setting_gives() {
         all().iter().flat_map(|protection| protection.vocabulary().keys().map(|key| (protection.id(), key)));
     for (protection, key) in keys {
         let text = format!("{MINIMAL_SCENARIO}protection = \"{protection}\"\n");
+        // A key whose values are words needs them in quotes.
         let as_toml = |value| match key.notation() {
             Notation::Words(_) => format!("{:?}", key.format(value)),
             _ => key.format(value),
@@ -213,6 +215,7 @@ fn every_scenario_of_the_catalogue_gives_valid_plans_at_its_own_size_and_at_1000
 
 /// 20 seeds for most scenarios, and fewer for those that are so large that they run a smaller share of seeds.
 fn seeds_to_test(scenario: &Scenario) -> Range<u64> {
+    // `seeds_per_thousand` is 1,000 for most scenarios, and 1,000 / 50 is 20.
     0..u64::from(scenario.seeds_per_thousand / 50)
 }
 
@@ -228,6 +231,7 @@ fn assert_valid_plans(step: usize) {
             generate_swarm(&scenario, seed).check().expect(entry.name);
         }
         let mut settings = vec![setting("nodes", "1000")];
+        // This selects the large scenarios whose load comes from bursts instead of `[traffic]`.
         if scenario.seeds_per_thousand < 1_000 && !groundhog_sim::traffic::is_used(&scenario) {
             // Days of load on 1,000 nodes take a minute to generate, and a smaller load has the same kinds of
             // action.
@@ -245,7 +249,8 @@ fn assert_valid_plans(step: usize) {
 
 /// When the plan requests its last copy of a message.
 fn last_send_us(plan: &Plan) -> u64 {
-    // The time from the first to the last of a number of repeats, given the names of the two fields.
+    // The time from the first repeat to the last. `count` and `interval` are the names of the entry's fields
+    // that hold the number of repeats and the time between them.
     let repeats_span =
         |entry: &Entry, count, interval| entry.number(count).saturating_sub(1) * entry.number(interval);
     let ends = plan.actions.iter().map(|action| {

@@ -8,6 +8,9 @@
 //!
 //! The result for a point depends neither on the other points explored with it nor on threads. A plan with
 //! added crashes is an ordinary plan, which can be run, shrunk and stored without the sweep.
+//!
+//! *Depth* 0 has the first added crash. Each further depth adds one crash during the recovery from the
+//! previous one. The [`Survey`] is the result of running the plan without added crashes.
 
 use super::survey::{Survey, probe_first_incarnation, require_complete};
 use super::{Job, JobResult, Probe, ProbedIncarnation, Runner, Settings, SweepError, SweepFinding, Tally};
@@ -67,6 +70,7 @@ impl fmt::Display for SweptCrash {
             When::Step { step, count, .. } => write!(f, "at step {} {count}", step.id())?,
             When::Time { .. } | When::Poll { .. } => unreachable!("a sweep strikes at operations and steps"),
         }
+        // `of` is the number of unflushed changes, and `kept` lists those that survive.
         match self.survivors.of {
             0 => Ok(()),
             total => write!(f, ", keeping {} of {total} changes", self.survivors.kept.len()),
@@ -161,7 +165,8 @@ impl Explorer<'_> {
         let mut branches = Vec::new();
         for (first_point, point) in selected.enumerate() {
             let root = Branch { first_point, output_digest: 0, crashes: Vec::new() };
-            self.add_branches(0, &root, point, &mut branches);
+            let depth = 0;
+            self.add_branches(depth, &root, point, &mut branches);
         }
         Ok(branches)
     }
@@ -213,6 +218,7 @@ impl Explorer<'_> {
         let JobResult { violations, cut, probed } = match result {
             Ok(result) => result,
             Err(error) => {
+                // `failed` counts runs in which the simulator itself went wrong. Violations go to `broken`.
                 tally.failed.get_or_insert_with(|| finding(error.to_string())).runs += 1;
                 return Vec::new();
             }
@@ -262,6 +268,7 @@ impl Explorer<'_> {
         let level = self.tally.level_mut(depth);
         level.points += 1;
         let first_point = parent.first_point;
+        // This is a digest of the externally visible events of the probed incarnation up to the point.
         let output_before_point = point.given_out;
         // The rotation makes the digest depend on which incarnation produced the output.
         let output_digest =
@@ -269,6 +276,7 @@ impl Explorer<'_> {
         for (kind, crash_images) in [(Death::Process, point.process), (Death::Power, point.power)] {
             let CrashImages { seen: image_count, images, more: exceeds_limit } = crash_images;
             level.images += image_count;
+            // `beyond` counts the crashes that could leave more disk states than the limit.
             level.beyond += u64::from(exceeds_limit);
             for (state, survivors) in images {
                 let key = BranchKey { first_point, output_digest, last_crash_kind: kind, disk_state: state };

@@ -2,6 +2,9 @@
 //!
 //! These handlers of the [`Recorder`] turn each call into [`Operation`]s of the current batch. A call that
 //! makes nothing durable becomes an [`Operation::FalseFlush`], so that a failure report can point it out.
+//!
+//! A `Task` is a traced thread. `self.directory` tracks the files on the node's disk, and its `id` method
+//! returns the file at a path, or `None` for a missing path or a directory.
 
 use super::Recorder;
 use super::memory::{Region, pages};
@@ -37,6 +40,8 @@ impl Recorder {
         let length = number(1)?;
         let descriptor = call.argument(4);
         let addresses = pages(address, length);
+        // Only mappings of files on the node's disk are tracked. Any other mapping just removes the regions
+        // that it overlaps.
         let mut region = None;
         if let Some(file) = self.opened_path(task, descriptor).and_then(|path| self.directory.id(&path)) {
             let is_shared = !call.has_flag("MAP_PRIVATE");

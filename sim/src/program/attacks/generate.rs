@@ -3,6 +3,9 @@
 //! The functions add to a [`Draft`], the plan under construction, whose period with faults ends at
 //! `chaos_us`. `draft.dice(purpose, index)` is an independent random stream, and `draft.roll` samples a key
 //! from one. To *arm* an attack is to add an action that makes it wait for the next packet between two nodes.
+//!
+//! `Abilities` are what a program declares about itself, such as that it authenticates packets. *Number gaps*
+//! are a burst in which the sender skips its message numbers ahead to each power of two.
 
 use super::{Attack, ReplaySelection, gaps};
 use crate::plan::generator::machines::MACHINES;
@@ -44,8 +47,8 @@ const MAX_RETRY_AFTER_US: u64 = 40_000;
 /// discard.
 const FLUSHES_PER_MESSAGE: u64 = 10;
 
-/// The final replays come after a fifth of the period without faults. Crashed nodes are up again after an
-/// eighth of it, and new traffic starts after a quarter.
+/// The final replays come after a fifth of the period without faults. This is after crashed nodes have
+/// restarted (an eighth of the period), and before new traffic starts (a quarter).
 const SETTLE_DIVISOR: u64 = 5;
 
 /// The value of a key in this seed. Repeated calls give the same value.
@@ -62,7 +65,8 @@ pub(in crate::program) fn add_long_bursts(draft: &mut Draft, abilities: &Abiliti
     };
     let slowest_flush_us = max_value(&MACHINES.flush_us).max(max_value(&MACHINES.flush_directory_us));
     let every_us = slowest_flush_us * FLUSHES_PER_MESSAGE;
-    // The offsets put long runs and gaps in different seeds if both periods are even.
+    // The last argument is an offset to the seed. One offset is odd and the other even, so with even periods
+    // no seed has both a long run and gaps.
     let has_long_run = is_nth_seed(draft, &ATTACKS.long_run_every, 1);
     let has_gaps = is_nth_seed(draft, &ATTACKS.number_gaps_every, 2);
     if has_long_run {

@@ -108,6 +108,7 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
 pub(super) async fn run(peer: Peer) {
     let settings: Config = peer.config();
     let is_first_boot = peer.life() == Life(0);
+    // Some scenarios start the node with a store that already holds records, including unusable ones.
     if is_first_boot && let Err(reason) = inherited::write_records(&peer, &settings).await {
         return peer.gives_up(reason);
     }
@@ -119,6 +120,7 @@ pub(super) async fn run(peer: Peer) {
     if settings.is_probed(peer.id()) {
         peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
     }
+    // A legacy node models an earlier release, which counts in memory and so starts from 1 at each boot.
     let legacy_counter = settings.is_legacy(peer.id(), peer.life()).then(AtomicU64::default);
     let node = Arc::new(Node { config: settings, keys: peer.key_pair(), guard, legacy_counter, peer });
     loop {
@@ -152,6 +154,7 @@ impl Node {
     async fn send(self: Arc<Self>, mut message: Message) {
         let Ok(sequence) = self.next_sequence().await else { return self.peer.withhold(&message) };
         let host = self.peer.host();
+        // Spend the simulated CPU time of one signature.
         self.guard.charge_signature().await;
         let stamped = host.wall_now();
         // The guard ignores the kind and the payload, apart from their signature.
@@ -160,6 +163,7 @@ impl Node {
         let signed = Envelope::sign(&self.keys, (sequence, stamped), content, NETWORK, self.peer.crypto());
         let node = self.peer.id();
         let life = self.peer.life();
+        // `see` records an event for the invariants.
         self.peer.see(&Observed::Signed { message: message.id, node, life, sequence, stamped });
         let bytes = signed.encode();
         for copy in 0..self.config.copies {
@@ -209,6 +213,7 @@ impl Node {
         match self.guard.receive(&envelope, connection, provenance).await {
             Ok(_) => self.peer.act(packet),
             Err(refused) => {
+                // This is misbehaviour for which the guard penalises the peer, not a violated invariant.
                 if let Some(violation) = refused.violation {
                     self.peer.blame(&packet, violation.id());
                 }
@@ -224,6 +229,7 @@ const NAME_BYTES: usize = 42;
 /// The same envelope under another spelling of its sender's name, which no signature covers.
 pub(super) fn respell_sender(bytes: &Bytes) -> Bytes {
     let mut bytes = bytes.to_vec();
+    // An encoded envelope starts with the name of its sender.
     bytes["0x".len()..NAME_BYTES].make_ascii_uppercase();
     bytes.into()
 }

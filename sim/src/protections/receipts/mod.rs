@@ -4,6 +4,9 @@
 //! This file declares the main scenario keys, turns them into the engine's configuration, and implements
 //! [`Program`]. The `node` module runs a device, `invariants` checks it, and `probes` tests an extra engine
 //! with edge cases.
+//!
+//! An *introduction* establishes a peer's identity on first contact: one device sends an *opening*, and the
+//! other a *reply*. A *window* is the time for which a sender waits for a receipt.
 
 mod calls;
 mod faults;
@@ -137,7 +140,8 @@ impl Program for Receipts {
     const RELEASES_RESOURCES: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
-    // These follow from a limit or from a failed introduction, not from a fault.
+    // These refusals follow from a limit or from a failed introduction, so they can occur without a fault.
+    // `WITHHELD` means that the sender declined to send the message.
     const EXPECTED_REFUSALS: &'static [&'static str] = &[
         WITHHELD,
         "introduction-rate-exhausted",
@@ -149,10 +153,12 @@ impl Program for Receipts {
     /// An upper bound on the time to handle `messages` messages.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         let Config { handler_ms, handlers, timing, faults, .. } = plan.config.read_validated();
-        let sequential_handlers = if handlers == 0 { 1 } else { messages.div_ceil(handlers.into()) };
-        // A stalled receipt delays its handler by a whole window.
+        // Without a limit (0), all handlers run at once.
+        let handler_rounds = if handlers == 0 { 1 } else { messages.div_ceil(handlers.into()) };
+        // A handler starts after its receipt is written. If that write stalls, the engine gives it up only
+        // after a whole receipt window.
         let stall_ms = if faults.failed_writes_per_mille > 0 { timing.longest_window_ms() } else { 0 };
-        handler_ms.saturating_mul(sequential_handlers).saturating_add(stall_ms)
+        handler_ms.saturating_mul(handler_rounds).saturating_add(stall_ms)
     }
 
     /// The keys that have no effect in `scenario`, each with the change that would give it one.

@@ -3,6 +3,9 @@
 //! `FileContent` holds the bytes. This layer adds what involves the rest of the disk: access checks, free
 //! space, faults, and the journal. On the `ordered` profile, as on ext4, some file flushes also commit the
 //! journal, which makes all pending creations, removals and renames durable.
+//!
+//! The `record_*` methods note in the disk's history which data a fault has damaged, and which damage was
+//! later overwritten. Invariants read that history to excuse a loss.
 
 use super::operations::{Access, OpFault, Outcome};
 use super::{Disk, FILE_BYTES_MAX, INODE_BYTES, InodeId, Request, SECTOR_BYTES};
@@ -63,6 +66,7 @@ impl Disk {
                 bytes.slice(..fitting_length as usize)
             };
             let content = self.content_mut(inode);
+            // If too many changes are pending, write back the older half, as the kernel would.
             content.limit_pending();
             let misdirected_data = content.write(operation, offset as usize, &prefix, fault);
             self.update_used_bytes(inode);
@@ -98,7 +102,8 @@ impl Disk {
         Ok(DiskAnswer::Done)
     }
 
-    /// Flushes a file. Even if that works, it reports an earlier failed flush through another handle, once.
+    /// Flushes a file. If a flush through another handle has failed since this handle's last flush, this one
+    /// returns an error too, even if it makes the data durable.
     pub(super) fn flush_file(
         &mut self,
         file: FileHandle,
@@ -136,6 +141,7 @@ impl Disk {
             self.history.confirm_overwrites(self.inodes[inode].number);
         }
         if self.commits_journal(inode, scope, has_writes, is_resized) {
+            // Starting at the root makes the name changes of all directories durable.
             self.flush_names(self.root);
         }
     }
@@ -158,7 +164,7 @@ impl Disk {
         // ext4's fsync waits only for the transaction that last changed the file's inode, as a write or a
         // rename does.
         let has_changed = || has_writes || self.name_changes.values().any(|change| change.inode == inode);
-        // Older plans lack that crash rule, and in them every fsync commits the journal.
+        // Older plans lack the rule `fsync_needs_change`, and in them every fsync commits the journal.
         let always_commits = !self.fsync_needs_change;
         let syncs_inode = || scope == FlushScope::All && (always_commits || has_changed());
         self.profile == DiskProfile::Ordered && (syncs_inode() || is_resized || is_new())

@@ -16,9 +16,12 @@ use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
-/// Receives one outcome of a power failure for a path: its inode, or `None` if the path is missing, and
-/// `forced_up_to`. The file's writes up to that operation number are certain to survive in this outcome,
-/// because on the `ordered` profile a rename over a file survives only with the data written before it.
+/// Receives one outcome of a power failure for a path. The first argument is the path's inode, or `None` if
+/// the path is missing.
+///
+/// The second argument, `forced_up_to`, is an operation number. The file's writes up to that operation are
+/// certain to survive in this outcome. This is because, on the `ordered` profile, a rename over another file
+/// survives only together with the data that was written before it.
 type VisitSurvivor<'a> = &'a mut dyn FnMut(Option<InodeId>, u64);
 
 impl Disk {
@@ -171,6 +174,8 @@ impl Disk {
                 visit(None, NO_FORCED_WRITES);
                 continue;
             }
+            // Find the last rename of this file over another, up to this change. It forces the earlier
+            // writes.
             let replacing_renames =
                 self.inodes[inode].file.iter().flat_map(|content| &content.replacing_renames);
             let forced_up_to = replacing_renames.copied().filter(|rename| rename <= operation).max();
@@ -196,10 +201,12 @@ impl Disk {
         forced_up_to: u64,
         records: &mut SmallVec<[RecordContent; 4]>,
     ) {
+        // A directory in place of the file is not a complete record.
         let Some(content) = &self.inodes[inode].file else { return records.push(RecordContent::Torn) };
         if content.changes.is_empty() {
             return records.push(content.durable_record);
         }
+        // The result is false if the file has too many pending changes to list every state.
         let is_complete = content
             .for_each_crash_image(forced_up_to, &mut |stored| records.push(stored.parse_record(self.tag)));
         if !is_complete {

@@ -2,6 +2,9 @@
 //!
 //! Scenarios reach most of these limits. This comparison also covers those that are too large to reach
 //! cheaply.
+//!
+//! `auditor.compare(subject, actual, expected)` reports a violation if the two values differ. The module
+//! `specified` holds the checkers' own copy of the documented values.
 
 use super::Auditor;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
@@ -20,6 +23,7 @@ use groundhog_engine::streams::{
 pub fn check(auditor: &Auditor) {
     check_configuration(&StreamsConfig::new(NetworkId(1), Did([0; 20])), Tuning::default(), auditor);
     auditor.compare("the default reassembly limit", ReassemblyLimits::DEFAULT, specified::REASSEMBLY);
+    // The number of slots depends on how many successors a node keeps on the ring.
     for successors in [0, 15, u8::MAX] {
         let slots = SlotLimits::for_successors(successors);
         auditor.compare("the slot limit for a successor list", slots, specified::slots(successors));
@@ -72,6 +76,7 @@ mod tests {
         assert_eq!(violated_by(Component::Defaults, |auditor| check(&auditor)), Vec::<&str>::new());
         let config = StreamsConfig::new(NetworkId(1), Did([0; 20]));
         let mut tuning = Tuning::default();
+        // The documented default is 64.
         tuning.custody_entries = NonZero::new(32).unwrap();
         let violated =
             violated_by(Component::Defaults, |auditor| check_configuration(&config, tuning, &auditor));

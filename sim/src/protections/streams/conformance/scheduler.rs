@@ -63,6 +63,7 @@ impl<T> CheckedOutbound<T> {
             channels: config.pool_channels,
             queue_max_frames: config.queue_max_frames,
             control_streak: 0,
+            // The first round then starts with `Storage`.
             last_served: Class::Application,
         }
     }
@@ -189,6 +190,7 @@ mod tests {
             let config = LanesConfig { pool_channels: 4, queue_max_frames: 10, bugs };
             let window = 8;
             let mut outbound = CheckedOutbound::new(config, window, auditor);
+            // Each lane is offered 11 transfers of one frame, which is one more than its queue holds.
             for class in Class::ALL.repeat(11) {
                 _ = outbound.push(class, [()].into());
             }

@@ -31,7 +31,9 @@ impl Monitor for Windows {
     reads!(Seen { Exposed Answered } Engine { Retired });
 
     fn begin(&mut self, plan: &Plan) -> bool {
+        // A second runtime is another node that runs with the same account.
         self.first_signers = plan.second_runtimes().next().map(|_| FxHashMap::default());
+        // This monitor applies to every plan.
         true
     }
 
@@ -42,6 +44,7 @@ impl Monitor for Windows {
                 let sequence = transaction.sequence.0;
                 let previous = self.streams.at(now.record()).last_sent.replace((sequence, life));
                 if let Some((previous_sequence, previous_life)) = previous {
+                    // A restarted sender resumes after its lease, and so skips the unused sequences in it.
                     let has_gap = sequence > previous_sequence.saturating_add(1);
                     found.reached_if(previous_life < life && has_gap, Point::LeaseGap);
                 }
@@ -83,6 +86,8 @@ impl StreamProgress {
             found.reached_if(previous_link.is_some() && previous_link != link, Point::LinkGenerationEnded);
         }
         let highest = self.highest.unwrap_or(sequence);
+        // `Redelivered` is mail in custody that arrives again. It bypasses the window, so it is dispatched
+        // even if its sequence is below the window.
         let is_below_window = sequence.saturating_add(WINDOW_SLOTS) <= highest;
         found.reached_if(verdict == VerdictKind::Redelivered && is_below_window, Point::RedeliveredBelow);
         if !verdict.admits() {

@@ -5,6 +5,9 @@
 //!
 //! A frame is *delivered* when the receiver's transport has it. The event `Arrived` follows when its
 //! transaction is submitted for admission.
+//!
+//! With *delegation references*, a frame may refer to a delegation that was sent earlier instead of including
+//! it. Resolving such a reference must not let a later frame overtake.
 
 use super::prelude::*;
 use std::collections::VecDeque;
@@ -35,6 +38,8 @@ struct DeliveredFrame {
 /// Numbers each lane's frames as they are delivered, and checks that they reach admission in that order.
 #[derive(Default)]
 pub struct ArrivalOrder {
+    /// The lane and the message of each sent frame. An entry stays after the delivery, because the frame can
+    /// still be duplicated or lost.
     in_flight: FxHashMap<FrameNumber, (StreamEndpoints, MessageCopy)>,
     /// The frames that are delivered but have not reached admission.
     delivered: FxHashMap<MessageCopy, VecDeque<DeliveredFrame>>,
@@ -63,6 +68,7 @@ impl Monitor for ArrivalOrder {
     reads!(World { Died FrameSent FrameDelivered FrameLost } Seen { Arrived });
 
     fn begin(&mut self, plan: &Plan) -> bool {
+        // The result is whether this monitor receives events in this run.
         plan.config.links.references.is_some()
     }
 
@@ -89,6 +95,7 @@ impl Monitor for ArrivalOrder {
                 self.delivered.entry(message_copy).or_default().push_back(delivered);
             }
             Event::World(World::FrameLost { frame, .. }) => {
+                // A frame can also be lost after its delivery, if its reference cannot be resolved.
                 let Some((_, message_copy)) = self.in_flight.remove(&frame) else { return };
                 if let Some(delivered) = self.delivered.get_mut(&message_copy) {
                     delivered.retain(|delivered| delivered.frame != frame);
@@ -122,6 +129,7 @@ mod tests {
     fn violations(lost: &[u32], order: &[u32]) -> usize {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| {
+            // Enable the invariant. The sizes of the two reference tables do not matter.
             config.links.references = Some(ReferencesPlan { sent: 1, received: 1 })
         });
         let mut ledger = Ledger::checking(ArrivalOrder::ID, plan);

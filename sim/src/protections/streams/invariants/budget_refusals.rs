@@ -31,7 +31,8 @@ impl BudgetRefusals {
     ///
     /// An error describes the violation, as the rest of a sentence that starts with the node's name.
     pub(super) fn batch_failed(&self, node: NodeId, now: &Now<'_>) -> Result<(), String> {
-        // After an error or damage, the files no longer show how much the store believes that it holds.
+        // After a disk error or damage, the store's own count of its bytes may differ from its files, so
+        // the failure cannot be judged. `effects` lists what faults have done to the node's files.
         let has_fault_changed_files = || !now.view.effects(node, now.life(node)).is_empty();
         if self.had_disk_error || has_fault_changed_files() {
             return Ok(());
@@ -69,7 +70,9 @@ mod tests {
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
         ledger.observe(RECEIVER, &OpenedWithBudget(10_000));
         ledger.view.store_use = StoreUse { bytes: 10_000 - free_bytes, records: 5 };
+        // The admission starts batch 1.
         ledger.engine_reported(RECEIVER, first_admission());
+        // `commit/cost` also requires a batch to start at once, so let no time pass before it closes.
         ledger.stop_time();
         let records = &[(receiver_record(SENDER, RECEIVER), Some(100))];
         let closed = CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records };
@@ -81,6 +84,8 @@ mod tests {
 
     #[test]
     fn a_batch_that_fits_the_budget_may_not_fail_on_a_healthy_disk() {
+        // With 99 free bytes the value does not fit, so the batch may fail. With room for the value and the
+        // largest file overhead, it may not.
         assert_eq!(after_failed_batch(99), Vec::<String>::new());
         assert!(
             after_failed_batch(100 + MAX_FILE_OVERHEAD_BYTES)[0]

@@ -47,8 +47,8 @@ pub struct Delivered {
     due: Vec<DueMessage>,
     /// Messages that failed while their node's store was at its byte budget.
     over_budget: SortedSet<MessageId>,
-    /// Nodes with a disk error that has not failed a batch yet. The batch's other operations can take any
-    /// time.
+    /// Nodes with a disk error that has not failed a batch yet. The failure can come much later than the
+    /// error, because the batch first waits for its other operations.
     failing_nodes: SortedSet<NodeId>,
     /// When each node last had a disk error, or reported the failed batch that the error caused.
     rolled_back_at: SortedMap<NodeId, SimTime>,
@@ -65,7 +65,8 @@ impl Delivered {
     /// Links each disk error that the engine did not cause itself to the one batch failure that it explains.
     fn track_disk_errors(&mut self, event: &Event<'_>, now: &Now<'_>) {
         let at = now.at;
-        // The first two arms note and forget errors. The others yield a call that has failed with its batch.
+        // The first arm notes a disk error, and the second forgets it at a restart. The next two yield the
+        // node and the message of a call that has failed with its batch.
         let (node, message) = match *event {
             Event::World(World::DiskAnswered { node, error: Some(error), injected, .. })
                 if injected || error == DiskErrorKind::NoSpace || now.is_store_removed(node, now.view) =>
@@ -86,6 +87,8 @@ impl Delivered {
             }
             _ => return,
         };
+        // The first failed call after a disk error marks the rollback. Later failures do not move that time,
+        // so one error cannot excuse a second batch.
         if self.failing_nodes.remove(&node) {
             self.rolled_back_at.insert(node, at);
         }
@@ -94,7 +97,8 @@ impl Delivered {
         }
     }
 
-    /// Whether the message was already in flight when a batch that a fault had made fail was rolled back.
+    /// Whether the message failed with a batch that a disk error had doomed. That requires it to have been
+    /// sent no later than the rollback.
     fn joined_failing_batch(&self, due: &DueMessage) -> bool {
         self.failed_messages.get(&due.message).is_some_and(|rolled_back_at| due.sent_at <= *rolled_back_at)
     }
@@ -129,12 +133,13 @@ impl Delivered {
             "from-the-future" | "delegation-not-yet" => CLOCK_TOLERANCE_MS,
             _ => return false,
         };
+        // The message or its delegation had expired even by a correct clock.
         if required_skew_ms == 0 {
             return true;
         }
-        let is_of_delegation = matches!(reason, "delegation-expired" | "delegation-not-yet");
+        let is_delegation_rejected = matches!(reason, "delegation-expired" | "delegation-not-yet");
         let is_explained_by_skew =
-            max_skew_ms(&path, due.sent_at, rejected_at, is_of_delegation, now) >= required_skew_ms;
+            max_skew_ms(&path, due.sent_at, rejected_at, is_delegation_rejected, now) >= required_skew_ms;
         if is_explained_by_skew {
             findings.tolerated(EXPIRED_BY_CLOCK);
         }
@@ -148,7 +153,7 @@ fn max_skew_ms(
     path: &[NodeId],
     sent_at: SimTime,
     rejected_at: SimTime,
-    is_of_delegation: bool,
+    is_delegation_rejected: bool,
     now: &Now<'_>,
 ) -> u64 {
     let mut behind_ms = 0;
@@ -156,7 +161,7 @@ fn max_skew_ms(
     for &node in path {
         // A delegation carries the error that its signer's clock had when it was issued.
         let since = match last_rotation(node, sent_at, &now.plan) {
-            Some(rotation) if is_of_delegation => rotation,
+            Some(rotation) if is_delegation_rejected => rotation,
             _ => sent_at,
         };
         let span = now.view.clock_span(node, since, rejected_at);
@@ -233,6 +238,7 @@ impl Monitor for Delivered {
             {
                 let relay = now.burst(*message).and_then(|(_, burst)| burst.via);
                 let mut path = [Some(*node), Some(*to), relay].into_iter().flatten();
+                // `ready` holds the nodes that have opened their engines.
                 if path.all(|node| now.ready.contains(&node)) {
                     let message = *message;
                     let ends = (*node, *to, (*lane).into());
@@ -323,6 +329,7 @@ mod tests {
 
     const MESSAGES: u32 = 3;
 
+    /// The violations of `violations_with_plan` for a plan with one burst.
     fn after_quiescence(decide_fate: impl FnOnce(&mut Ledger)) -> Vec<String> {
         violations_with_plan(plan_of_a_burst(SENDER, RECEIVER, MESSAGES), decide_fate)
     }
@@ -331,6 +338,7 @@ mod tests {
     /// Only message 1 is due, and `decide_fate` records what becomes of it.
     fn violations_with_plan(plan: crate::plan::Plan, decide_fate: impl FnOnce(&mut Ledger)) -> Vec<String> {
         let mut ledger = Ledger::checking(Delivered::ID, plan);
+        // A restart leaves the node ready. Only messages between ready nodes are checked.
         ledger.restarted(SENDER);
         ledger.restarted(RECEIVER);
         let node = NodeId(SENDER);
@@ -373,6 +381,7 @@ mod tests {
     fn a_disk_error_explains_only_the_first_failure_after_it() {
         for (had_earlier_failure, expected_violations) in [(false, 0), (true, 1)] {
             let mut ledger = Ledger::checking(Delivered::ID, plan_of_a_burst(SENDER, RECEIVER, MESSAGES));
+            // A restart leaves the node ready.
             ledger.restarted(SENDER);
             ledger.restarted(RECEIVER);
             let node = NodeId(SENDER);
@@ -414,6 +423,7 @@ mod tests {
             (SET_UP_BEFORE_MS + 5, "expired", 1),
             (SET_UP_BEFORE_MS + 5, "bad-signature", 1),
         ] {
+            // The first delegation is issued `SET_UP_BEFORE_MS` before the run begins.
             let mut plan = plan_of_a_burst(SENDER, RECEIVER, MESSAGES);
             plan.config.change(|config: &mut Config| config.delegation_lifetime_ms = lifetime_ms);
             let unverified = |ledger: &mut Ledger| {

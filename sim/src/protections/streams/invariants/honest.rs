@@ -24,7 +24,7 @@ pub struct Honest {
     first_was_honest: DenseMap<TransactionNumber, Option<bool>>,
     /// For each stream, the highest sequence that first reached its destination in an arrival that was
     /// not honest, such as a retransmission.
-    highest_out_of_lane: DenseMap<RecordNumber, Option<u64>>,
+    highest_not_honest: DenseMap<RecordNumber, Option<u64>>,
     /// The streams that the plan sends over more than one route.
     multi_route_streams: SortedSet<StreamEndpoints>,
 }
@@ -33,16 +33,20 @@ impl Monitor for Honest {
     reads!(Seen { Arrived Answered });
 
     fn begin(&mut self, plan: &Plan) -> bool {
+        // `accounts.of(node)` is the node whose account it uses. That is the node itself, unless it runs as a
+        // copy of another.
         let accounts = plan.accounts();
         let mut routes = SortedMap::new();
         for action in &plan.actions {
             let Act::Send(burst) = &action.act else { continue };
             let stream = (accounts.of(action.node), accounts.of(burst.to), burst.class);
+            // `via` is the relay of a burst, or `None` if the burst is sent directly.
             let first_relay = *routes.entry(stream).or_insert(burst.via);
             if first_relay != burst.via {
                 self.multi_route_streams.insert(stream);
             }
         }
+        // This invariant applies to every plan.
         true
     }
 
@@ -51,7 +55,7 @@ impl Monitor for Honest {
             Event::Seen(Observed::Arrived { transaction, passage, .. }) => {
                 let first_was_honest = self.first_was_honest.at(now.transaction());
                 if first_was_honest.is_none() && !passage.honest {
-                    let highest = self.highest_out_of_lane.at(now.record());
+                    let highest = self.highest_not_honest.at(now.record());
                     *highest = (*highest).max(Some(transaction.sequence.0));
                 }
                 first_was_honest.get_or_insert(passage.honest);
@@ -64,10 +68,11 @@ impl Monitor for Honest {
                 // At most one arrival of a transaction is honest, so this answer belongs to the first arrival
                 // if and only if that one was honest.
                 let is_first = *self.first_was_honest.at(now.transaction()) == Some(true);
+                // `ends` are the origin node, the destination node and the class of the stream.
                 let ends = now.names.ends(&transaction.stream);
                 let is_multi_route = ends.is_some_and(|ends| self.multi_route_streams.contains(&ends));
                 // Another party may have moved the window past this transaction.
-                let highest = *self.highest_out_of_lane.at(now.record());
+                let highest = *self.highest_not_honest.at(now.record());
                 let distance = highest.and_then(|highest| highest.checked_sub(transaction.sequence.0));
                 let is_below_window = distance.is_some_and(|distance| distance >= WINDOW_SLOTS);
                 let is_overtaken = *verdict == VerdictKind::Stale && is_below_window;
@@ -76,6 +81,8 @@ impl Monitor for Honest {
                     let name = now.names.transaction(transaction);
                     let verdict = verdict.id();
                     let detail = "at its first arrival, though its sender is honest";
+                    // The refusal is excused if a fault, such as a lost lease, made the sender reuse this
+                    // sequence.
                     let since_first_boot = Life(0);
                     let (subject, excuse) = excuses::reused_sequence(transaction, since_first_boot, now);
                     findings.violation_unless_excused(

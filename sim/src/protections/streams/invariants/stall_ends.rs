@@ -1,8 +1,9 @@
 //! `streams/stall-ends`: custody holds at most 64 mails and refuses mail only while it is full. A stall
 //! therefore ends with the first delivery after the earliest of them is spent.
 //!
-//! Observed events give only bounds. A refusal requires 64 mails that are possibly in custody by the clock at
-//! its arrival, and an admission requires fewer than 64 that are certainly in custody.
+//! The observed events do not always show whether a mail is in custody, so the check uses two bounds. A
+//! refusal is right only if at least 64 mails *may* be in custody, by the node's clock when the new mail
+//! arrives. An admission is right only if fewer than 64 mails are *certainly* in custody.
 //!
 //! A *stall* is a period in which new mail is refused because custody is full. The shared custody model keeps
 //! a *delivery* for each mail that has come from the inbox; its `wall` is the node's clock at the latest
@@ -23,11 +24,13 @@ pub struct StallEnds;
 fn check_refusal(node: NodeId, life: Life, now: &Now<'_>) -> Option<String> {
     let current = now.custody.get(node, now.transaction())?;
     let lifetime_ms = now.plan.config.transaction_lifetime_ms;
-    // Mail is spent two tolerances after its lifetime and the inbox's limit. Clock skew can add two more.
+    // Mail is spent after its lifetime, plus the longest stay in an inbox, plus twice the clock tolerance.
+    // Skew between the clocks can add twice the tolerance again.
     let longest_stay_ms = lifetime_ms + RELAY_INBOX_MAX_MS + 4 * CLOCK_TOLERANCE_MS;
     let mut possibly_held = 0;
     let mut has_overstayed = false;
     let mut possibly_held_in_stream = 0;
+    // `may_have_entered` is true for mail that may be in custody at the given time.
     let deliveries = now.custody.of_node(node);
     for delivery in deliveries.filter(|delivery| delivery.may_have_entered(life, current.wall)) {
         possibly_held += 1;
@@ -67,6 +70,7 @@ impl Monitor for StallEnds {
         } else if answer.admits() {
             let Some(current) = now.custody.get(*node, now.transaction()) else { return };
             findings.checked();
+            // `is_held` is true only for mail that is certainly in custody.
             let held = now.custody.of_node(*node).filter(|delivery| delivery.is_held(current.wall)).count();
             // Mail that is in custody already needs no further room.
             if !current.is_held(current.wall) && held >= now.plan.tuning.custody_entries.get() {

@@ -14,6 +14,9 @@
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 //! Answers can come in another order than arrivals, so each stream queues its arrivals and checks them from
 //! the front as their answers become known.
+//!
+//! A `Passage` describes how an arrival was delivered, including which copy of the message it is. The model
+//! uses `Answer::Unscheduled` as the answer of an abandoned admission.
 
 use super::prelude::*;
 use crate::plan::DiskOperation;
@@ -36,7 +39,8 @@ struct Arrival {
     highest_wall: WallMs,
     /// Which copy it is, and how it was delivered.
     passage: Passage,
-    /// How many events at the node may have failed a batch before this arrival.
+    /// The node's count of events that may have failed a batch, at the time of this arrival. If the count has
+    /// risen since, this arrival's batch may have failed.
     error_count: u32,
     /// Its answer, once known. `Unscheduled` means that the caller never got a result.
     answer: Option<Answer>,
@@ -155,7 +159,9 @@ impl WindowModel {
         while let Some(front) = self.queue.front() {
             let sequence = front.sequence;
             let digest_word = front.digest_word;
+            // The `?` stops here if the front arrival has no answer yet.
             match front.answer? {
+                // These leave the window unchanged.
                 Answer::FailedBatch | Answer::Refused(_) => {}
                 Answer::Unscheduled => {
                     // The admission was abandoned. Whether its batch can have failed is known only once a
@@ -175,6 +181,7 @@ impl WindowModel {
                             continue;
                         }
                     }
+                    // The verdict counts as skipped if the stream is no longer being checked.
                     findings.checked_if(!self.candidates.is_empty() || self.is_damaged);
                     if let Some(mismatch) = self.apply_verdict(actual) {
                         self.queue.pop_front();
@@ -297,7 +304,8 @@ impl Verdict {
             *is_failing = true;
             *self.error_count.at(node) += 1;
         } else if operation == DiskOperation::Remove && *is_failing {
-            // A batch fails only after removing its files, so it also undoes what arrived after the error.
+            // After an error, a batch removes its files and only then reports its failure. Admissions that
+            // arrive in between fail with it, so each removal counts as another possible failure.
             *self.error_count.at(node) += 1;
         } else if operation == DiskOperation::FlushDirectory {
             *is_failing = false;

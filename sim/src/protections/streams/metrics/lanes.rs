@@ -60,7 +60,8 @@ impl Monitor for Lanes {
     }
 
     fn figures(&mut self, now: &Now<'_>) -> Vec<(&'static str, Figure)> {
-        // A transfer of many frames is bounded by the receive credit of its lane.
+        // The window limits transfers. Without chunks, each transfer is one frame. With chunks, a transfer
+        // can have many frames, so the limit on frames is the receive credit of the lane.
         let has_chunks = now.plan.config.links.chunks.is_some();
         let window = now.plan.tuning.lane_window.get();
         let limit = if has_chunks { u64::from(credit_frames(window)) } else { window };
@@ -128,6 +129,7 @@ mod tests {
         let mut events = frames.map(|(frame, class)| sent(frame, class)).to_vec();
         // Frame 2 is in another lane, so only frame 0 is overtaken, by frame 1. Its second delivery is not
         // counted.
+        // Each pair is a frame to deliver, and the number of overtaken frames after its delivery.
         for (frame, overtaken) in [(2, 0), (1, 0), (0, 1), (3, 1), (0, 1)] {
             events.push(delivered(frame, ORIGINAL));
             assert_eq!(counted(&events).overtaken, overtaken, "frame {frame}");

@@ -12,6 +12,9 @@
 //!
 //! A *transition* is one change to a stream's state, such as an admission or a reservation of sequences. A
 //! batch's *roles* show whether it has sender records (`leases`), receiver records (`windows`) or both.
+//!
+//! A batch is *closed* when it stops accepting records and its writing starts. A result is *released* when it
+//! is returned to the caller that waits for it.
 
 use crate::protections::streams::event::Report;
 use crate::protections::streams::model::interning::PerNode;
@@ -115,8 +118,8 @@ impl Batches {
 }
 
 impl NodeBatches {
-    /// Adds roles to the gathering batch. A transition and its commit step both report them, so the counts in
-    /// `Roles` show only whether a role is present.
+    /// Adds roles to the gathering batch. A transition and its commit step both report the same record, so
+    /// the counts in `Roles` can be too high. They show only whether the batch has records of each table.
     fn note_gathering(&mut self, batch: BatchNumber, added_roles: Roles) {
         match &mut self.gathering {
             Some((gathering, roles)) if *gathering == batch => {

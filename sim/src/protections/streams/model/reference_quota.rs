@@ -6,6 +6,9 @@
 //! A *transition* is the engine's processing of one call, such as an admission. A *record* here is the pair
 //! of buckets of one stream. A message's limit is *delegated* if its namespace limits its own message rate:
 //! it then uses no message token, but pays a minimum number of bytes.
+//!
+//! A node has at most two unfinished batches. The one *in flight* is closed and is being written. The
+//! *gathering* one collects the changes that arrive meanwhile.
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
@@ -19,7 +22,7 @@ const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 /// Buckets count in billionths of a token, so a rate of one token per second adds one part per nanosecond.
 const PARTS_PER_TOKEN: u128 = 1_000_000_000;
 
-/// The inputs of the quota for one admission. The simulated node reports them before it admits.
+/// The charge that an admission is expected to make. The simulated node reports it before the admission.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DueCharge {
     /// The stream whose buckets are charged.
@@ -108,6 +111,7 @@ impl ReferenceQuota {
         } else if let Some(in_flight) = &mut self.in_flight {
             in_flight.push(undo);
         }
+        // If no batch is unfinished, nothing can roll the charge back, and its undo log is dropped.
     }
 
     /// Undoes the charges of both unfinished batches, newest first.

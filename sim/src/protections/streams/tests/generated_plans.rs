@@ -17,6 +17,7 @@ pub(super) fn scenario_with_common_faults(nodes: u32, chaos_ms: i64) -> Scenario
         about: String::new(),
         protection: Streams.into(),
         nodes,
+        // The counts below are written for 8 nodes, and are scaled in proportion for other sizes.
         counts_for: 8,
         crypto: vec![(Crypto::Ed25519, 1)],
         disk: vec![(DiskProfile::Strict, 1), (DiskProfile::Ordered, 1)],
@@ -38,6 +39,7 @@ pub(super) fn scenario_with_common_faults(nodes: u32, chaos_ms: i64) -> Scenario
     scenario.draws.insert("load.rotate_every_ms", Draw::OneOf(vec![(0, 1), (300, 1)]));
     scenario.draws.insert("peers.chunk_bytes", Draw::Fixed(4_000));
     scenario.draws.insert("config.quota_messages_per_s", Draw::OneOf(vec![(0, 1), (8, 1)]));
+    // A delegation either expires during the run, or lasts 30 days.
     scenario.draws.insert("config.delegation_lifetime_ms", Draw::OneOf(vec![(900, 1), (2_592_000_000, 1)]));
     for count_key in [
         "crashes.in_commit",
@@ -109,6 +111,7 @@ fn max_clock_error_us(plan: &Plan) -> Vec<i128> {
             ClockFault::Step { by_ms } => i128::from(by_ms.abs()) * 1_000,
             ClockFault::Drift { ppm } => i128::from(ppm.abs()) * lasts_us / 1_000_000,
             ClockFault::Freeze => lasts_us,
+            // A pause stops only the monotonic clock.
             ClockFault::Pause => 0,
             ClockFault::BehindAtBoot { by_ms } => i128::from(*by_ms) * 1_000,
         };
@@ -174,6 +177,7 @@ proptest! {
                 }
             }
             if let FaultKind::Crash { down_us, .. } = fault.kind {
+                // A crashed node is down for at most an eighth of the fault-free period.
                 prop_assert!((1..=settle_us / 8).contains(&down_us), "{:?}", fault);
             }
         }
@@ -207,7 +211,7 @@ fn a_thousand_nodes_have_load_faults_and_links_in_proportion() {
     let small = generate(&scenario_with_common_faults(8, 1_000), seed);
     let large = generate(&scenario_with_common_faults(1_000, 1_000), seed);
     assert_eq!(large.check().map_err(|error| error.to_string()), Ok(()));
-    // The large plan has 125 times as many nodes.
+    // The large plan has 125 times as many nodes. The bound is loose because the counts are random.
     assert!(large.actions.len() > 20 * small.actions.len());
     assert!(large.links.len() < 4 * large.nodes.len(), "links exist where they are used");
 }
@@ -237,6 +241,7 @@ fn crashes_in_group_commit_are_spread_evenly_over_kind_table_and_phase() {
     // The counts apply to this number of nodes, so they are not scaled.
     scenario.counts_for = 16;
     scenario.draws.insert("crashes.in_commit", Draw::Fixed(CRASHES_PER_SEED.into()));
+    // Add no further crashes during the recoveries.
     scenario.draws.insert("crashes.in_open_per_mille", Draw::Fixed(0));
     let mut crash_counts: BTreeMap<String, u32> = BTreeMap::new();
     for seed in 0..u64::from(SEEDS) {
@@ -261,6 +266,8 @@ fn crashes_in_group_commit_are_spread_evenly_over_kind_table_and_phase() {
 #[test]
 fn signers_with_short_delegations_rotate_keys_before_the_final_bursts() {
     let mut scenario = scenario_with_common_faults(8, 2_000);
+    // The first delegations expire long before the faults end at 2 s. Bursts are relayed, and a relay signs
+    // too, so both the sender and the relay need a new key.
     scenario.draws.insert("config.delegation_lifetime_ms", Draw::Fixed(900));
     scenario.draws.insert("links.hubs", Draw::Fixed(3));
     scenario.draws.insert("load.relayed_per_mille", Draw::Fixed(1_000));

@@ -3,6 +3,10 @@
 //! Swarm testing sets each kind of fault to a level: off, light (the scenario's amount) or heavy. These tests
 //! generate the same seed at different levels of one kind, and compare the plans. [`Scope`] states what each
 //! kind may change. A scenario's `draws` map each key to the distribution of its value.
+//!
+//! An *act* is what an action of the plan does, such as sending a burst. A *second runtime* is another node
+//! that runs with the same account. A node or link is *busy* if it carries traffic, and the generator aims
+//! faults and attacks at busy ones.
 
 use super::generated_plans::scenario_with_common_faults;
 use crate::plan::generator::generate_with_levels;
@@ -385,7 +389,8 @@ fn the_level_of_one_kind_does_not_affect_other_kinds_in_many_seeds() {
     assert_levels_are_independent(SEEDS);
 }
 
-/// Checks each kind for at least `min_seeds` seeds, and until both of its steps in level have changed a plan.
+/// Checks each kind for at least `min_seeds` seeds. It continues until the step from off to light and the
+/// step from light to heavy have each changed a plan.
 fn assert_levels_are_independent(min_seeds: u64) {
     for kind in kinds() {
         let mut light_had_effect = false;
@@ -442,6 +447,7 @@ fn a_plan_stores_its_levels_and_round_trips() {
 #[test]
 fn a_misspelt_name_in_a_plan_is_rejected_with_a_helpful_error() {
     let text = generate_swarm(&with_adversaries(), ANY_SEED).to_json();
+    // Each case: text in the plan, its replacement, and a part of the expected error.
     for (word, misspelt, expected) in [
         ("\"kind\": \"crash\"", "\"kind\": \"chrash\"", "`store`, `crash`, `disk`"),
         ("\"death\": \"p", "\"death\": \"q", "expected `process` or `power`"),
@@ -450,9 +456,9 @@ fn a_misspelt_name_in_a_plan_is_rejected_with_a_helpful_error() {
         ("\"faults\":", "\"more\": 1, \"faults\":", "unknown field `more`"),
     ] {
         assert!(text.contains(word), "{word}: {text}");
-        // The last two replacements remove the trailing comma of an insertion into an empty object.
-        let misspelt = text.replacen(word, misspelt, 1).replace(", }", "}").replace(", \n", "\n");
-        let error = Plan::from_json(&misspelt).expect_err("it is misspelt").to_string();
+        // An insertion into an empty object leaves a trailing comma, which the two `replace` calls remove.
+        let edited_plan = text.replacen(word, misspelt, 1).replace(", }", "}").replace(", \n", "\n");
+        let error = Plan::from_json(&edited_plan).expect_err("it is misspelt").to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
@@ -483,9 +489,11 @@ fn a_kind_that_is_off_adds_nothing_to_the_plan() {
         for action in &plan.actions {
             let act: Act = action.act.read().expect("an act of streams");
             let Act::Send(burst) = act else {
+                // Periodic key rotation is part of the ordinary load, so it remains.
                 assert_eq!(act, Act::RotateDelegatee {});
                 continue;
             };
+            // Each message is sent once, and no reservation or admission is cancelled.
             assert_eq!((burst.copies, burst.cancel_reserve_every, burst.cancel_admit_every), (1, 0, 0));
         }
     }

@@ -47,7 +47,8 @@ impl ExpiryIndex {
 }
 
 impl StreamsWorld<'_> {
-    /// Removes expired mail from all carriers, and returns it in the order of the carriers.
+    /// Removes expired mail from all carriers, and returns it in the order of the carriers. `PushedOut`
+    /// identifies one removed mail.
     pub(super) fn take_expired_mail(&mut self) -> Vec<PushedOut> {
         let now = self.now();
         let clock_changes = self.clock_changes();

@@ -3,6 +3,9 @@
 //! A plain link has 10 ms of latency and four ordered channels, and each frame has 1,000 bytes. `FORWARD`
 //! leads from node 0 to node 1. The last argument of `send` is the frame's sequence number, and `arrived`
 //! lists `(sequence, arrival time in ms)`.
+//!
+//! A frame uses lane 0 unless `on_lane` selects another, and lane N travels on channel N. `finish` runs until
+//! no frame is in flight.
 
 use super::*;
 
@@ -51,6 +54,7 @@ fn a_partition_loses_frames_in_flight_that_arrive_during_it() {
     run.end_fault(at_ms(12), FaultId(0));
     run.finish();
     assert_eq!(run.lost, [(FrameNumber(0), LossCause::PARTITION)]);
+    // Frame 0 was due at 10 ms, during the partition. Frame 1 is due at 15 ms, after it.
     assert_eq!(run.arrived(), [(1, 15)]);
 }
 
@@ -81,6 +85,7 @@ fn duplication_delivers_a_marked_copy_later_until_it_ends() {
 
 #[test]
 fn a_delay_holds_frames_up_until_it_ends() {
+    // Frame 0 is delayed from 10 ms to 30 ms. Frame 1 goes the other way and is unaffected.
     let run = send_during_and_after(LinkFault::Delay { us: 20_000 }, OneWay { from: 0, to: 1 });
     assert_eq!(run.arrived(), [[(1, 10), (0, 30)].as_slice(), &ARRIVALS_AFTER_FAULT].concat());
     // Frames still in flight when the fault ends are rescheduled, in order.
@@ -121,7 +126,8 @@ fn a_stalled_channel_holds_its_frames_and_no_others_until_it_ends() {
     let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
     run.begin_fault(FaultId(0), OneWay { from: 0, to: 1 }, LinkFault::StallChannel { channel: 1 });
     for sequence in 0..3 {
-        // Only the first is stalled. The second takes another channel, and the third the other direction.
+        // Only the first of these three frames is stalled. The second takes another channel, and the third
+        // goes the other way.
         run.send(at_ms(sequence), FORWARD.on_lane(1), sequence);
         run.send(at_ms(sequence), FORWARD, 10 + sequence);
         run.send(at_ms(sequence), BACKWARD.on_lane(1), 20 + sequence);
@@ -139,6 +145,7 @@ fn a_stalled_channel_holds_its_frames_and_no_others_until_it_ends() {
 
 #[test]
 fn a_stall_holds_second_deliveries_too() {
+    // The link duplicates every frame. The stall begins between the original and its duplicate.
     let mut run = Run::with_nodes(2, &[LinkPlan { duplicate_per_mille: 1_000, ..plain_link(0, 1) }]);
     run.send(SimTime(0), FORWARD, 0);
     run.run_until(at_ms(10));
@@ -223,8 +230,9 @@ fn quiescence_ends_every_combination_of_faults() {
         run.arrivals.retain(|arrival| !arrival.duplicate);
         let arrived_before = run.arrivals.len();
         let lost = run.lost.len();
+        let any_sequence = 77;
         for (from, to) in [(0, 1), (1, 0), (1, 2), (2, 1), (0, 2), (2, 0)] {
-            run.send(at_ms(500), Route::new(from, to).on_lane(1), 77);
+            run.send(at_ms(500), Route::new(from, to).on_lane(1), any_sequence);
         }
         run.run_until(at_ms(510));
         run.arrivals.retain(|arrival| !arrival.duplicate);
@@ -239,6 +247,7 @@ fn quiescence_ends_every_combination_of_faults() {
 
 #[test]
 fn a_signal_arrives_once_a_partition_or_delay_ends() {
+    // A signal is a notice that travels back to the sender of a frame, such as returned credit.
     for (fault, max_attempts) in [(LinkFault::Partition, 3), (LinkFault::Delay { us: 3_600_000_000 }, 4)] {
         let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
         run.send(SimTime(0), FORWARD, 0);

@@ -35,14 +35,15 @@ pub struct Tables {
     nodes: PerNode<NodeState>,
 }
 
-/// Builds the model from what the open has read. An error describes how the engine's report differs from
-/// that.
+/// Builds the model from what the open has read. First checks the engine's own report of the open: the number
+/// of records that it restored, and the records that it found bad. An error describes a difference.
 fn build_model(
     node: NodeId,
     reported_restored: u32,
     reported_bad: &SortedSet<RecordName>,
     now: &Now<'_>,
 ) -> Result<Model, String> {
+    // This is the state that all invariants share. It holds the records as the node really read them.
     let store = now.store(node).expect("the model loads the store before the monitors read the event");
     if let Some((record, bad)) = store.bad.iter().find(|(record, _)| !reported_bad.contains(record)) {
         return Err(format!(
@@ -69,7 +70,8 @@ fn build_model(
 }
 
 impl Tables {
-    /// Sets the admission or take that the engine decides next.
+    /// Gives the model the arguments of the admission or take that the engine is about to decide. The model
+    /// checks the engine's next reports against them.
     fn note_call(&mut self, node: NodeId, call: Option<Call>) {
         if let Some(model) = &mut self.nodes.at(node).model {
             model.call = call;
@@ -90,6 +92,7 @@ impl Tables {
                 }
             }
             Report::Own(EngineEvent::Transition { .. } | EngineEvent::LinkLocal { .. }) => {
+                // This only counts the case as checked or skipped. The check itself follows below.
                 findings.checked_if(state.model.is_some());
             }
             _ => {}

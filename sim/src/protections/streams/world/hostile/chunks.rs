@@ -3,6 +3,9 @@
 //! Each chunk travels in its own signed transaction, its *envelope*. All envelopes of a message must repeat
 //! the message's id, sequence and times. Each frame is returned with its [`Form`], the defect that the victim
 //! must find.
+//!
+//! A *stray* chunk is the only one that is sent of its message. A `Draft` holds the fields of a transaction
+//! before it is signed. `dice.per_mille(n)` is true with a probability of n in 1,000.
 
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::Auditor;
@@ -20,7 +23,8 @@ const INTERLEAVED_MESSAGES: usize = 2;
 /// The lifetimes of envelopes. They are short, so that abandoned messages expire during a burst.
 const LIFETIMES_MS: &[u64] = &[20, 60, 150];
 
-/// A timestamp can hit the edge of its validity if the chunk arrives within this time.
+/// The peer guesses that a chunk arrives within this time. If the guess is exact, a timestamp that is derived
+/// from it is at the very edge of its validity.
 const MAX_TRANSIT_MS: u64 = 2;
 
 /// A message whose chunks the peer is sending.
@@ -85,8 +89,10 @@ impl HostilePeer {
             Form::ChunkOfOtherTransaction,
         ]);
         let envelope = self.next_envelope(now);
+        // For this defect, the inner message gets another id and sequence than its envelopes.
         let draft = if form == Form::ChunkOfOtherTransaction { self.next_envelope(now) } else { envelope };
         let kind = if form == Form::ChunkOfChunk { MessageKind::Chunk } else { MessageKind::Custom };
+        // Pairs of a chunk size and its weight: the smallest legal size, one too small, and one too large.
         let weighted_sizes =
             [(CHUNK_DATA_MIN_BYTES, 5), (CHUNK_DATA_MIN_BYTES - 1, 1), (CHUNK_DATA_MAX_BYTES + 1, 2)];
         let chunk_bytes = self.dice.weighted(&weighted_sizes);
