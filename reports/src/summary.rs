@@ -50,6 +50,7 @@ enum SummaryBody<'a> {
         fingerprint: String,
         #[serde(flatten)]
         totals: Box<Totals>,
+        /// The settings that the plan generator had to change.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         adjusted: Vec<Adjustment>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -74,6 +75,7 @@ struct ScenarioSummary<'a> {
     adjusted: Vec<Adjustment>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     not_tested: Vec<Untested>,
+    /// How often each coverage point was reached.
     point_rates: Vec<PointRate<'a>>,
     /// Why coverage targets are not enforced, or `null` if they are.
     coverage_not_judged: Option<&'a str>,
@@ -84,6 +86,7 @@ struct ScenarioSummary<'a> {
 /// Renders the JSON summary.
 pub fn summary(report: &Report<'_>) -> String {
     let Report { command, scenarios, parts, failures, exit, .. } = *report;
+    // The report of a single run has exactly one scenario.
     let body = match report.run {
         Some((plan, outcome)) => SummaryBody::Run {
             seed: plan.seed,

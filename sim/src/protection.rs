@@ -70,7 +70,7 @@ pub trait Protection: Send + Sync + 'static {
         scenario.clone()
     }
 
-    /// The remedy that reports show when [`Protection::scenario`] has replaced a setting of the user.
+    /// The advice that reports show when [`Protection::scenario`] has replaced a setting of the user.
     fn scenario_remedy(&self) -> &str {
         "the protection replaces this setting for some seeds"
     }
@@ -151,7 +151,8 @@ pub trait Protection: Send + Sync + 'static {
     /// Called when a timer set with [`World::due_at`] fires.
     fn due(&self, _world: &mut World, _timer_number: u32) {}
 
-    /// The amount of work, other than the backlog of messages, for which a run continues past its planned end.
+    /// The amount of unfinished work other than the backlog of messages. A run continues past its planned end
+    /// while the sum of the two keeps shrinking.
     fn unfinished(&self, _world: &World) -> u64 {
         0
     }
@@ -260,6 +261,8 @@ pub struct Vocabulary {
 impl Vocabulary {
     /// Every key of its sections, in order. `[machines]` and `[crashes]` include the keys that extend them.
     pub fn keys(&self) -> impl Iterator<Item = &'static Key> {
+        // A released section cannot gain fields, so its newer keys are in a second section with the same
+        // name.
         self.sections.iter().flat_map(|section| {
             let extensions = [DiskModelKeys::SECTION, CrashReplayKeys::SECTION].into_iter();
             let own_extensions = extensions.filter(|extension| extension.name == section.name);

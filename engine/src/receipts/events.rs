@@ -5,6 +5,9 @@
 //!
 //! `events!` declares each event as `Variant = kind number "first word of its timeline line" { fields }`.
 //! The `Encode` implementations give the bytes that enter a run's fingerprint.
+//!
+//! An *introduction* establishes identity on first contact, and an *opening* is its first message. A message
+//! is *deferred* while its sender is still being introduced.
 
 use super::device::Handled;
 use super::frame::{Attempt, Kind, MessageId};

@@ -1,6 +1,9 @@
 //! The seen table: an LRU set of recent attempts, so that a duplicate is acknowledged but not handled again.
 //!
 //! An attempt is evicted once `capacity` other attempts have been seen after it. It then counts as new again.
+//!
+//! An *attempt* is one transmission of a message. It is identified by its sender, its message id and its
+//! attempt number.
 
 use super::frame::Attempt;
 use crate::bugs::{Bug, Bugs};
@@ -33,6 +36,7 @@ impl Seen {
     /// Records an attempt; `true` if it is new.
     pub fn record(&mut self, attempt: Attempt) -> bool {
         let attempt = self.key_for(attempt);
+        // With this injected bug, a duplicate does not make its entry the most recently seen.
         if self.bugs.has(Bug::SeenForgetsByFirstSight) && self.last_seen.contains_key(&attempt) {
             return false;
         }

@@ -108,6 +108,7 @@ proptest! {
             seal: postcard_seal(&transaction.seal.delegation, &transaction.seal.signature),
             hop: None,
         };
+        // Drop the last byte, which encodes `hop: None`.
         let with_hop_tag = postcard::to_allocvec(&layout).unwrap();
         let expected = &with_hop_tag[..with_hop_tag.len() - 1];
         prop_assert_eq!(transaction.encoded(), expected);
@@ -172,7 +173,8 @@ fn an_invalid_draft_is_not_signed() {
 #[test]
 fn the_signed_hash_has_the_documented_layout() {
     let via = Did([9; 20]);
-    let draft = Draft { reply_via: Some(via), ..draft(&[KNOWN_KIND, 34]) };
+    let data = [KNOWN_KIND, 34];
+    let draft = Draft { reply_via: Some(via), ..draft(&data) };
     let transaction = Transaction::sign(&draft, &origin(), NETWORK, CRYPTO).unwrap();
     let mut bytes = Vec::new();
     bytes.extend(DESTINATION);
@@ -180,6 +182,6 @@ fn the_signed_hash_has_the_documented_layout() {
     bytes.extend(SEQUENCE.to_be_bytes());
     bytes.push(1); // A reply path is present.
     bytes.extend(via.0);
-    bytes.extend([KNOWN_KIND, 34]);
+    bytes.extend(data);
     assert_eq!(transaction.signed_hash(), sha256(&[&bytes]));
 }

@@ -19,16 +19,18 @@ pub type Describer = fn(&Line<'_>, &mut SequenceNumbers) -> Option<Caption>;
 
 /// How an event appears in a diagram.
 pub struct Caption {
+    /// Where it is drawn: in one node's column, as an arrow, or across all columns.
     pub(super) place: Place,
     pub(super) text: String,
-    /// Overrides the role that follows from the place.
+    /// How important the row is, from a landmark such as a crash to an internal detail. If this is `None`,
+    /// the role follows from the place.
     pub(super) role: Option<Role>,
     /// A record of a node's store that the text mentions, and a description of its content.
     pub(super) record: Option<(RecordName, String)>,
 }
 
 impl Caption {
-    /// A caption at the event's node.
+    /// A caption at the event's node, drawn with the symbol `mark`. Without a node, it spans all columns.
     pub fn new(line: &Line<'_>, mark: Mark, text: String) -> Self {
         Self::at(line.node.map_or(Place::Across, |node| Place::At(node, mark)), text)
     }

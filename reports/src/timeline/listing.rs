@@ -21,7 +21,8 @@ pub fn shorten_digests(text: &str) -> String {
     text.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()).map(shorten_if_digest).collect()
 }
 
-/// `word` ends with its separator, if it has one. A long decimal number is not a digest.
+/// Shortens `word` if it is a digest. The word includes the separator after it, if there is one. A long
+/// decimal number is not a digest.
 fn shorten_if_digest(word: &str) -> String {
     let hex_length = word.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')).count();
     let (hex_digits, rest) = word.split_at(hex_length);

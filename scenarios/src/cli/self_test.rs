@@ -82,6 +82,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     signals::listen()?;
     let began = Instant::now();
     let width = text::width();
+    // Runs if the process has to exit before the tests have stopped.
     let on_forced_exit = || print_failures(&[interrupted("before completion")], json);
     let jobs = arguments.jobs.threads();
     let folder = arguments.out.as_deref().map(|out| claim_folder(out, /* kept file */ None)).transpose()?;
@@ -103,6 +104,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             text::out(&describe_case(case, width));
         }
     })?;
+    // Each failure shows a command that repeats it, with these options as the user passed them.
     let options = passed_options(&["seeds", "from", "starts", "quick", "no-shrink", "swarm"]);
     let mut failures = failures(&cases, &|case| command(["self-test", case.bug]) + &options);
     if cases.len() < bugs.len() {
@@ -147,6 +149,8 @@ pub fn check_all(
         config.stop.fetch_or(is_interrupted, Ordering::Relaxed);
         is_interrupted
     };
+    // A watcher thread calls `poll_stop` while the tests run, and forces an exit if they are still running
+    // `GRACE` after an interrupt.
     run_with_watcher(GRACE, poll_stop, config.on_forced_exit, || {
         let pending_bugs = bugs.iter().take_while(|_| !config.is_stopped());
         // Remembers the runs without a bug, which bugs of the same scenario share.
@@ -201,7 +205,8 @@ fn describe_case(case: &Case, width: usize) -> String {
 /// Reports the bug that needed the most seeds, and the sizes of the minimal cases.
 fn summary(cases: &[Case], allowed_seeds: u64) -> String {
     let mut text = String::new();
-    // `outcome` is the trial of the bug's outcome invariant.
+    // `outcome` is the trial of the invariant that detects the bug from observed events and the disk. A
+    // second, optional trial is left out here.
     let most_seeds_needed = |case: &Case| case.outcome.seeds.iter().flatten().max().copied();
     let slowest = cases.iter().filter_map(|case| Some((most_seeds_needed(case)?, case.bug))).max();
     if let Some((seeds, bug)) = slowest {

@@ -4,6 +4,10 @@
 //! are written in *positions*: sequence numbers that keep growing where the number on the wire wraps around.
 //! A *jump* is the distance from the highest position so far to a higher one, and a *word* is 64 bits of a
 //! filter's bitmap.
+//!
+//! A [`Promise`] states what the filter under test guarantees. Its memory is either a sliding *window* of
+//! numbers or a *log* of a fixed number of items, and its valid numbers are `first..=last`. If it has
+//! *epochs*, the numbering restarts in each one. `restart_keeps` is set if the filter survives restarts.
 
 use crate::item::hash64;
 use crate::promise::{Lifetime, Memory, Promise};
@@ -52,6 +56,7 @@ fn future_replays(promise: &Promise) -> Vec<Vec<Step>> {
         _ => return Vec::new(),
     };
     let mut sequences = Vec::new();
+    // `unit_ms` is the resolution of the filter's clock, so these values are at or next to each limit.
     for skew_ms in [unit_ms, promise.future_ms - unit_ms, promise.future_ms] {
         for age_ms in [lifetime_ms - unit_ms, lifetime_ms + unit_ms] {
             let mut builder = SequenceBuilder::new(promise);
@@ -220,6 +225,7 @@ fn window_patterns(promise: &Promise, size: u64) -> Vec<Pattern> {
                     // A restart comes before the jump here, and after it in the second pattern.
                     let phases = [filling.clone(), vec![jump_target], downwards.clone(), upwards.clone()];
                     patterns.push(Pattern { phases, variation, restart_after_phase: 0 });
+                    // The second pattern scans upwards first, and starts only at the first number.
                     if start == promise.first {
                         let phases = [filling, vec![jump_target], upwards, downwards];
                         patterns.push(Pattern { phases, variation, restart_after_phase: 1 });

@@ -25,6 +25,7 @@ const ITEMS_PER_FILTER: u64 = 500;
 /// If any item was accepted twice.
 #[track_caller]
 pub fn check_shared<F: Fn(&Item) -> bool + Sync>(promise: Promise, make: impl Fn() -> F) {
+    // Reject a promise that is contradictory, or that a filter could keep by refusing everything.
     promise.assert_sound();
     // Each batch goes to a fresh filter, so that a log is not already full when the threads race.
     let batch_size = match promise.memory {
@@ -34,6 +35,7 @@ pub fn check_shared<F: Fn(&Item) -> bool + Sync>(promise: Promise, make: impl Fn
         Memory::Capacity(n, Full::Refuses) => n.clamp(2, ITEMS_PER_FILTER),
         _ => ITEMS_PER_FILTER,
     };
+    // A batch also cannot be larger than the range of valid sequence numbers, `first..=last`.
     let batch_size = batch_size.min((promise.last - promise.first).saturating_add(1));
     let start = Instant::now();
     let mut offered = 0;
@@ -51,8 +53,8 @@ pub fn check_shared<F: Fn(&Item) -> bool + Sync>(promise: Promise, make: impl Fn
     println!("none of {offered} items was accepted twice when two threads offered it at once");
 }
 
-/// Two threads offer each pair of items in opposite orders, so they race on the same item or on adjacent
-/// ones.
+/// Counts the items that the filter accepts from both threads. The threads offer each pair of items in
+/// opposite orders, so they race on the same item or on adjacent ones.
 fn count_accepted_twice<F: Fn(&Item) -> bool + Sync>(filter: &F, items: &[Item]) -> usize {
     let barrier_arrivals = AtomicUsize::new(0);
     thread::scope(|scope| {

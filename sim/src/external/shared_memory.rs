@@ -24,6 +24,7 @@ const SYSTEM_V: [SystemVKind; 3] = [
     SystemVKind { creating_call: "msgget", table: "msg", ipcrm_option: "-q" },
 ];
 
+/// A file or System V object that a program under test may have created.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SharedObject {
     /// The path of an entry of `/dev/shm`. It has no character that a shell would interpret.
@@ -96,6 +97,7 @@ impl Drop for SharedMemory {
     fn drop(&mut self) {
         for object in &self.owned {
             object.remove();
+            // The workspace tracks the claims of all nodes, and must forget this one.
             workspace::release(object);
         }
     }

@@ -47,7 +47,7 @@ pub enum FileVersion {
 }
 
 impl FileVersion {
-    /// Decodes the file as a record.
+    /// Decodes the file as a record. Anything that exists but cannot be decoded counts as torn.
     pub fn record(&self) -> RecordImage {
         let mut bytes = match self {
             Self::Absent => return RecordImage::Absent,
@@ -226,7 +226,7 @@ pub struct LoadedRecord {
     pub is_misfiled: bool,
     /// Whether its marker was listed. A marked record that is absent is missing.
     pub is_marked: bool,
-    /// The unavoidable effects that the read met, oldest first.
+    /// The effects of [unavoidable](EffectCause::is_unavoidable) faults that the read met, oldest first.
     pub damage: Vec<Effect>,
 }
 

@@ -19,6 +19,7 @@ pub const BYTES: &str = "io-bytes";
 /// Counts the messages, crashes, disk operations and bytes of one run, and collects the spans of its faults.
 #[derive(Default)]
 pub(crate) struct RunTotals {
+    /// The interval during which each fault was active.
     spans: FaultSpans,
     /// The number of messages that the workload offered.
     intended: u64,
@@ -55,6 +56,7 @@ impl RunTotals {
 
     /// Builds the common part of the outcome of a run that ended at `at`, given the status of every message.
     pub fn finish(&mut self, at: SimTime, statuses: impl Iterator<Item = DeliveryStatus>) -> Outcome {
+        // The number of messages that were delivered, and the number that were lost for each cause.
         let (dispatched, losses) = tally(statuses);
         let crashes = Figure::new("Crashes", "crashes", Shape::Counts(std::mem::take(&mut self.crashes)));
         let operations = Shape::Counts([("flushes", self.flushes), ("writes", self.writes)].into());
@@ -62,6 +64,7 @@ impl RunTotals {
         let bytes = Shape::Counts([("written", self.bytes_written), ("sent", self.bytes_sent)].into());
         let bytes = Figure::new("Bytes written and sent", "bytes", bytes);
         Outcome {
+            // The simulated time that the run covered.
             covered: at,
             fault_spans: self.spans.finish(at),
             intended: self.intended,

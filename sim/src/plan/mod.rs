@@ -215,6 +215,7 @@ impl Entry {
     pub fn change<T: Serialize + DeserializeOwned>(&mut self, change: impl FnOnce(&mut T)) {
         let mut value = self.read_validated();
         change(&mut value);
+        // `T` may have no `options` field, so carry that over from the old entry.
         let edited = self.keep_options::<T>(Self::of(&value));
         // Replace only the text, to keep the fields that belong to the plan.
         self.text = edited.text;

@@ -62,8 +62,8 @@ fn sample_level(seed: u64, kind: &str) -> Level {
 
 /// Whether a key is enabled in some seed of the scenario, together with one of the keys that it depends on.
 fn can_occur(scenario: &Scenario, key: &Key) -> bool {
-    // The value that means no fault is usually 0. For copies it is 1, and for the share of ordered channels
-    // it is 1,000.
+    // The value that means no fault is the lowest one in the key's range that is not negative: usually 0, and
+    // 1 for copies. The exception is the share of ordered channels, where the fault is a lack of order.
     let off_value = if key.path == "links.ordered_per_mille" { 1_000 } else { (*key.range.start()).max(0) };
     // `draw` returns the key's distribution, and `bounds` its lowest and highest value.
     let is_always_off = scenario.draw(key).bounds() == (off_value, off_value);
@@ -114,7 +114,8 @@ impl Intensity {
         })
     }
 
-    /// Scales a share per 1,000. Heavy divides the unaffected share by its factor.
+    /// Scales a share per 1,000. Heavy divides the unaffected share by its factor: with a factor of 3, a
+    /// share of 100 leaves 300 unaffected instead of 900.
     pub fn share(self, per_mille: u64) -> u64 {
         self.scale(per_mille, 0, |per_mille| {
             let unaffected = 1_000_u64.saturating_sub(per_mille);

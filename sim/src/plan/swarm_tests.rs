@@ -76,6 +76,7 @@ const DETAILS: &[&str] = &[
     "mail.lost_for_days",
 ];
 
+/// The scenario sections that enable faults. `[scenes]` combines stalls with the traffic that tests them.
 const FAULT_SECTIONS: [&str; 10] =
     ["crashes", "disks", "network", "scenes", "handlers", "clocks", "adversaries", "ring", "store", "mail"];
 
@@ -130,6 +131,8 @@ fn levels_occur_in_proportion_to_their_weights() {
 #[test]
 fn an_unused_kind_has_no_level_and_does_not_affect_others() {
     const SEED: u64 = 4;
+    // A scenario with every key at its default. `levels` reads only the protection and `draws`, which holds
+    // the distribution of each key that the scenario sets. The other fields are arbitrary.
     let mut scenario = Scenario {
         name: String::new(),
         about: String::new(),
@@ -149,7 +152,8 @@ fn an_unused_kind_has_no_level_and_does_not_affect_others() {
         ["unordered-channels"],
         "this kind is on by default"
     );
-    // Of these three kinds, only partitions need no other key.
+    // Enable three kinds. Only partitions get a level, because the other two each depend on a key that is
+    // still off.
     scenario.draws.insert("network.partitions", Draw::Between(0, 2));
     scenario.draws.insert("crashes.in_open_per_mille", Draw::Fixed(300));
     scenario.draws.insert("clocks.offset_ms", Draw::Between(-5, 5));
@@ -186,7 +190,7 @@ fn a_heavy_share_is_at_least_the_light_one_and_is_capped() {
             assert_eq!((scale(off, per_mille), scale(light, per_mille)), (0, per_mille));
             assert!((per_mille.max(1)..=1_000).contains(&scale(heavy, per_mille)), "{per_mille}");
         }
-        // Heavy does not raise a thin share above one half.
+        // A thin share is one that must leave some cases unaffected. Heavy does not raise it above one half.
         assert!(heavy.thin_share(per_mille) <= per_mille.max(500));
     }
 }

@@ -43,11 +43,13 @@ pub(super) struct Drain {
     disk_active_at: SimTime,
     /// The time without progress after which the backlog counts as stuck.
     stuck_after_ns: u64,
+    /// Whether the run reached [`TIME_LIMIT`] without being stuck.
     is_abandoned: bool,
 }
 
 impl Drain {
-    /// Takes note of the unfinished work and the number of disk operations submitted so far.
+    /// Takes note of the unfinished work and the number of disk operations submitted so far. `idle_from` is
+    /// when the frames now in flight will have arrived, and is kept only if there was progress.
     fn record_check(&mut self, now: SimTime, idle_from: SimTime, unfinished: u64, disk_operations: u32) {
         if unfinished < self.lowest_unfinished {
             self.lowest_unfinished = unfinished;
@@ -98,6 +100,8 @@ impl World {
     /// Ends the run, or schedules another check if work is still in progress.
     pub(super) fn end_or_drain(&mut self) {
         let backlog = self.ledger.backlog();
+        // Unfinished work is the messages in progress, the nodes that are still starting, and whatever else
+        // the protection counts.
         let unfinished = backlog + self.recovering_nodes() + self.protection().unfinished(self);
         if unfinished == 0 {
             self.ended = true;
@@ -108,8 +112,9 @@ impl World {
         let disk_operations = self.disk_calls.opened_count();
         let plan = &self.plan;
         let drain = self.drain.get_or_insert_with(|| {
-            // On slow machines one step can take as long as the protection's estimate for all of the work
-            // that remains when the faults end.
+            // `settle_us` is the protection's estimate for all the work that remains when the faults end. On
+            // slow machines a single step can take that long, so a shorter wait does not show a stuck
+            // backlog.
             let work_ends_us = plan.protection.at_rest_us(plan).max(plan.end_us);
             let settle_us = work_ends_us - plan.quiesce_us;
             Drain {

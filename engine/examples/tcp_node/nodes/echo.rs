@@ -31,13 +31,15 @@ const KIND: MessageKind = MessageKind::Custom;
 /// word.
 pub const REFUSED: &str = "refused";
 
-/// This delegated key is public and never expires. A real node generates a secret one and rotates it.
+/// The signer of the client or the server. Its delegated key comes from a fixed seed, so it is no secret, and
+/// it never expires. A real node generates a secret key and rotates it.
 fn signer(role: Role) -> Signer {
     let delegatee = KeyPair::from_seed(match role {
         Role::Client => &[2; 32],
         Role::Server => &[4; 32],
     });
     let validity = (WallMs(0), WallMs(u64::MAX));
+    // `role.keys()` are the keys of the account, which delegates to the signing key.
     let delegation = Delegation::sign(&role.keys(), *delegatee.public(), validity, NETWORK, Crypto::Ed25519);
     Signer::new(delegatee, delegation)
 }

@@ -3,6 +3,7 @@
 //!
 //! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
 //! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
+//! `node.issue(count)` returns the first and the last of `count` new sequences for the node's own messages.
 
 use super::*;
 
@@ -71,6 +72,7 @@ struct CrashedRun {
 async fn run_and_crash_after(crash_after: u32) -> CrashedRun {
     let mut node = Node::start().await;
     run_until_idle().await;
+    // The last of these operations takes effect but never completes, so the work stops there until the crash.
     node.machine.hang_after(crash_after);
     let accepted = Mutex::new(Vec::new());
     let issued = Mutex::new(Vec::new());
@@ -122,6 +124,7 @@ async fn a_crash_at_any_disk_operation_admits_no_replay_and_refuses_no_new_messa
 #[tokio::test]
 async fn a_failed_disk_operation_accepts_nothing_and_allows_a_retry() {
     for operation in ["create", "write", "flush", "rename", "flush directory"] {
+        // The operation fails either without any effect, or after it has taken effect.
         for after_effect in [false, true] {
             let mut node = Node::start().await;
             assert_eq!(node.receive(ALICE, 1).await, "accept");
@@ -151,6 +154,7 @@ async fn a_failed_disk_operation_accepts_nothing_and_allows_a_retry() {
 #[tokio::test]
 async fn verdicts_that_depend_on_a_failed_write_fail_with_it() {
     let node = Node::start().await;
+    // The write will fail at its last step, but not before `unblock`.
     node.machine.block_operation("flush directory");
     node.machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
     let judge = |sequence| Box::pin(node.guard.judge(node.message(ALICE, sequence)));

@@ -3,6 +3,10 @@
 //! `message(kind, id)` builds a message. `world.events(kinds)` lists events as `(time in ms, kind, attempt
 //! number)`. An introduction `Reply` waits 10 s for each receipt, and an ordinary message 5 s. The two
 //! retries follow after 2 s and 5 s, each with up to 0.2 s of jitter.
+//!
+//! An *introduction* establishes identity on first contact, with an `Opening` and then a `Reply`. The *wire
+//! policy* decides what happens to each frame. With `Loses` the write succeeds but nothing arrives, with
+//! `Fails` it returns an error, and with `Stalls` it never completes.
 
 use super::*;
 use crate::receipts::waits::NoPlace;
@@ -91,6 +95,7 @@ async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
     };
     // Lose every frame, so that all sends keep waiting.
     world.set_wire_policy(|_| Wire::Loses);
+    // By default, at most 256 sends can wait for a receipt. Polling each once starts it.
     let mut waiting: Vec<_> = (0..256).map(|id| Box::pin(send(id))).collect();
     for wait in &mut waiting {
         assert!(wait.now_or_never().is_none());
@@ -110,6 +115,7 @@ async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
 #[tokio::test(start_paused = true)]
 async fn two_devices_that_introduce_each_other_at_once_both_get_their_receipts() {
     let world = World::new();
+    // Each handler takes longer than the window of 10 s, so a receipt must not wait for it.
     let [alice, bob] =
         [ALICE, BOB].map(|did| world.add_device(did, ReceiptsConfig::DEFAULT, handler_taking_20_s));
     let both = futures_util::future::join(
@@ -123,6 +129,7 @@ async fn two_devices_that_introduce_each_other_at_once_both_get_their_receipts()
 #[tokio::test(start_paused = true)]
 async fn a_message_without_a_receipt_is_handled_but_never_answered_or_retried() {
     let world = World::new();
+    // Alice has no room for sends that wait, which shows that this send needs none.
     let alice =
         world.add_device(ALICE, ReceiptsConfig { waits: 0, ..ReceiptsConfig::DEFAULT }, instant_handler);
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);

@@ -2,7 +2,7 @@
 //!
 //! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
 //! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
-//! finish.
+//! finish. `submit_as` gives a submission a name, and `handled` lists the names that reached the handler.
 
 use super::*;
 
@@ -45,6 +45,7 @@ fn a_forged_copy_reserves_nothing() {
 
 #[test]
 fn a_cancelled_submission_keeps_its_id() {
+    // With `Release`, a rejection by the handler would free the id. A cancellation must not.
     let server = Server::start(RegistryConfig { when_rejected: WhenRejected::Release, ..Default::default() });
     server.submit_as("cancelled", Submission { handler_ms: 5_000, ..message(1) });
     // This cancels the task. The registry survives, because the test owns it.
@@ -56,15 +57,18 @@ fn a_cancelled_submission_keeps_its_id() {
 #[test]
 fn an_older_certificate_is_refused_and_a_refusal_does_not_advance_it() {
     let server = Server::start(RegistryConfig { max_entries: 2, ..Default::default() });
-    // The arguments are the message id and the certificate number.
+    // The arguments are the message id and the number of its author's certificate. Once a message with one
+    // number is reserved, lower numbers are refused.
     let with_certificate = |id, number| Submission { certificate: Some(number), ..message(id) };
     assert_eq!(server.submit_and_answer(with_certificate(1, 4)), "accept");
     assert_eq!(server.submit_and_answer(with_certificate(2, 3)), "old-certificate");
     assert_eq!(server.submit_and_answer(with_certificate(1, 3)), "already-received");
     assert_eq!(server.submit_and_answer(with_certificate(3, 4)), "accept");
-    // Certificate 5 is refused with its message, so certificate 4 is still valid once there is room.
+    // Ids 1 and 3 fill the registry. Certificate 5 is refused with its message, so certificate 4 is still
+    // valid once those ids have expired.
     assert_eq!(server.submit_and_answer(with_certificate(4, 5)), "full");
     server.advance_ms(PAST_EXPIRY_MS);
+    // The default expiry has passed, so this message needs a later one.
     assert_eq!(
         server.submit_and_answer(Submission { expires_at_s: START_S + 90, ..with_certificate(5, 4) }),
         "accept"

@@ -106,6 +106,7 @@ async fn written_records_are_restored() {
     let disk = RealDisk::with_records(&[("a", b"one"), ("b", b"two"), ("c", b"three")]).await;
     let (mut store, scan) = disk.open().await;
     assert_eq!(restored_values(&scan), value_map(&[("a", b"one"), ("b", b"two"), ("c", b"three")]));
+    // A record's generation is the batch that wrote it.
     assert!(scan.records.iter().all(|stored| stored.generation == BatchNumber(1)));
     assert!(scan.records.is_sorted_by_key(|stored| stored.name));
     assert_eq!(store.next_batch(), BatchNumber(2));
@@ -159,6 +160,7 @@ async fn stale_temporaries_are_removed_and_foreign_files_stay() {
     let disk = RealDisk::with_records(&[("a", b"one")]).await;
     let directory = disk.real_path(&root());
     let name = record_name("a");
+    // The store treats both forms of name as its own temporary files.
     let stale = [format!("{name}.tmp"), format!("{name}.17.tmp")].map(|file| directory.join(file));
     let foreign = ["notes.tmp", "readme", &format!("{name}.old")].map(|file| directory.join(file));
     for file in stale.iter().chain(&foreign) {

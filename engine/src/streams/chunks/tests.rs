@@ -154,9 +154,11 @@ fn cut_enforces_its_limits() {
 
 #[test]
 fn a_full_chunk_in_its_envelope_fits_a_frame() {
+    // The position, total and sequence are large, so that the envelope is as long as it can be.
     let chunk = Chunk { position: 58_000, total: 58_001, data: vec![1; CHUNK_DATA_MAX_BYTES].into() };
     let envelope = signed(&draft(ID, u64::MAX, &chunk.encode()));
-    assert!(envelope.encoded().len() <= 64 * 1_024);
+    let frame_bytes = 64 * 1_024;
+    assert!(envelope.encoded().len() <= frame_bytes);
     assert_eq!(parse_envelope(&envelope).unwrap().chunk, chunk);
 }
 
@@ -289,6 +291,7 @@ fn memory_is_bounded_for_each_peer_and_for_all_and_expired_messages_make_room() 
     let issued = NOW.plus_ms(LIFETIME_MS + 1);
     let later = Envelope { issued, ..TestChunk { id: 0, position: 0, total, bytes: 200 }.envelope() };
     assert_eq!(take(carol, &later, issued), ("taken", 300), "the other peers' chunks have expired");
+    // `sweep` removes whatever has expired by the given time.
     reassembly.sweep(issued.plus_ms(LIFETIME_MS));
     assert_eq!((reassembly.cost_bytes(), reassembly.counters().expired), (300, 4), "Carol's is still valid");
     reassembly.sweep(issued.plus_ms(LIFETIME_MS + 1));
@@ -298,6 +301,7 @@ fn memory_is_bounded_for_each_peer_and_for_all_and_expired_messages_make_room() 
 
 #[test]
 fn the_chunk_that_makes_a_message_too_long_is_rejected() {
+    // Raise the peer's limit, so that only the limit of 1,000 bytes per message is in play.
     let mut reassembly = Reassembly::new(ReassemblyLimits { peer_cost_bytes: 2_000, ..SMALL_LIMITS });
     // 900 bytes are buffered, so 101 more exceed the limit by one.
     for position in 0..3 {
@@ -326,6 +330,7 @@ fn tombstones_expire_and_overflow_oldest_first() {
     assert_eq!(take(third, expiry), "complete");
     assert_eq!(take(second, expiry), "already complete");
     assert_eq!(take(first, expiry), "complete", "its tombstone was the oldest of three");
+    // `third` displaced the tombstone of `first`, and `first` then displaced that of `second`.
     assert_eq!(reassembly.counters().tombstones_overflowed, 2);
 
     let expired = reassembly.take(PEER, &single_chunk(first), expiry.plus_ms(1));

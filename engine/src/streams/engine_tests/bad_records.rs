@@ -37,6 +37,7 @@ async fn node_with_two_streams() -> TestNode {
     let node = TestNode::start().await;
     assert_eq!(node.verdict(transaction_from(ALICE, ADMITTED)).await, "first");
     assert_eq!(node.verdict(transaction_from(BOB, ADMITTED)).await, "first");
+    // Let the node's tasks run before a test alters the files.
     tokio::task::yield_now().await;
     node
 }
@@ -117,7 +118,9 @@ async fn two_swapped_records_are_both_refused() {
 async fn a_valid_file_with_an_invalid_value_is_refused_with_the_right_reason() {
     let storage_key = record::storage_key(Table::Receiver, &stream_from(ALICE));
     let path = record_path(&store_root(), record_of(ALICE));
-    let window = Window::first(Sequence(ADMITTED), [1; 32]);
+    let any_digest = [1; 32];
+    let window = Window::first(Sequence(ADMITTED), any_digest);
+    // The value of a receiver record with this window and no mail in custody.
     let receiver_value =
         |origin| record::encode_receiver(&stream_from(origin), &window, &[], Introducer::Own, NOW);
     let valid = receiver_value(ALICE);
@@ -154,6 +157,8 @@ async fn a_bad_record_counts_against_the_capacity_of_both_tables() {
     node.restart().await;
     assert_eq!(node.verdict(transaction_from(CAROL, 1)).await, "stream-capacity-exceeded");
     assert_eq!(node.verdict(transaction_from(BOB, ADMITTED + 1)).await, "advance");
+    // The bad record also takes one of the two places in the sender table. Reserving one sequence of Alice's
+    // application stream takes the other, so her control stream is refused.
     assert_eq!(node.reserve_range(1).await, 0..=0, "the sender table has room for one stream");
     let refused = node.reserve_as(&signer_of(ALICE), Class::Control, 1).await.unwrap_err();
     assert_eq!(refused.id(), "stream-capacity-exceeded");
@@ -194,6 +199,7 @@ async fn bad_records_are_reported_once_at_open_and_refusals_are_counted() {
     torn.pop();
     node.machine.put(&path, &torn);
     node.machine.delete(&record_path(&store_root(), bob));
+    // Discard the events from before the restart.
     node.take_events();
     node.restart().await;
     for _ in 0..2 {

@@ -51,6 +51,7 @@ fn held_by(holder: &Signer, hold_time: WallMs) -> HeldMail {
 /// Verifies the mail at the receiver, whose clock reads `now`.
 fn verify_mail(mail: HeldMail, now: WallMs) -> Result<Verified, WitnessError> {
     let mut verifier = Verifier::new(NETWORK, CRYPTO, Bugs::NONE);
+    // `witness` checks the holder's proof and the message inside it.
     mail.witness(receiver().account(), now, &mut verifier)
 }
 

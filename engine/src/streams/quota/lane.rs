@@ -110,8 +110,9 @@ impl OriginQuota {
         Self { lanes: config.lanes.map(|limits| Lane { limits, buckets: IndexMap::default() }) }
     }
 
-    /// Charges one message of `data_bytes` to its stream. `now` must be read under the lock that serialises
-    /// admissions, so that a bucket never sees time go backwards.
+    /// Charges one message of `data_bytes` to its stream. `limit` selects whether the message bucket is
+    /// charged too, or only the byte bucket. `now` must be read under the lock that serialises admissions, so
+    /// that a bucket never sees time go backwards.
     ///
     /// Returns whether the message is allowed, and an undo if anything changed. Even a rejected message can
     /// have an undo, because it refills the buckets. Apply undos in reverse order.

@@ -108,6 +108,7 @@ mod tests {
 
     #[test]
     fn production_limits_have_the_documented_totals() {
+        // The default is 3 successors. With 15, the limits exactly fill the default table of 16,384 streams.
         for (successors, slots, max_streams) in
             [(0, 322, 15_424), (3, 328, 15_616), (4, 330, 15_680), (15, 352, 16_384), (16, 354, 16_448)]
         {

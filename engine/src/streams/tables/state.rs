@@ -19,7 +19,8 @@ use crate::streams::window::WindowUndo;
 
 /// Undoes one effect on the tables.
 pub enum Undo {
-    /// A stream was created. `newest_before` was its table's newest stream until then.
+    /// A stream was created. `newest_before` was its table's newest stream until then. The tables track that
+    /// stream, because a table's size is durable once that stream's record is.
     Created { key: RecordKey, newest_before: Option<RecordKey> },
     /// Sequence numbers were reserved.
     Reserved { stream: StreamKey, counter_before: Counter },
@@ -110,7 +111,8 @@ impl State for Tables {
                 let receiver = self.receivers.get_mut(&stream).expect(IN_ORDER);
                 receiver.window.undo(&window_undo);
                 receiver.spent = spent;
-                // The spent index must never list a stream later than its spent time, which just moved back.
+                // `indexed_time` is the time under which the spent index lists the stream. It must never be
+                // later than the spent time, which just moved back.
                 if receiver.indexed_time > spent {
                     self.spent_index.move_stream(receiver.introducer, receiver.indexed_time, spent, stream);
                     receiver.indexed_time = spent;
@@ -164,6 +166,7 @@ impl State for Tables {
                 custody.insert(HeldDelivery { stream: *stream, entry: *entry });
             }
         }
+        // The quota's buckets are not stored, but a failed batch must restore them too.
         self.quota.iter().flat_map(OriginQuota::encoded).for_each(|record| digest.add(&record));
         // Each inconsistency adds a value that no record has, so the digest matches no valid state.
         if charges != self.charges {

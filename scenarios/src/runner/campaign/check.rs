@@ -116,6 +116,7 @@ fn wait_for_output(process: Child, input: ChildStdin, stop: &AtomicBool) -> io::
                 && child_ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout)
             {}
         });
+        // Move the sender into this closure, so that it is dropped before the scope joins the thread.
         let _child_running = child_running;
         process.wait_with_output()
     })
@@ -305,6 +306,7 @@ pub fn divergence_failure(run_name: &str, Divergence { index, left, right }: &Di
         (None, _) => "none".to_owned(),
     };
     let task = |event: &RecordedEvent| event.task.clone();
+    // Each field has a label, a second label for the child's value, and a function that formats it.
     let fields: [(_, _, DescribeEvent<'_>); 3] =
         [("time", "time there", &time), ("node", "node there", &node), ("task", "task there", &task)];
     // A value is printed once if both runs agree on it or only one has an event, and otherwise for each run.

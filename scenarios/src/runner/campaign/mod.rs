@@ -104,8 +104,9 @@ impl Campaign {
             cut_short.fetch_or(is_stopped, Ordering::Relaxed);
             is_stopped
         };
+        // Whether the tally wants the whole plan and outcome, as it does for the report of a single run.
         let keep_run = tally.lock().is_ok_and(|tally| tally.keep_single_run);
-        // Returns `None` if the time limit prevented a complete run.
+        // Returns `None` if the run was skipped, or if the time limit ended it early.
         let run_seed = |worker, seed: u64, target: usize| {
             if must_skip_run() {
                 return None;
@@ -116,7 +117,8 @@ impl Campaign {
                 && outcome.cut == Some(Cut::Interrupted)
             {
                 cut_short.store(true, Ordering::Relaxed);
-                // The monitor did not stop this run, so the time of its phase is over.
+                // If the monitor did not stop this run, the time allotted to this campaign is over. That is
+                // not a failure, so the run is discarded.
                 if !monitor.is_stopped() {
                     return None;
                 }
@@ -220,7 +222,8 @@ mod tests {
         let keep_single_run = false;
         let tally = Mutex::new(Tally::new(std::iter::once("lane-interleaving"), keep_single_run));
         let finished_runs = std::sync::atomic::AtomicU64::new(0);
-        let runs = (0..2).map(|seed| (seed, 0));
+        let only_target = 0;
+        let runs = (0..2).map(|seed| (seed, only_target));
         let cut_short = campaign.run(runs, &tally, &monitor, || {
             // Request a stop once the second run has finished.
             if finished_runs.fetch_add(1, Ordering::Relaxed) == 1 {

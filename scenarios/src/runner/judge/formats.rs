@@ -4,6 +4,9 @@
 //! [`LineFormats`] classifies the lines of one log in order. Until the first record, a line in none of these
 //! formats is a table's header if it names the column `do` or `at_ms`, and otherwise a *title*, which is
 //! skipped. After the first record, such a line is a malformed record.
+//!
+//! Every record needs two fields: `do`, its action, and `at_ms`, its time. A [`Mapping`] is a `--field`
+//! option, with which a log can use another name for a field.
 
 use super::diagnostics::missing_field_hint;
 use super::keywords;
@@ -103,6 +106,7 @@ impl<'a> LineFormats<'a> {
 
     /// Whether `line` is a row that ends inside a quoted cell.
     pub fn is_open_row(&mut self, line: &[u8]) -> bool {
+        // `cells` returns `None` if a quoted cell has no end.
         line.contains(&b'"') && self.table.as_mut().is_some_and(|table| table.cells(line).is_none())
     }
 
@@ -118,6 +122,7 @@ impl<'a> LineFormats<'a> {
     /// If the log has only titles and one of them has field names, explains that the required ones are
     /// missing.
     fn missing_fields_error(&self) -> Option<String> {
+        // A single name could be any line of text, so it is no evidence of fields.
         if self.is_line_based() || self.names_in_titles.len() <= 1 {
             return None;
         }

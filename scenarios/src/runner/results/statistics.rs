@@ -22,7 +22,7 @@ impl Results<'_> {
             let options = TerminalOptions { width, colour, verbose: self.summary_options.verbose };
             let mut scenario_facts = report.scenarios.to_vec();
             // Adjustments are notes about settings that the plan generator had to change. For unmodified
-            // catalogue scenarios they are not the user's concern.
+            // (`pristine`) catalogue scenarios they are not the user's concern.
             if !options.verbose && self.targets.iter().all(|target| target.pristine) {
                 scenario_facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
             }
@@ -31,7 +31,8 @@ impl Results<'_> {
                 // The short form: one row per phase, and one per scenario that did not pass.
                 text::out(&terminal_nightly(report, options));
             } else {
-                // The tally of random settings, if any, then each scenario's description and metrics.
+                // `extra` holds the results other than those of seeds. First print its table of the runs with
+                // random settings, if there were any. Then print each scenario's description and metrics.
                 text::out(&self.extra().random.table(text::width()));
                 let scenarios = self.targets.iter().filter_map(Target::as_scenario);
                 let descriptions =
@@ -54,6 +55,7 @@ impl Results<'_> {
                     text::id(&self.summary_options.invariants)
                 ));
             }
+            // `is_checked` means that every run was repeated to check its determinism.
             if self.summary_options.is_checked && report.exit == Exit::Passed {
                 text::out("deterministic: a second process produced identical results\n");
             }

@@ -2,7 +2,8 @@
 //!
 //! A trace here is the output of strace, in which each line starts with a thread id. Text in backticks is
 //! converted to strace's hexadecimal escapes. The node's disk is `/d`, its standard output is `pipe:[1]`, and
-//! `/logs` is allowed.
+//! the program may also write below `/logs`. `(INJECTED)` marks a call that strace skipped and reported as
+//! successful.
 
 use super::{AllowedPaths, Recorder};
 use crate::external::directory::Directory;
@@ -17,7 +18,7 @@ use proptest::test_runner::RngSeed;
 mod models;
 mod sockets;
 
-/// The value of `{port}`.
+/// The port that replaces `{port}` in the program's command line.
 const RESERVED_PORT: u16 = 20_000;
 
 fn recorder() -> Recorder {
@@ -45,9 +46,11 @@ const OPEN: &str = r#"1 openat(AT_FDCWD<`/d`>, "`a`", O_RDWR|O_CREAT, 0666) = 3<
 fn recorded(trace: &str) -> Result<Vec<String>, String> {
     let mut recorder = recorder();
     recorder.record(&encoded(OPEN))?;
+    // Discard the creation of the file.
     recorder.take_operations()?;
     let mut steps = Vec::new();
     for line in trace.lines() {
+        // `record` returns the bytes that this line wrote to standard output.
         let stdout = recorder.record(&encoded(line))?;
         if !stdout.is_empty() {
             steps.extend(recorder.take_operations()?.operations.iter().map(Operation::to_string));
@@ -203,7 +206,8 @@ proptest! {
         }
     }
 
-    /// A damaged answer is either still a valid challenge or is reported as malformed.
+    /// A program writes each answer as a line of JSON, here one with the verdict `challenge`. A damaged
+    /// answer either still has that verdict or is reported as malformed.
     #[test]
     fn fuzz_exec_protocol(edits in vec(any::<(Index, Index)>(), 1..6)) {
         let line = mutated(r#"{"verdict":"challenge","token":9007199254740991,"reason":["é\u0000",-1e9]}"#, &edits);

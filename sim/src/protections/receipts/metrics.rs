@@ -2,6 +2,9 @@
 //!
 //! The engine does not report the size of most of its tables, so the instrument derives them from the
 //! engine's events.
+//!
+//! A *device* is a node. An *introduction* establishes identity on first contact, and a message is *deferred*
+//! while its sender is still being introduced. A send is *unproven* if it does not wait for a receipt.
 
 use super::invariants::note;
 use super::timing::TIMING;
@@ -72,6 +75,7 @@ impl ReceiptsInstrument {
                 if kind.is_introduction() {
                     let rate = config.introductions_per_s.get().into();
                     let burst = config.timing.introduction_burst.get().into();
+                    // `take` uses up a token, and returns how much of the burst is now in use.
                     metrics.sample(INTRODUCTIONS, device.introductions.take(metrics.now(), rate, burst));
                 }
             }

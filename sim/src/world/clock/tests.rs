@@ -2,6 +2,10 @@
 //! bound on how far wall clocks differ).
 //!
 //! Times such as `at_s(5)` are true time, at which a correct wall clock shows `EPOCH_MS + 5_000`.
+//!
+//! Each call that can alter a clock returns a `ClockChange`. Its `set` holds the old and the new reading if
+//! the wall clock stepped. `monotonic_changed` means that wake-up times must be recomputed, and `correct_at`
+//! is when to call `correct`, which removes the error that a boot introduced.
 
 use super::*;
 use crate::plan::{Fault, FaultKind, NodePlan, When};
@@ -14,6 +18,7 @@ fn at_s(seconds: u64) -> SimTime {
     SimTime(seconds * SECOND_NS)
 }
 
+/// A clock after its first boot, at time 0.
 fn booted(plan: ClockPlan) -> Clock {
     let mut clock = Clock::new(plan);
     let _ = clock.boot(SimTime(0), None);
@@ -111,6 +116,7 @@ fn a_pause_stops_the_monotonic_clock_and_not_the_wall_clock() {
     assert!(clock.is_paused());
     assert_eq!(clock.monotonic_now(at_s(9)), MonotonicNs(4 * SECOND_NS));
     assert_eq!(clock.wall_now(at_s(9)), WallMs(EPOCH_MS + 9_000));
+    // `monotonic_reaches` gives the true time at which the clock will show a reading, unless it is paused.
     assert_eq!(clock.monotonic_reaches(at_s(9), MonotonicNs(5 * SECOND_NS)), None);
     assert!(clock.end_fault(at_s(9), FaultId(1)).monotonic_changed);
     assert_eq!(clock.monotonic_reaches(at_s(9), MonotonicNs(5 * SECOND_NS)), Some(at_s(10)));
@@ -143,6 +149,7 @@ fn a_wrong_clock_at_boot_is_corrected_later_once() {
         assert_eq!(clock.boot(boot_at, Some(Death::Power)).correct_at, Some(boot_at.plus_ns(2 * SECOND_NS)));
         assert_eq!(error_ms(&clock, boot_at), -9_000);
     }
+    // The second boot has postponed the correction from 12 s to 13 s.
     assert_eq!(clock.correct(at_s(12)), ClockChange::default());
     assert_eq!(error_ms(&clock, at_s(12)), -9_000);
 }
@@ -249,7 +256,7 @@ fn the_spread_counts_offset_drift_steps_freezes_and_wrong_boots() {
     let drift_fault = ClockFault::Drift { ppm: 1_000 };
     let step = |id, us, by_ms| clock_fault(id, timed(us), None, FAULTY_NODE, ClockFault::Step { by_ms });
     // Each case gives node 1 a clock plan and faults, and lists its greatest distance from node 0 in
-    // milliseconds.
+    // milliseconds. All faults end at 100 s.
     let table: Vec<(&str, ClockPlan, Vec<Fault>, u128)> = vec![
         ("offset", offset(-300), vec![], 300),
         ("drift over 100 s", drift(100), vec![], 10),
@@ -289,6 +296,7 @@ fn the_spread_assumes_the_worst_case_for_untimed_faults() {
         node(0, ClockPlan::default()),
         node(FAULTY_NODE, ClockPlan { offset_ms: 50, ..ClockPlan::default() }),
     ];
+    // This fault strikes at a poll of the node's tasks, so its time is not known in advance.
     let untimed = When::Poll { node: NodeId(FAULTY_NODE), life: crate::units::Life(0), poll: 9 };
     let step = clock_fault(0, untimed, None, FAULTY_NODE, ClockFault::Step { by_ms: -400 });
     let power =

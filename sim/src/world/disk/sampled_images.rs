@@ -54,13 +54,15 @@ impl Sample {
 
 impl Disk {
     /// Like [`Disk::crash_states`], in time proportional to `max_samples`. `is_unread` selects the paths that
-    /// a boot deletes without reading them, whose content does not distinguish states.
+    /// a boot deletes without reading them, whose content does not distinguish states. `interrupted` lists
+    /// the operations in progress, which the crash may leave partly done.
     pub(crate) fn sampled_crash_states(
         &self,
         interrupted: &[Request],
         is_unread: IsDeletedUnread<'_>,
         max_samples: usize,
     ) -> CrashStates {
+        // The images after a process crash, and after a power failure.
         let mut process = Images { images: BTreeMap::new(), complete: true };
         let mut power = process.clone();
         let index_bits = max_samples.max(1).ilog2();

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+/// The numbers of nodes with which the network is measured.
 const NETWORK_NODES: [u16; 3] = [10, 100, 1_000];
 
 /// The outgoing streams of each node in the admission benchmark, and the minimum number of messages per
@@ -70,6 +71,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let repeat_command = command(command_line.split(' '));
     let measure =
         || if *tasks { arguments.measure_datagrams() } else { arguments.measure_network_and_admissions() };
+    // Ctrl-C prints `repeat_command` and exits at once, because there are no partial results.
     let measurements = match exit_on_interrupt(&repeat_command, measure)? {
         Ok(measurements) => measurements,
         Err(failure) => return Ok(print_failures(&[failure.repeat(repeat_command)], *json)),
@@ -166,6 +168,7 @@ pub(super) fn timed_run(plan: &Plan, run: RunFunction) -> Result<(Outcome, Durat
     let outcome = run(plan, RunOptions::default());
     let time = processor_time() - began;
     let failure = match outcome {
+        // `held` means that the run completed without a violation. `intended` counts the offered messages.
         Ok(outcome) if outcome.held() && outcome.dispatched == outcome.intended => {
             return Ok((outcome, time));
         }

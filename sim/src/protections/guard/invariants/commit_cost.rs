@@ -57,12 +57,15 @@ impl CommitCost {
 
     /// Checks that processor time and pauses explain how long the message that was just judged has waited.
     fn check_verdict_delay(&self, node: NodeId, found: &mut Found<'_>) {
+        // The call to the guard in which the message was judged.
         let Some(call) = Call::current(found.view, node) else { return };
         let Some(now) = found.view.monotonic_clock(node, found.at) else { return };
         // With serial flushes, messages are meant to wait for each other.
         if !found.checked_if(self.config.limits.serial_flush == 0) {
             return;
         }
+        // The wait is measured on the node's clock, so the bounds in true time are scaled by its fastest
+        // rate.
         let waited_ns = now.0 - call.started.0;
         let processor_ns = call.max_signature_operations * self.signature_ns * MAX_CLOCK_RATE;
         // Look up the node's pauses only if the processor time does not explain the wait.
@@ -93,6 +96,7 @@ impl Judge for CommitCost {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         match *event {
             Event::Ready { node, life } => _ = self.allowances.insert((node, life), Allowance::default()),
+            // A batch closes when it stops taking changes and its write begins.
             Event::Commit { node, life, event: CommitEvent::BatchClosed { records, .. } } => {
                 if let Some(allowance) = self.allowances.get_mut(&(node, life)) {
                     // A record without a length is removed, which needs no flush of a file.

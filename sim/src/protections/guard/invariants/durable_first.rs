@@ -33,9 +33,10 @@ pub(super) struct DurableFirst {
 
 impl DurableFirst {
     /// Counts one case, and returns whether a power failure now could leave a record that does not cover the
-    /// sequence. If an unavoidable fault has destroyed a version that covered it, the case is skipped and the
-    /// result is false.
+    /// sequence. If an unavoidable fault, such as a lying flush, has destroyed a version that covered it, the
+    /// case is skipped and the result is false.
     fn is_at_risk(&self, found: &mut Found<'_>, record: GuardRecord, life: Life, sequence: u64) -> bool {
+        // The version of the record format that the node writes in this boot.
         let record_version = self.config.record_version(record.node, life);
         let covers_sequence =
             |image: &RecordImage| record.covers(image, sequence, record_version) == Some(true);
@@ -68,8 +69,10 @@ impl Judge for DurableFirst {
             let signed = SignedMessage { sender: node, sequence: sequence.0, stamped, signed_at: found.at };
             self.signed.insert(message, signed);
             let lease = GuardRecord::lease(node);
+            // The legacy release keeps its counter only in memory, so it has no lease to check.
             if !self.config.is_legacy(node, life) && self.is_at_risk(found, lease, life, sequence.0) {
                 let did = format!("signed #{sequence}, which it could use again after a power failure");
+                // The report lists what faults have done to the lease since the run began.
                 found.violation_about(lease.subject(found.view, SimTime(0)), did);
             }
         }

@@ -37,7 +37,8 @@ impl Judge for NewNumbers {
         let Some(Observed::Signed { message, node, life, sequence, .. }) = event.seen::<Observed>() else {
             return;
         };
-        // The legacy release restarts its counter at each boot by design.
+        // A node can run the legacy release in its first boots. That release restarts its counter at each
+        // boot by design, so `checked_if` counts the case as skipped and returns false.
         let has_durable_counter = !self.config.is_legacy(node, life);
         if !found.checked_if(has_durable_counter) {
             return;

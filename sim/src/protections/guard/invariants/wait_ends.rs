@@ -53,6 +53,7 @@ impl WaitEnds {
     /// Starts, extends or ends an outage. Only the first copy of a message counts, and only until this boot
     /// first accepts a message of the sender.
     fn track_outage(&mut self, at: SimTime, decision: &Decision) {
+        // `node` is the receiver, `signed` describes the message, and `refusal` is `None` if it was accepted.
         let Decision { node, signed, refusal, is_only_copy, ready_at, .. } = *decision;
         let boot = self.current_boot(node);
         let pair = (node, signed.sender);
@@ -110,12 +111,13 @@ impl Judge for WaitEnds {
             self.interrupt_outages(at, |receiver| receiver == node);
             *self.boots.entry(node).or_default() += 1;
         }
+        // The history returns a decision if this event is a node's verdict on a message.
         let Some(decision) = self.history.event(event, found) else { return };
         self.track_outage(at, &decision);
         let Decision { node, signed, refusal, is_replayed, quarantined_since, .. } = decision;
         let is_blocked = matches!(refusal, Some("quarantined" | "unsupported")) && !is_replayed;
-        // An inherited record can really be unsupported, and an evicted sender starts a new quarantine at an
-        // unknown time.
+        // Two cases are skipped. A node can start with *inherited* records of the sender, which may really be
+        // unsupported. And a dormant sender that was evicted starts a new quarantine at an unknown time.
         let may_be_permanent =
             refusal == Some("unsupported") && self.history.config.inherits(node, signed.sender);
         let can_judge = !may_be_permanent && !decision.may_be_evicted;
@@ -125,8 +127,11 @@ impl Judge for WaitEnds {
         // Measure up to the arrival, because a slow disk can delay the refusal.
         let waited_ns = decision.arrived_at.0.saturating_sub(quarantined_since.0);
         let clocks = found.view.clock_span(node, quarantined_since, at);
+        // `longest_ns` is the most true time that the quarantine can take on the receiver's clock.
         if waited_ns > clocks.longest_ns(self.history.config.limits.quarantine_ns()) {
             let did = format!("still quarantines {} after {} s", signed.sender, waited_ns / 1_000_000_000);
+            // The report covers faults on the sender's record since the run began, and clock errors since the
+            // quarantine began.
             found.violation_about(
                 decision.record.subject(found.view, SimTime(0)).with_clocks(quarantined_since),
                 did,

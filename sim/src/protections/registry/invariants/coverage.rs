@@ -53,10 +53,12 @@ const fn model_point(id: &'static str, says: &'static str) -> Point {
 
 /// Counts the coverage point that a decision reaches, if any.
 pub(super) fn count_coverage(decision: &Decision, found: &mut Found<'_>) {
+    // Whether the handler of an earlier copy of this message is still running.
     let is_running = decision.previous_handling.is_some_and(|earlier| earlier.state == IdState::Running);
     let point = match decision.refusal {
         Some("already-received") if is_running => COPY_WHILE_HANDLED,
         Some("already-received") if decision.now_s == decision.expires_at_s => COPY_IN_LAST_SECOND,
+        // The message is accepted now, although this boot refused it earlier as `full`.
         None if decision.was_refused_as_full => ROOM_AGAIN,
         _ => return,
     };

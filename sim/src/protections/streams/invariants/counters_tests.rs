@@ -71,6 +71,7 @@ fn a_failed_batch_counts_only_as_a_persistence_failure() {
 
 #[test]
 fn each_reason_has_a_counter_and_quota_reasons_have_one_per_lane() {
+    // The test transactions are of the application class, so only that lane's counter may rise.
     let mut of_application = QuotaCounters::default();
     of_application.byte_rate_exhausted[Class::Application.index()] = 1;
     let mut of_control = QuotaCounters::default();
@@ -164,6 +165,8 @@ fn counters_are_checked_when_faults_end_and_a_mismatch_is_reported_once() {
     let mut ledger = ledger();
     request(&mut ledger, 1, REPLAY);
     ledger.view.counters.insert(NodeId(RECEIVER), counters_with_replays(0));
+    // The counter should be 1. It is wrong both when the faults end and, with another value, when the run
+    // ends.
     ledger.event(&Event::World(World::Quiesced));
     ledger.view.counters.insert(NodeId(RECEIVER), counters_with_replays(5));
     assert_eq!(ledger.finish().len(), 1);

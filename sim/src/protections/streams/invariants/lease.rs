@@ -48,8 +48,8 @@ struct NodeHistory {
 #[derive(Default)]
 pub struct Lease {
     nodes: PerNode<NodeHistory>,
-    /// Caches the last sequence that each stream's durable lease was found to cover, and in which
-    /// incarnation.
+    /// For each stream, the boot in which its record was last read, and the last sequence that the durable
+    /// lease covered then. This cache saves reading the disk for every transaction.
     durable_end: FxHashMap<(NodeId, StreamNumber), (Life, Option<u64>)>,
     reservations: FxHashMap<(NodeId, StreamNumber), Reservations>,
 }
@@ -138,7 +138,9 @@ impl Lease {
         state.sequences += last - first + 1;
         state.writes += u64::from(wrote);
         let lease_length = now.plan.tuning.lease_length.get();
+        // A new lease has the full length, or is longer if this one reservation needs more.
         let full_lease_end = last.max(first.saturating_add(lease_length - 1));
+        // A restart or a failed batch can waste the rest of a lease, so each period may cost one more write.
         let allowed_writes = state.sequences.div_ceil(lease_length) + state.periods;
         let Reservations { writes, sequences, .. } = *state;
         let name = || now.names.stream(stream);
@@ -213,6 +215,7 @@ mod tests {
         );
     }
 
+    /// A fake run that checks only this invariant. Its `finish` returns the descriptions of the violations.
     fn ledger() -> Ledger {
         Ledger::checking(Lease::ID, Ledger::plan())
     }
@@ -220,6 +223,7 @@ mod tests {
     #[test]
     fn every_surviving_lease_must_cover_an_exposed_sequence() {
         let lease = |lease_end| Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end };
+        // Each case lists the versions of the record that could survive when sequence 4 is exposed.
         for (images, is_violation) in [
             (vec![lease(63)], false),
             (vec![lease(63), lease(127)], false),
@@ -237,7 +241,8 @@ mod tests {
 
     #[test]
     fn a_restart_skips_at_most_a_lease() {
-        // `reserved` sequences are reserved before the restart, and `next` is exposed after it.
+        // `reserved` sequences are reserved before the restart, and `next` is exposed after it. The
+        // invariant counts `next + 1 - reserved` sequences as skipped, and one restart allows 64.
         for (reserved, next, is_violation) in [(1, 64, false), (1, 65, true), (2, 65, false), (2, 66, true)] {
             let mut ledger = ledger();
             ledger.view.set_surviving(
@@ -282,6 +287,7 @@ mod tests {
         );
         assert!(uncovered.finish()[0].contains("reserved them only up to"));
 
+        // Three sequences allow two writes: one for their lease, and one for the period.
         let mut too_many_writes = ledger();
         for sequence in 0..3 {
             too_many_writes.engine_reported(

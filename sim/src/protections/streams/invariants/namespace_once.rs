@@ -25,9 +25,11 @@ fn excuse_for_repeated_epoch(node: NodeId, first_act_boot: Life, now: &Now<'_>) 
     let next_boot = Life(first_act_boot.0 + 1);
     let damage = now.view.damage_read(node, next_boot);
     let mut counter_damage = damage.iter().filter(|effect| effect.path.name() == EPOCH_FILE);
+    // A failed read leaves the counter as it was, so it is not a change.
     let latest_change = counter_damage.rfind(|effect| effect.kind != EffectKind::Unreadable)?;
     match latest_change.cause {
         EffectCause::LyingFlush => Some(ROLLED_BACK),
+        // This deviation covers restored backups as well as second nodes that run with the same account.
         EffectCause::Backup => Some(TWO_ALLOCATORS),
         _ => None,
     }
@@ -56,6 +58,7 @@ impl Monitor for NamespaceOnce {
             findings.violation_unless_excused(
                 excuse,
                 *node,
+                // The violation is not about a record of the store.
                 None::<Subject>,
                 format!("the namespace at {node} {detail}"),
             );

@@ -45,9 +45,12 @@ impl Monitor for OneDigest {
             Err(index) => return exposed.insert(index, new),
         };
         // The sequence now has two digests.
+        // The reuse is excused if a second node signs with the same account, or if a fault since the earlier
+        // reservation has lost a lease that covered the sequence.
         let first_life = old.reserved_in.min(new.reserved_in);
         let (subject, excuse) = excuses::reused_sequence(transaction, first_life, now);
-        // One incarnation of one node keeps its counter in memory, so no fault of its disk is an excuse.
+        // If one boot of one node reserved the sequence both times, its counter was in memory throughout. No
+        // fault of its disk is an excuse then.
         let has_two_signers = now.signers.has_two_signers(now.numbers.stream());
         let is_one_counter = old.reserved_in == new.reserved_in && !has_two_signers;
         let excuse = if is_one_counter { None } else { excuse };
@@ -66,6 +69,7 @@ mod tests {
     #[test]
     fn two_digests_for_one_sequence_are_a_violation() {
         let sequence = 41;
+        // Transactions with different tags have different digests.
         let [first_tag, second_tag, third_tag] = [7, 8, 9];
         let other_receiver = 2;
 
@@ -80,6 +84,7 @@ mod tests {
         ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, sequence, first_tag));
         ledger.restarted(SENDER);
         ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, sequence, third_tag));
+        // `SENDER` is node 1, and `RECEIVER` is node 3.
         let descriptions = ledger.finish();
         assert_eq!(descriptions.len(), 1);
         assert!(

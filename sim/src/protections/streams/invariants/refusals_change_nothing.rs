@@ -42,6 +42,7 @@ impl RefusalsChangeNothing {
         let were_all_refused = *self.unrefused_arrivals.at(now.numbers.stream()) == 0;
         let is_only_arrival = now.arrivals(digest_word) == 1;
         findings.checked_if(were_all_refused || is_only_arrival);
+        // If the transaction has arrived only once, no other copy can have put its digest in the window.
         if let Some(window) = window_in(&image)
             && is_only_arrival
             && window.at(transaction.sequence.0) == Some(digest_word)
@@ -49,6 +50,7 @@ impl RefusalsChangeNothing {
             return Some("the window of its stream contains it");
         }
 
+        // The record exists, which is a trace if every arrival of the stream was refused.
         were_all_refused.then_some("its stream has a record, though nothing of it was accepted")
     }
 }
@@ -61,6 +63,7 @@ impl Monitor for RefusalsChangeNothing {
             Event::Seen(Observed::Arrived { .. }) => *self.unrefused_arrivals.at(now.numbers.stream()) += 1,
             Event::Seen(Observed::Answered { node, transaction, answer, .. }) => {
                 match answer {
+                    // Each arrival was counted as unrefused when it came, so take this one back.
                     Answer::Refused(_) => {
                         let unrefused_arrivals = self.unrefused_arrivals.at(now.numbers.stream());
                         *unrefused_arrivals = unrefused_arrivals.saturating_sub(1);
@@ -106,6 +109,8 @@ mod tests {
     #[test]
     fn a_refused_transaction_leaves_no_trace() {
         let refusal = Answer::Refused("stream-capacity-exceeded");
+        // A tag determines a digest, and `with_sequence` uses the sequence as the tag. So `(6, 6)` is the
+        // refused transaction.
         let without_trace =
             Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 5)] };
         let with_trace = Image::Window {
@@ -121,6 +126,7 @@ mod tests {
             0,
             "a failed batch may have reached the disk"
         );
+        // If the stream has admitted nothing, any record at all is a trace.
         assert_eq!(violations(NEW_STREAM, refusal, Image::Absent), 0);
         assert_eq!(violations(NEW_STREAM, refusal, without_trace), 1);
     }

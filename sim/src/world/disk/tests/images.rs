@@ -12,6 +12,7 @@ const MANY_TEMPORARIES: usize = 40;
 /// The length of a file that is renamed into place. It covers three sectors.
 const RENAMED_LEN: usize = 1_100;
 
+/// The generation of a record that no test changes.
 const UNRELATED_GEN: u8 = 9;
 
 /// Names that end with `.tmp` are deleted unread.
@@ -19,6 +20,7 @@ fn is_temporary(path: &DiskPath) -> bool {
     path.name().ends_with(".tmp")
 }
 
+/// The images that a power failure now could leave. `complete` is false if `max_images` cut the list short.
 fn crash_images(disk: &Disk, max_images: usize) -> Images {
     let mut disk = disk.clone();
     disk.process_crash();
@@ -64,6 +66,7 @@ fn pending_changes_to_temporary_files_add_no_images() {
             let file = disk.create(&format!("d/{temporary}.tmp"));
             disk.write(file, record(THIRD_GEN, 1_500));
         }
+        // Each pending choice is an unflushed change that a power failure can keep or lose.
         assert!(disk.pending_choices().len() > MANY_TEMPORARIES);
         assert_eq!(image_count(&disk), 1, "{profile:?}");
     }
@@ -91,6 +94,7 @@ fn an_unflushed_file_that_is_renamed_leaves_every_torn_content() {
     disk.rename("d/new.tmp", "d/a");
     // The old file, the new one without its size, or the new one with any subset of its three sectors.
     assert_eq!(image_count(&disk), 1 + 1 + 8);
+    // Each image comes with its survivors: the unflushed changes that were `kept` to produce it.
     let most_survivors =
         crash_images(&disk, MAX_IMAGES).images.into_values().map(|survivors| survivors.kept.len()).max();
     assert_eq!(most_survivors, Some(6), "two names, a size and three sectors");
@@ -99,9 +103,11 @@ fn an_unflushed_file_that_is_renamed_leaves_every_torn_content() {
 #[test]
 fn a_rename_survives_only_with_the_creation_of_its_source() {
     let mut disk = with_temporaries(DiskProfile::Strict, &["a"]);
+    // The content is durable, so only the creation and the rename are pending.
     disk.create_flushed("d/new.tmp", record(THIRD_GEN, RENAMED_LEN));
     disk.rename("d/new.tmp", "d/a");
     assert_eq!(image_count(&disk), 2, "the old file, or the new one if both changes survive");
+    // The number of unflushed changes that survive in each image.
     let kept: Vec<usize> =
         crash_images(&disk, MAX_IMAGES).images.values().map(|survivors| survivors.kept.len()).collect();
     assert!(kept.contains(&0) && kept.contains(&2), "{kept:?}");
@@ -110,6 +116,8 @@ fn a_rename_survives_only_with_the_creation_of_its_source() {
 #[test]
 fn equal_bytes_under_one_name_are_one_image() {
     let mut disk = with_temporaries(DiskProfile::Strict, &[]);
+    // An empty file replaces an empty file. The creation and the rename are pending, but neither changes what
+    // a boot reads.
     disk.create_durable("d/a.p", Bytes::new());
     disk.create("d/a.p.tmp");
     disk.rename("d/a.p.tmp", "d/a.p");

@@ -53,8 +53,8 @@ pub enum Route {
     /// Over the link to the destination, or over its one relay.
     #[default]
     Links,
-    /// Over the ring: directly if there is a connection, and otherwise hop by hop, using each member's own
-    /// view.
+    /// Over the Chord ring: directly if there is a connection, and otherwise hop by hop, using each member's
+    /// own view of the ring.
     Ring,
     /// Over the ring, as lookups whose final node is found by routing. They are signed for their first hop.
     Search,
@@ -112,6 +112,7 @@ impl Burst {
         }
         // All other routes need a ring.
         context.check_has_ring()?;
+        // Only these two classes can take the route `Search`.
         let may_be_lookup = matches!(self.class, Class::Control | Class::Storage);
         let problem = "ring lookups must be of class control or storage, not";
         context
@@ -137,6 +138,7 @@ impl Burst {
         if self.bytes > 0 {
             text.push_str(&format!(", {}{each}", counted(self.bytes.into(), "byte")));
         }
+        // `apart` describes the interval between the messages.
         text.push_str(&apart(self.count, self.every_us));
         if self.copies > 1 {
             let every = match self.copy_every_us {

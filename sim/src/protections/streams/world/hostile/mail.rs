@@ -46,6 +46,7 @@ impl HostilePeer {
     pub fn invalid_mail(&mut self, now: WallMs) -> (Bytes, MailVerdict) {
         const UNDECODABLE: MailVerdict = MailVerdict::Rejected("undecodable");
         // Start from the parts of a valid mail, then spoil one.
+        // `held_at` is when the holder claims to have accepted the mail. It may be ahead by the tolerance.
         let mut held_at = self.pick(&[now, now.plus_ms(CLOCK_TOLERANCE_MS)]);
         let mut draft = self.next_draft(held_at);
         let mut kind = MessageKind::Custom;
@@ -53,6 +54,7 @@ impl HostilePeer {
         let mut holder_delegation = *self.signer.delegation();
         let verdict = match self.pick(MAIL_DEFECTS) {
             MailDefect::WrongClass => {
+                // Only application messages can be mail, so use a kind of another class.
                 kind = MessageKind::plain(Class::Control);
                 MailVerdict::Rejected("not-mail")
             }
@@ -72,13 +74,15 @@ impl HostilePeer {
                 holder_delegation.signature.0[0] ^= 1;
                 MailVerdict::Rejected("holder-delegation")
             }
+            // This defect is applied below, once the mail is encoded.
             MailDefect::WrongLength => UNDECODABLE,
         };
         let holder = Signer::new(self.signer.key().clone(), holder_delegation);
         let mail =
             HeldMail::sign(self.sign_message(draft, kind), held_at, &holder, holder_network, self.crypto);
         let bytes = if verdict == UNDECODABLE {
-            self.truncate_or_pad(mail.encoded(), 0)
+            let min_bytes = 0;
+            self.truncate_or_pad(mail.encoded(), min_bytes)
         } else {
             mail.encoded().clone()
         };

@@ -94,10 +94,12 @@ async fn send(node: &Node, bugs: Bugs, stream: usize, incarnation: u32, count: u
     let signer = signer(origin as u64, incarnation.into());
     for number in 0..count {
         let one_sequence = NonZeroU64::MIN;
+        // Every stream leads to this same node, whose account is `NODE`.
         let reserved = node.streams.reserve(&signer, NODE.account(), class, one_sequence).await?;
         // The id is unique across incarnations.
         let id = (u128::from(incarnation) << 64) | u128::from(number);
         let payload = sign_payload(&signer, class, reserved.first, id, node.host.wall_now());
+        // A transaction is exposed once it is signed and about to leave its sender.
         report(&Line::Exposed {
             digest: payload.transaction.digest(),
             stream: format!("{}/{class}", signer.account()),
