@@ -44,10 +44,12 @@ impl FileStore {
     /// 4. Scan the records.
     /// 5. Create missing markers, and flush.
     ///
-    /// Before step 5, the newest records are rewritten. If the previous boot ended after a failed directory
-    /// flush, their entries are visible, but no later flush would make them durable. Each record stores the
-    /// last batch that was durable when it was written, so only the last successful batch and any failed
-    /// ones after it are in doubt.
+    /// Before step 5, the newest records are rewritten. The previous boot may have ended after a failed
+    /// directory flush. Their directory entries are then visible, but no later flush would make them durable.
+    ///
+    /// Each record names the last batch that was durable when it was written. This proves that all older
+    /// batches are durable, except the last successful one and any failed ones after it. Only the records of
+    /// those batches are rewritten.
     ///
     /// # Errors
     /// [`OpenError`]. The lock is not held after an error, and the next open starts from the beginning.
@@ -95,6 +97,7 @@ impl FileStore {
     /// Recovers the store. `listing` must have been read under the lock, so that the flush makes the listed
     /// files durable.
     async fn restore(&mut self, mut listing: Listing) -> Result<Scan, OpenError> {
+        // Each `bugs.has` branch in this file is an injected bug, which is off in production.
         if self.bugs.has(Bug::MarkBeforeFlushAtOpen) {
             self.mark_unmarked(&listing).await?;
             listing = Listing::read(&self.host, &self.root).await?;
@@ -143,7 +146,8 @@ impl FileStore {
             listing.markers.iter().copied().filter(|name| !listing.records.contains_key(name)).collect();
         let listed = listing.records.iter().map(|(name, entry)| (*name, Some(entry.kind)));
         let names_and_kinds: Vec<_> = listed.chain(unlisted.into_iter().map(|name| (name, None))).collect();
-        // Reads finish in any order. The map sorts their outcomes by name.
+        // `run_each` runs the reads concurrently, so they finish in any order. The map sorts their outcomes
+        // by name.
         let mut outcomes = BTreeMap::new();
         let mut restored = Restored::default();
         let jobs = names_and_kinds.iter().map(|(name, kind)| self.read(*name, *kind));
@@ -196,6 +200,7 @@ impl FileStore {
             }
             ReadOutcome::Absent => {
                 listing.records.remove(&name);
+                // A marker without its record shows that the record was lost.
                 let is_missing = listing.markers.contains(&name) && !self.bugs.has(Bug::LostRecordBeginsAnew);
                 if !is_missing {
                     return;
@@ -294,14 +299,15 @@ impl FileStore {
     }
 }
 
-/// Decodes the file of record `name`. Only a valid record can be misfiled; a damaged one is always
-/// undecodable.
+/// Decodes the file of record `name`. A record is *misfiled* if it is intact, but its storage key belongs to
+/// another file name. A damaged one is always reported as undecodable.
 fn classify(name: RecordName, bytes: &Bytes, bugs: Bugs) -> ReadOutcome {
     let is_filed_correctly = |key: &str| record_name(key) == name || bugs.has(Bug::MisfiledRecordServed);
     let (reason, storage_key) = match frame::decode(bytes) {
         Ok(frame) if is_filed_correctly(&frame.record.storage_key) => return ReadOutcome::Valid(frame),
         Ok(frame) => (BadReason::Misfiled, Some(frame.record.storage_key)),
         Err(error) => {
+            // The key is at the start of the file, and may be intact. Trust it only if it matches the name.
             let recovered_key = frame::prefix_key(bytes).filter(|key| record_name(key) == name);
             (BadReason::Undecodable(error), recovered_key.map(Arc::from))
         }

@@ -252,7 +252,7 @@ pub fn encode_receiver(
         out.extend_from_slice(&entry.digest);
         put_number(&mut out, entry.spent.0);
     }
-    // This is the encoding for events, which matches postcard's for an introducer.
+    // `encode` is meant for events, but for an introducer it writes the same bytes as postcard.
     introducer.encode(&mut out);
     put_number(&mut out, spent.0);
     out.into()

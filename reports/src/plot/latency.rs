@@ -9,8 +9,8 @@ use crate::format::round_duration;
 use groundhog_sim::latency::{LADDER, SAMPLES_ABOVE};
 use hdrhistogram::Histogram;
 
-/// The number of points for each halving of the distance to 100 %. Twice the resolution of the histogram
-/// files gives smooth lines.
+/// The number of points of a line for each halving of the distance to 100 %, such as from p50 to p75. It is
+/// twice the number in exported histogram files, so that the lines are smooth.
 const TICKS_PER_HALF_DISTANCE: u32 = 10;
 
 /// The horizontal axis reaches at least as far as this number of samples would, which is p99.
@@ -33,6 +33,7 @@ pub(crate) fn latency(title: &str, series: &[LatencySeries<'_>]) -> Plot {
     let min_ns = histograms().map(|histogram| histogram.min()).min().unwrap_or(1);
     let max_ns = histograms().map(|histogram| histogram.max()).max().unwrap_or(1);
     let samples = histograms().map(|histogram| histogram.len()).max().unwrap_or(0);
+    // The coordinate at which the horizontal axis ends.
     let until = log10(samples.max(MIN_AXIS_SAMPLES)) * AXIS_PADDING_FACTOR;
     let build_x_axis = move |max_ticks: usize| {
         // `LADDER` lists the percentiles that reports show, in ascending order.

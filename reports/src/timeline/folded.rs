@@ -37,7 +37,8 @@ pub(crate) struct Entry {
 pub(crate) struct Fold {
     /// The number of events, excluding details.
     pub events: u64,
-    /// The times of the first and the last event, if all of them resemble earlier rows.
+    /// Set if this is a *fold of repeats*, in which every event resembles an earlier row of the diagram. It
+    /// holds the times of the first and the last event.
     pub repeats: Option<TimeRange>,
     /// The events. A long run keeps only the most recent ones.
     pub entries: Vec<Entry>,
@@ -71,6 +72,7 @@ impl Timeline {
                 Part::Shown(entry) => entry.step.clone(),
                 Part::Hidden(fold @ Fold { repeats: Some(repeats), .. }) => Step {
                     at: repeats.first,
+                    // The summary spans the columns of all nodes.
                     place: Place::Across,
                     words: format!("... {}", fold.summary()),
                     down: Default::default(),
@@ -87,7 +89,7 @@ impl Timeline {
         Self { diagram, parts, messages }
     }
 
-    /// A timeline without the hidden events.
+    /// The timeline of a plain diagram. Its folds know only how many events they hide.
     pub(crate) fn from_diagram(diagram: &SequenceDiagram) -> Self {
         let gap = |events| Part::Hidden(Fold { events, ..Fold::default() });
         let mut parts = Vec::new();

@@ -60,6 +60,7 @@ fn payload(signer: &Signer, data: &[u8]) -> Option<Payload> {
 #[test]
 fn fuzz_signed_messages() {
     let signer = signer();
+    // A message is a byte for its kind, followed by any content.
     let message = [MessageKind::plain(Class::Application) as u8, 7];
     let original = payload(&signer, &message).unwrap();
     // The same transaction as a bare payload, as a link frame, as mail, and inside evidence of a fork.
@@ -67,6 +68,7 @@ fn fuzz_signed_messages() {
         original.encoded().clone(),
         SentReferences::new(REFERENCE_CAPACITY).frame(&original, MonotonicNs(0)),
         HeldMail::sign(original.clone(), NOW, &signer, NETWORK, CRYPTO).encoded().clone(),
+        // The first argument is the digest of the transaction that was accepted earlier.
         ForkEvidence::sign([4; 32], original.transaction.clone(), NOW, &signer, NETWORK, CRYPTO).encode(),
     ];
     check(&samples, |bytes| {
@@ -128,7 +130,10 @@ fn record_files() -> Vec<Bytes> {
     files
 }
 
-/// The checksum rejects every damaged file, so the values are also mutated without their frames.
+/// Only an unchanged record file decodes, and no input makes a decoder panic.
+///
+/// The checksum of a file rejects every mutation before the value inside is decoded. The bare values are
+/// therefore samples too.
 #[test]
 fn fuzz_store_records() {
     let files = record_files();
@@ -158,6 +163,7 @@ fn fuzz_store_names() {
     let files = record_files();
     let mut keys = files.iter().filter_map(|file| frame::prefix_key(file));
     let key = keys.find(|key| streams::record::parse_storage_key(key).is_some()).unwrap();
+    // This is the file name of a record. With the suffix `.p`, it names the marker of that record.
     let record_name = "ae515e0474d95205185eff6f197d2aa6175f591a";
     check_text(&[key, &Did([0xab; 20]).to_string(), record_name, &format!("{record_name}.p")], |text| {
         let key = streams::record::parse_storage_key(text);

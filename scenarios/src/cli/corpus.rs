@@ -1,7 +1,8 @@
 //! `groundhog corpus`: runs, lists and adds regression cases.
 //!
 //! A regression case is a plan that once failed. Its `shows` field names the invariant that it violated, and
-//! its `regression` field records when and why it was added.
+//! its `regression` field records when and why it was added. Each case runs under several *schedule seeds*,
+//! which decide the order in which tasks are polled.
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus::{self, Corpus, RegressionCase};
@@ -78,15 +79,19 @@ fn run(arguments: &Run) -> Result<Exit> {
         return Err(unknown_name_error_in("corpus list", "regression case", name, names()).into());
     }
     corpus.cases.retain(|case| arguments.names.is_empty() || arguments.names.contains(&case.name));
+    // The monitor stops the runs on a signal such as Ctrl-C. No other limit applies.
     let monitor = Monitor::listen(Limits::NONE)?;
+    // The failure that reports cases which did not run. `repeat` adds the command to run again.
     let skipped_failure =
         |case_count| corpus::skipped_failure(case_count, "interrupted before").repeat(current_command_line());
+    // If the runs ignore the request to stop, the process exits, and every case counts as skipped.
     let on_forced_exit =
         || print_failures(&[skipped_failure(corpus.cases.len() as u64)], /* json */ false);
     let run_settings = RunSettings::stopped_by(&monitor.stop);
-    let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &run_settings, || {});
+    let no_progress_report = || {};
+    let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &run_settings, no_progress_report);
     let mut results = monitor.enforce_limits(&on_forced_exit, check);
-    // The summary row: `passed` cases out `of` all.
+    // `totals.passed` counts the cases that passed, and `totals.of` counts all cases.
     let totals = results.part();
     let cases = format!("{} of {}", count(totals.passed), counted(totals.of, "regression case"));
     let verdict = totals.verdict.coloured(text::colour());
@@ -152,6 +157,7 @@ fn add(arguments: &Add) -> Result<Exit> {
     } else {
         "be violated with its injected bugs and hold without them"
     };
+    // `REGISTERED` is set if the command runs a third party's protections or an external program.
     let is_third_party_command = REGISTERED.get().is_some() && !external::is_active();
     let how_it_runs = if repository_folder.is_some_and(|folder| path.starts_with(folder)) {
         "automatically after the next build, or now with"

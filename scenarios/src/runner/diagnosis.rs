@@ -15,8 +15,10 @@ use std::path::Path;
 /// Labelled lines to add to a [`Failure`].
 pub type Details = Vec<(&'static str, String)>;
 
+/// The cause if a node did something twice without crashing in between.
 const NO_CRASH: &str = "the node did not crash between the two times, so no fsync would prevent this";
 
+/// The note if running the plan again gives no diagnosis.
 const UNREPEATABLE: &str = "the program's file operations or answers differ between two runs of one plan, so a seed may not \
     reproduce; the usual causes are background timers, the real clock and random data";
 
@@ -34,9 +36,10 @@ pub fn abort_failure(error: &RunError) -> Failure {
     if stderr.is_empty() { failure } else { failure.detail(Failure::STDERR, stderr.join("\n")) }
 }
 
-/// The sentences that state the cause of a violation. `general_cause` is the one derived without a diagnosis.
-/// The crashes in a diagnosis replace it, because it would repeat them in less detail. `record` supplies the
-/// clock faults.
+/// The sentences that state the cause of a violation.
+///
+/// `general_cause` is the cause as derived without a diagnosis. If the diagnosis describes crashes, they
+/// replace `general_cause`, which would repeat them in less detail. The clock faults in `record` follow them.
 pub fn cause(diagnosis: Option<&Diagnosis>, record: &FaultRecord, general_cause: Vec<String>) -> Vec<String> {
     let mut cause = match diagnosis {
         Some(diagnosis) if diagnosis.needs_no_crash => [vec![NO_CRASH.to_owned()], general_cause].concat(),

@@ -108,7 +108,8 @@ impl Explanation {
 
         let timeline = diagram.timeline(&outcome, TEXT_COLUMNS);
         let is_minimal_case = plan.shows.is_some();
-        // The diagram has no sentences for a long plan, but a minimal case is always described.
+        // `story` is the sequence diagram, and `planned` is its description of the plan. That is empty for a
+        // long plan, but a minimal case is always described.
         let mut sentences = timeline.story().planned.clone();
         if sentences.is_empty() && is_minimal_case {
             sentences = plan.sentences();
@@ -147,6 +148,7 @@ impl Explanation {
         }
         details.extend(failure.details);
         Failure {
+            // `saw` is the failure's description, and `story` is its sequence diagram.
             saw: self.description.clone(),
             details,
             story: Some(self.timeline.story().clone()),
@@ -245,6 +247,7 @@ fn unplanned_fault(event: &Event<'_>) -> Option<String> {
     match *event {
         Event::FrameDelivered { duplicate: true, .. } => Some("a link duplicated a frame".to_owned()),
         Event::FrameLost { cause: LossCause::LINK_LOSS, .. } => Some("a link lost a frame".to_owned()),
+        // No fault caused this crash, so an action of the plan has stopped the node.
         Event::Died { node, fault: None, .. } => Some(format!("{node} was stopped")),
         _ => None,
     }

@@ -19,7 +19,8 @@ pub fn create(parent: Option<&Path>) -> std::io::Result<TempDir> {
 pub fn remove(directory: TempDir) {
     let path = directory.path().to_owned();
     // Ignore errors here: closing the directory removes or reports any remaining file.
-    pool::run(REMOVERS, files_below(&path).into_iter(), |_, file| std::fs::remove_file(file), |_, _| ());
+    let files = files_below(&path).into_iter();
+    pool::run(REMOVERS, files, |_worker, file| std::fs::remove_file(file), |_file, _result| ());
     if let Err(error) = directory.close() {
         text::err(format_args!("warning: cannot remove {}: {error}\n", path.display()));
     }

@@ -25,8 +25,8 @@ pub struct Target {
     pub pristine: bool,
     /// Whether swarm testing is on: each seed sets each fault kind to off, light or heavy.
     pub swarm: bool,
-    /// If set, one seed in this many keeps the scenario's Ed25519 signatures, and the others use the keyed
-    /// hash.
+    /// If set, one seed in this many keeps the scenario's Ed25519 signatures. The others sign with a keyed
+    /// hash, which is a faster stand-in.
     pub ed25519_one_in: Option<NonZeroU64>,
 }
 
@@ -189,6 +189,7 @@ pub fn read_plan(name: &str) -> Result<Plan, String> {
 /// Resolves a catalogue name, `all` or a file path, and applies `settings`. Only `all` gives several targets.
 pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     let scenarios = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name);
+    // A sizing question is a shipped scenario with a `[question]` section. `all` leaves these out.
     let sizing_questions = questions().iter().filter(|entry| entry.name == name);
     let mut targets = Vec::new();
     for entry in scenarios.chain(sizing_questions) {

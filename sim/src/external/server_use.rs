@@ -3,6 +3,9 @@
 //! It finds the causes that need no crash of the server: a race, or a replica that accepted without a reply.
 //! For the other cases, it gives [`diagnosis`](super::diagnosis) the server's file operations for each
 //! acceptance.
+//!
+//! A *request* is what the simulator asks of a replica, such as to decide one packet or to `open` at a boot.
+//! A *call* is what the replica sends to the server while it handles a request.
 
 use super::event::{ProgramEvent, Step};
 use super::losses::RequestWork;
@@ -74,6 +77,7 @@ impl ServerUse {
                 self.caller = Some(from);
                 self.requests.entry(from).or_default().first_call_at.get_or_insert(line.at);
             }
+            // The server has finished a call. Its file operations belong to the request of the last caller.
             Some((node, Step::Answered(work))) if Some(node) == self.server => {
                 let request = self.requests.entry(self.caller?).or_default();
                 request.work = Arc::new(request.work.followed_by(&work));
@@ -98,7 +102,7 @@ impl ServerUse {
             (_, Some(NodeEvent::Acted { message, node, .. })) => {
                 return Some(self.accept(node, message, line.at));
             }
-            // A request also ends with a refusal, or with the answer to `open`.
+            // A request also ends with a refusal. The `open` request ends when the node is ready.
             (Event::Ready { node, .. }, _) | (_, Some(NodeEvent::Refused { node, .. })) => {
                 _ = self.requests.remove(&node)
             }

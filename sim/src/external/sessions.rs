@@ -1,5 +1,5 @@
-//! The state of each node that outlasts its boots. Every run has its own thread, so the state is
-//! thread-local.
+//! The state that outlasts the boots of each node that runs an external program. Every run has its own
+//! thread, so the state is thread-local.
 
 use super::ExternalProgram;
 use super::clock::ClockReading;
@@ -65,6 +65,7 @@ impl Session {
         Ok(())
     }
 
+    /// The lines of the process's standard error. Empty while the node is down.
     pub fn stderr(&mut self) -> Vec<String> {
         self.process.as_mut().map(Process::stderr).unwrap_or_default()
     }

@@ -60,6 +60,7 @@ mod tests {
         let text = plan.to_json();
         assert_eq!(Plan::from_json(&text).expect("the output parses"), plan);
         let lines_with = |word: &str| text.lines().filter(|line| line.contains(word)).count();
+        // Every action of this plan is a `send`, and every node has a `cores` field.
         assert_eq!(lines_with("\"send\""), plan.actions.len());
         assert_eq!(lines_with("\"cores\""), plan.nodes.len());
         assert!(text.contains("\n  \"faults\": [],\n"), "{text}");

@@ -76,9 +76,13 @@ pub(super) enum HorizonStart {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum NewPackets {
+    /// It must accept the packet.
     Accept,
+    /// After a boot it may *challenge* the packet: ask the sender to retry with a token.
     Challenge,
+    /// It may refuse the packet.
     MayRefuse,
+    /// It may challenge the packet at any time.
     AlwaysChallenge,
 }
 
@@ -87,6 +91,7 @@ pub(super) enum NewPackets {
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Guarantee {
     pub scope: Scope,
+    /// How long replays must be refused. 0 means forever.
     pub horizon_ms: u64,
     pub horizon_from: HorizonStart,
     pub new_packets: NewPackets,
@@ -121,6 +126,7 @@ impl Guarantee {
         });
         if guarantee != Self::default() {
             draft.check_dependencies(DEPENDENCIES);
+            // `own` is the protection's part of the plan, which is stored as JSON.
             draft.own = Entry::of(&PlanFields { guarantee, ..PlanFields::default() });
         }
         guarantee
@@ -171,5 +177,6 @@ pub(super) fn section_for(invariants: &[About], other_sections: &[Section]) -> S
         keys.extend([&GUARANTEE.new_packets, &GUARANTEE.max_refused_percent]);
     }
     keys.retain(|key| !other_sections.iter().any(|section| has_key(section, key)));
+    // A section refers to its keys by a static slice.
     Section { keys: keys.leak(), ..Keys::SECTION }
 }

@@ -121,6 +121,7 @@ impl World {
     pub(super) fn abandon_disk_call(&mut self, key: SlotKey) {
         match self.disk_calls.meta_if_waiting(key) {
             Some(call) => call.abandoned = true,
+            // It has already ended, and nobody will read its result.
             None => drop(self.disk_calls.free(key)),
         }
     }
@@ -135,6 +136,7 @@ impl World {
         if self.crash_at_phase(key, planned_crash, Phase::Partly) {
             return;
         }
+        // Execute the operation, and record what it read and what its fault did.
         let answer = self.execute_recorded(key);
         let meta = self.disk_calls.meta(key).expect("the slot is open");
         let DiskCallMeta { life, number, abandoned, .. } = *meta;
@@ -195,10 +197,11 @@ impl World {
                 meta.effect.fault = Some(fault.into());
             }
             if self.node(node).clock.is_paused() {
+                // A paused machine gets the result when it resumes.
                 self.timeline.schedule(self.now(), QueueEntry::Disk(key));
             } else {
-                // Complete it immediately, so that at quiescence the failure comes before the end of the
-                // fault.
+                // Complete it immediately instead of scheduling it. Otherwise, at quiescence, the operation
+                // would fail after all faults have ended.
                 self.complete_disk_call(key);
             }
         }
@@ -233,7 +236,9 @@ mod tests {
     #[test]
     fn a_file_takes_as_long_to_read_as_to_write() {
         // Any plan will do: only its disk profile is used.
-        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
+        let nodes = 9;
+        let messages_per_stream = 1;
+        let mut plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
         plan.profile.disk_latency.jitter_per_mille = 0;
         let path = DiskPath::new(DATA_DIRECTORY).join("file");
         let mut disk = new_disk(&plan, &path);

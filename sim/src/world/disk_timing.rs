@@ -27,7 +27,7 @@ const TRANSFER_UNIT_BYTES: u64 = 4096;
 pub(super) struct DiskQueues {
     flushes: Queue,
     others: Queue,
-    /// The time that the name changes since the last directory flush add to the next one.
+    /// The extra time that the next directory flush takes. Each creation, rename or removal adds to it.
     unflushed_names_ns: u64,
 }
 
@@ -133,6 +133,7 @@ impl World {
             latency_ns = 1;
         }
         let completes_at = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
+        // Record the busy time of the disk for the metrics.
         self.capacity.use_disk(node, self.timeline.now()..completes_at);
         for key in group {
             let call = self.disk_calls.meta(*key).expect("the slot is open");
@@ -163,6 +164,7 @@ impl DiskCallMeta {
 
     /// The service time, without faults or queueing.
     pub(super) fn latency_ns(&self, plan: &Plan, disk: &Disk) -> u64 {
+        // The machine profile has the basic latencies. The plan's optional disk model refines them.
         let latency = &plan.profile.disk_latency;
         let default_model = DiskModel::default();
         let model = plan.disk_model().unwrap_or(&default_model);
@@ -175,6 +177,7 @@ impl DiskCallMeta {
             (DiskOperation::Flush, _) => latency.flush_ns,
             (DiskOperation::FlushDirectory, _) => latency.flush_directory_ns,
             (DiskOperation::Create, _) if model.create_ns > 0 => model.create_ns,
+            // This rename replaces an existing file.
             (_, Request::Basic(DiskRequest::Rename { to, .. }))
                 if model.replace_ns > 0 && disk.inode_at(to).is_some() =>
             {
@@ -196,6 +199,7 @@ impl DiskCallMeta {
         // jitter.
         if let Some(percentiles) = percentiles.filter(|percentiles| percentiles.highest_ns().is_some()) {
             let quantile = random.between(0, QUANTILES);
+            // `fixed_ns` is the minimum of the distribution.
             return transfer_ns + percentiles.latency_ns(fixed_ns, quantile);
         }
         let base_ns = fixed_ns + transfer_ns;

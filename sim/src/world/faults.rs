@@ -79,6 +79,7 @@ pub struct ActiveFaults {
     pub(super) is_active: Vec<bool>,
     /// Faults that have begun but have had no effect yet, such as a disk fault that no operation has matched.
     pub(super) without_effect: SortedSet<FaultId>,
+    /// The crashes that wait for a point which is counted from a time.
     pub(super) crashes: WaitingCrashes,
 }
 
@@ -154,6 +155,7 @@ impl World {
                 _ => self.begin_fault(index),
             }
         }
+        // A crash in `WaitingCrashes` can be due at this operation too.
         crash.or(self.faults.crashes.at_operation(call))
     }
 
@@ -185,6 +187,7 @@ impl World {
                 DiskFault::Stuck { .. } => {
                     call.effect.held_by_fault = call.effect.held_by_fault.or(Some(active.index))
                 }
+                // This leaves the operation alone, and writes cached changes to the medium below.
                 DiskFault::WriteBack => writes_back = true,
                 // An operation gets at most one error.
                 _ if call.effect.fault.is_some() => continue,
@@ -211,6 +214,7 @@ impl World {
             let seed = self.plan.seed;
             self.disks[node.index()]
                 .write_back(&mut |choice| survives(seed, Purpose::DiskWriteBack, node, life, choice));
+            // A crash sweep caches the states of the disk, which has just changed.
             self.invalidate_probe_cache();
         }
         for index in used_up {
@@ -229,6 +233,7 @@ impl World {
         if let Some(crash) = self.faults.crashes.at_step(node, step, touches) {
             due.push(crash);
         }
+        // Let a crash sweep list this step as a crash point.
         self.probe_step(node, life, step, &due);
         let mut crashes_by_node = SortedMap::new();
         for index in due {
@@ -245,7 +250,7 @@ impl World {
         }
     }
 
-    /// Starts the faults that wait for this poll.
+    /// Starts the faults that wait for this poll, and gives the incarnation the next poll that triggers one.
     pub(super) fn begin_faults_at_poll(&mut self, node: NodeId, life: Life, poll: u64) {
         for index in self.faults.count_arrival((node, life, TriggerPoint::Poll(poll)), any_table) {
             self.begin_fault(index);
@@ -315,6 +320,7 @@ impl World {
         let plan = Arc::clone(&self.plan);
         let fault = &plan.faults[index];
         match &fault.kind {
+            // A crash is active until its node boots again. No boot needs to end it now.
             FaultKind::Crash { node, .. } => self.node(*node).fault_ended_by_boot = None,
             FaultKind::Disk { node, fault: disk_fault, .. } => {
                 self.faults.disks[node.index()].retain(|active| active.index != index);
@@ -343,8 +349,8 @@ impl World {
         self.clock_changed(node, change);
     }
 
-    /// Records a clock change, schedules any correction, reschedules sleeps, and releases the held entries of
-    /// a machine that is no longer paused.
+    /// Records a clock change, schedules any correction and reschedules sleeps. If the machine is no longer
+    /// paused, the queue entries that became due during its pause are scheduled now.
     pub(super) fn clock_changed(&mut self, node: NodeId, change: ClockChange) {
         self.clock_changes += 1;
         let state = &mut self.nodes[node.index()];
@@ -379,6 +385,7 @@ impl World {
             self.end_fault(index);
         }
         assert!(self.network.is_healed(), "no fault is active after quiescence");
+        // Open the connections that faults have prevented.
         self.connect_ready();
         for node in cannot_open {
             if self.is_up(node) {
@@ -409,6 +416,7 @@ impl World {
     /// Ends the faults of a node's clock, processor and disk, and boots it if it is down.
     fn heal_node(&mut self, node: NodeId) {
         self.change_clock(node, Clock::quiesce);
+        // Work on a slowed processor now finishes sooner, so its timers are scheduled again.
         let mut earlier_completions = self.nodes[node.index()].processor.heal_all(self.timeline.now());
         earlier_completions.sort_unstable();
         for (at, timer) in earlier_completions {

@@ -7,6 +7,10 @@
 //!
 //! A batch writes and flushes a temporary file per record, renames each into place and flushes the directory.
 //! Its error has `landed` set if a rename may have happened.
+//!
+//! `machine.fail` makes the next such operation on a matching path fail. `on_disk` returns the value in a
+//! key's file and the batch that wrote it. A `KeyUndo` restores the `previous` value of a key, and `undo_log`
+//! lists those that were applied.
 
 use super::*;
 
@@ -82,6 +86,7 @@ async fn uncertain_records_are_rewritten_before_a_result_depends_on_them() {
     assert_eq!(node.read_key(KEY_A).await, Ok(Some(10)));
     assert_eq!(node.on_disk(KEY_A), Some((10, BatchNumber(3))));
     let events = node.machine.take_commit_events();
+    // Each record of a batch is listed with the length of its value, or with `None` if it is removed.
     let rewritten = vec![(name_of_key(KEY_A), Some(VALUE_BYTES)), (name_of_key(KEY_B), None)];
     let transition_count = 1;
     assert!(
@@ -92,6 +97,7 @@ async fn uncertain_records_are_rewritten_before_a_result_depends_on_them() {
         }),
         "{events:?}"
     );
+    // The read is transition 3, because three `set` calls came before it.
     let released = RecordedCommitEvent::Released {
         transition: TransitionNumber(3),
         dependencies: vec![(name_of_key(KEY_A), BatchNumber(3))],
@@ -133,6 +139,7 @@ async fn a_crash_fails_all_waiters_and_refuses_new_transitions() {
     run_until_idle().await;
     let gathering = node.set(KEY_B, 20);
     node.machine.crash();
+    // `Unscheduled` means that the machine no longer runs tasks.
     assert_eq!(in_flight.await, Err(CommitError::Unscheduled));
     assert_eq!(gathering.await, Err(CommitError::Unscheduled));
     let values_before = node.values();
@@ -164,6 +171,7 @@ async fn a_transition_that_panics_is_never_written() {
         });
     }));
     assert!(panicked.is_err());
+    // The panic may have left the state half changed, so every later transition is refused.
     assert_eq!(node.commit.transact(|_, _| ()).map(|_| ()), Err(Unscheduled));
     run_until_idle().await;
     assert_eq!(node.on_disk(KEY_A), None);
@@ -192,6 +200,7 @@ async fn pending_transitions_are_written_after_the_last_handle_is_dropped() {
     let machine = Arc::clone(&node.machine);
     let ticket = node.set(KEY_A, 10);
     drop(node);
+    // The result of `set` is the batch that wrote the key.
     assert_eq!(ticket.await, Ok(BatchNumber(1)));
     run_until_idle().await;
     let restarted = Node::boot(&machine, Bugs::NONE).await;

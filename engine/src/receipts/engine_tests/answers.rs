@@ -3,6 +3,10 @@
 //! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
 //! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
 //! `(time in ms, kind, attempt number)`.
+//!
+//! The receiver reports `Answered` when it writes a receipt, and the sender reports `Acknowledged` when one
+//! arrives in time. An `Opening` and a `Reply` are *introductions*, which establish who the sender is. A
+//! `Bound` sender is authenticated, and a `Claimed` one is not.
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted, Recorded};
@@ -46,6 +50,7 @@ async fn a_copy_is_answered_again_and_not_handled_again() {
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
     let deliver_attempt =
         |attempt| bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), attempt)).unwrap();
+    // A copy repeats the attempt number. It gets a second receipt, but no second handler.
     assert_eq!([1, 1].map(deliver_attempt), [Received::Recorded, Received::Duplicate]);
     world.advance_ms(1_000).await;
     assert_eq!((world.count(Answered), world.count(HandlerStarted)), (2, 1));
@@ -58,6 +63,7 @@ async fn a_message_that_is_sent_again_is_handled_again_even_while_it_is_being_ha
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
     let deliver_attempt =
         |attempt| bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), attempt)).unwrap();
+    // A new attempt number is not a duplicate. Both handlers start, and neither ends within a second.
     assert_eq!([1, 2].map(deliver_attempt), [Received::Recorded; 2]);
     world.advance_ms(1_000).await;
     assert_eq!((world.count(HandlerStarted), world.count(HandlerEnded)), (2, 0));
@@ -90,7 +96,7 @@ async fn one_sender_can_exhaust_the_shared_introduction_limit() {
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
     world.add_device(Did([3; 20]), ReceiptsConfig::DEFAULT, instant_handler);
     let attacker = Sender::Claimed(Did([3; 20]));
-    // 40 openings per second, against a limit of 8.
+    // The flood sends 40 openings per second. Bob accepts 8 introductions per second from all senders.
     let flood = async {
         for attempt in 0.. {
             let _ = bob.take_frame(attacker, &frame(message(Kind::Opening, 9), attempt));
@@ -98,7 +104,7 @@ async fn one_sender_can_exhaust_the_shared_introduction_limit() {
         }
     };
     let honest = alice.send(BOB, message(Kind::Reply, 1), NO_JITTER);
-    // Exhaust the burst of 32, so that the first attempt is dropped too.
+    // The limit allows a burst of 32. Exhaust it, so that Alice's first attempt is dropped too.
     for _ in 0..33 {
         let _ = bob.take_frame(attacker, &frame(message(Kind::Opening, 8), FIRST_ATTEMPT));
     }
@@ -127,7 +133,8 @@ async fn malformed_frames_and_unexpected_receipts_are_dropped() {
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_receipt_is_counted_and_the_message_is_handled() {
-    // A stalled write is given up after one window, which is 10 s for an introduction.
+    // The handler starts when the write of the receipt ends. A stalled write is given up after the time that
+    // a sender waits for a receipt, which is 10 s for an introduction.
     for (wire, handler_start_ms) in [(Wire::Fails, 0), (Wire::Stalls, 10_000)] {
         let world = World::new();
         let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);

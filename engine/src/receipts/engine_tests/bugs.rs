@@ -4,6 +4,10 @@
 //! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
 //! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
 //! `(time in ms, kind, attempt number)`.
+//!
+//! The receiver reports `Answered` when it writes a receipt, and the sender reports `Acknowledged` when one
+//! arrives in time. A `Reply` is an *introduction*, so its sender need only be `Claimed`. An `Ordinary`
+//! message needs a `Bound` (authenticated) sender.
 
 use super::*;
 use crate::bugs::{Bug, Bugs};
@@ -48,6 +52,7 @@ async fn a_receipt_after_the_handler_makes_slowness_look_like_loss() {
     assert_eq!((buggy.world.count(HandlerEnded), buggy.world.count(Acknowledged)), (3, 0));
     let timed_out: Vec<u64> =
         buggy.world.events(&[ReceiptKind::TimedOut]).iter().map(|(at_ms, ..)| *at_ms).collect();
+    // Each window lasts 10 s, and the two retries are delayed by 2 s and 5 s.
     assert_eq!(timed_out, [10_000, 22_000, 37_000]);
 
     let correct = slow_pair(correct_config);
@@ -61,6 +66,7 @@ async fn a_receipt_before_the_record_lets_a_copy_in_between_be_handled() {
     let mut handled = Vec::new();
     for config in configs_with_and_without(Bug::ReceiptBeforeRecord) {
         let pair = new_pair(config, instant_handler);
+        // Two copies of one attempt arrive before any task has run.
         for _ in 0..2 {
             let _ =
                 pair.bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT));
@@ -131,6 +137,8 @@ async fn wait_for_fourth_attempt(world: &World) {
 async fn a_second_receipt_for_a_deferred_message_is_dropped() {
     let mut dropped = Vec::new();
     for config in configs_with_and_without(Bug::DeferredSendsReceipt) {
+        // The handler's first run defers the message. With the bug, that causes a second receipt, which Alice
+        // drops because she no longer waits for one.
         let outcome = |run| if run == 1 { Handled::NotYet } else { Handled::Done };
         let pair = new_pair(config, move |_, run| std::future::ready(outcome(run)));
         assert_eq!(send(&pair, Kind::Ordinary).await, Ok(Delivery::Acknowledged { attempt: 1 }));
@@ -167,6 +175,7 @@ async fn an_introduction_that_needs_trust_is_never_answered() {
 #[tokio::test(start_paused = true)]
 async fn sent_reported_as_proven_acknowledges_a_lost_message() {
     let mut deliveries = Vec::new();
+    // Alice cannot read receipts, so a correct engine reports only `Sent`.
     for config in configs_with_and_without(Bug::SentReportedAsProven) {
         let pair = new_pair(ReceiptsConfig { reads_receipts: false, ..config }, instant_handler);
         pair.world.set_wire_policy(|_| Wire::Loses);
@@ -184,5 +193,6 @@ async fn give_up_not_counted_hides_an_abandoned_message() {
         pair.world.advance_ms(1_000).await;
         counted.push((pair.bob.counters().given_up, pair.world.count(ReceiptKind::GaveUp)));
     }
+    // Each pair holds the counter and the number of events.
     assert_eq!(counted, [(0, 0), (1, 1)]);
 }

@@ -2,7 +2,8 @@
 //!
 //! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
 //! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
-//! `(time in ms, kind, attempt number)`.
+//! `(time in ms, kind, attempt number)`. `Answered` is the event of writing a receipt. The second argument of
+//! a handler, `run`, counts the handler runs of its device from 1.
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted};
@@ -57,12 +58,14 @@ async fn a_failed_or_panicking_handler_is_counted_and_sends_nothing() {
     };
     let (world, bob) = deliver_two_messages(1, panics_then_fails).await;
     assert_eq!(bob.counters(), Counters { handlers_failed: 2, ..Counters::default() });
+    // Each message got its one receipt on arrival. The failures added none.
     assert_eq!((world.count(HandlerEnded), world.count(Answered)), (2, 2));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_full_backlog_drops_messages_until_a_handler_ends() {
     let world = World::new();
+    // This world has no device for Alice, so the receipts are discarded.
     world.set_wire_policy(|_| Wire::Loses);
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
     let max_backlog = 1;
@@ -74,6 +77,7 @@ async fn a_full_backlog_drops_messages_until_a_handler_ends() {
         )
     };
     assert_eq!([receive(1), receive(2)], [Ok(Received::Recorded), Err(NotTaken::Busy)]);
+    // The first handler ends after 20 s, which frees the backlog. The dropped message got no receipt.
     world.advance_ms(20_001).await;
     assert_eq!(world.count(ReceiptKind::Answered), 1);
     assert_eq!(receive(2), Ok(Received::Recorded));

@@ -101,6 +101,7 @@ async fn a_link_local_transaction_uses_only_its_link_window_and_is_never_written
 async fn relayed_copies_other_namespaces_and_other_classes_keep_the_durable_window() {
     let mut node = start_node(fixtures::config(Bugs::NONE)).await;
     let alice = signer_of(ALICE);
+    // Bob relays Alice's transaction. The second argument is an arbitrary seed for his signing key.
     let relay_peer = signer(BOB, DELEGATEE + 2);
     let payload = namespace_sender().payload(EPOCH, PAYLOAD_CONTENT);
     let relay = connect(&node, &relay_peer);
@@ -131,7 +132,8 @@ async fn a_namespace_acts_once_on_a_payload_that_the_engine_dispatches_many_time
         let data = bytes::Bytes::copy_from_slice(&payload);
         acted += u32::from(result.is_ok() && namespace.act(alice.account(), &data).is_ok());
     };
-    // Five dispatches: each of two connections passes both copies, and the durable window passes one once.
+    // Two transactions carry the same payload. Each of two connections has a new window and admits both,
+    // which makes four dispatches. The durable window admits `first_copy` in the first round only: the fifth.
     for _ in 0..2 {
         let connection = connect(&node, &alice);
         let first_copy = with_data(&alice, 1, &payload);
@@ -157,6 +159,7 @@ async fn a_delegated_limit_applies_only_on_the_origins_link_and_only_to_the_mess
     let node = start_node(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
     let alice = signer_of(ALICE);
     let bob = signer_of(BOB);
+    // Carol relays Bob's transactions.
     let relay_peer = signer(CAROL, DELEGATEE + 4);
     let mut sender = namespace_sender();
     let direct = connect(&node, &alice);
@@ -199,7 +202,7 @@ async fn a_refusal_leaves_a_links_window_as_it_was() {
     let second = with_data(&alice, 2, &sender.payload(EPOCH, PAYLOAD_CONTENT));
     assert_eq!(outcome_id(admit_on(&node, &connection, first).await), "first");
     assert_eq!(outcome_id(admit_on(&node, &connection, second.clone()).await), "byte-rate-exhausted");
-    // One second refills the quota. The retry is not a replay, so the refusal did not enter the window.
+    // One second refills the quota. If the refusal had entered the window, the retry would be a replay.
     node.machine.set_monotonic(crate::units::MonotonicNs(1_000_000_000));
     assert_eq!(outcome_id(admit_on(&node, &connection, second).await), "advance");
 }
@@ -221,6 +224,7 @@ async fn a_failed_batch_undoes_link_local_admissions_that_waited_for_it() {
     let mut waiting =
         vec![node.admit(transaction_from(ALICE, 50)), admit_on(&node, &connection, messages[1].clone())];
     run_until_idle().await;
+    // That batch is now being written, so this admission arrives behind it.
     waiting.push(admit_on(&node, &connection, messages[2].clone()));
     node.unblock_commits();
     for admitting in waiting {
@@ -242,7 +246,7 @@ async fn a_stream_with_a_bad_record_is_refused_on_its_link_too() {
     let alice = signer_of(ALICE);
     assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "first");
     run_until_idle().await;
-    // Damage the only record, which is Alice's.
+    // Damage the only record, which is Alice's. The length of the name tells a record from other files.
     for name in
         node.machine.file_names(&store_root()).into_iter().filter(|name| name.len() == RECORD_NAME_LENGTH)
     {
@@ -256,6 +260,7 @@ async fn a_stream_with_a_bad_record_is_refused_on_its_link_too() {
         "stream-unavailable"
     );
     assert!(!connection.link().has_window());
+    // Other streams are not affected.
     let bob = signer_of(BOB);
     let connection = connect(&node, &bob);
     assert_eq!(outcome_id(admit_on(&node, &connection, with_data(&bob, 1, &payload)).await), "first");

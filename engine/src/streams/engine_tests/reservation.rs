@@ -31,6 +31,7 @@ async fn a_sender_writes_once_for_64_sequences_and_resumes_after_its_lease() {
 async fn a_reservation_inside_a_durable_lease_returns_at_once_when_nothing_is_pending() {
     let node = TestNode::start().await;
     assert!(node.reserve(1).now_or_never().is_none(), "the first one writes");
+    // The dropped reservation took sequence 0. This one waits until the lease is durable.
     assert_eq!(node.reserve_range(1).await, 1..=1);
     let at_once = node.reserve(1).now_or_never().expect("returned at once").unwrap();
     assert_eq!(at_once.first, Sequence(2));
@@ -59,6 +60,7 @@ async fn a_reservation_inside_a_lease_that_is_not_durable_waits_and_depends_on_i
         .collect();
     assert_eq!(dependencies.len(), 2);
     assert_eq!(dependencies[0], dependencies[1]);
+    // A dependency is one pair of a record and a batch.
     assert_eq!(dependencies[0].len(), 1, "the lease's record and the batch that wrote it");
 }
 
@@ -67,6 +69,7 @@ async fn a_reservation_that_would_wrap_fails_closed_and_writes_nothing() {
     let mut node = TestNode::start().await;
     assert_eq!(node.reserve_range(u64::MAX).await, 0..=u64::MAX - 1);
     assert_eq!(node.reserve_range(1).await, u64::MAX..=u64::MAX);
+    // Every sequence is now used. Discard the logs so far, so that they show only what the refusals do.
     node.take_disk_log();
     node.take_commit_events();
     for count in [1, 2, u64::MAX] {
@@ -116,6 +119,7 @@ async fn a_full_sender_table_refuses_new_streams_but_serves_existing_ones() {
 #[tokio::test]
 async fn a_new_delegatee_continues_the_same_sequence() {
     let node = TestNode::start().await;
+    // A delegatee is the key through which an account signs. `DELEGATEE` is the seed of one such key.
     let reserve =
         async |delegatee, class| node.reserve_as(&signer(ALICE, delegatee), class, 1).await.unwrap().first.0;
     let new_delegatee = DELEGATEE + 1;

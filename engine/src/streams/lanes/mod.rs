@@ -20,8 +20,8 @@ use lane::Lane;
 use smallvec::SmallVec;
 
 /// The maximum number of transfers in flight per lane. A transfer is in flight from when its first frame is
-/// handed to the channel until the receiver's transport has all of it. This is less than the 32 slots of the
-/// replay window.
+/// handed to the channel until the receiver's transport has all of it. The limit is below the 32 sequences of
+/// the replay window, so that reordering cannot make a transaction stale.
 pub const LANE_WINDOW: u64 = 8;
 
 /// The widest window of [`Outbound::with_window`]. Its receive credit equals the replay window.

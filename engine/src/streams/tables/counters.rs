@@ -80,7 +80,7 @@ impl RefusedByLimit {
     }
 }
 
-/// The use of each limit of the receiver table, including staged streams.
+/// The use of each limit of the receiver table, including streams whose first record is not durable yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TableUse {
     /// Streams in the table, bad records not counted.
@@ -109,6 +109,7 @@ impl Tables {
         if stream_changes == 0 && previous_custody_len == self.custody.len() {
             return None;
         }
+        // `charges` counts the streams that are charged to each introducer.
         let charges = &self.charges;
         Some(TableUse {
             streams: count(self.receivers.len()),

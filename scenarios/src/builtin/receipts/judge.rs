@@ -47,6 +47,7 @@ pub enum Line {
 impl Judge for Receipts {
     type Line = Line;
     type Config = ReceiptsConfig;
+    /// The field of a log record that identifies the sender.
     const ORIGIN: &'static str = "from";
 
     fn open(machine: &Arc<MemoryMachine>, _name: &str, config: &ReceiptsConfig) -> Opening<Self> {
@@ -73,6 +74,7 @@ impl Judge for Receipts {
             // A tick has no verdict of its own, so the first retry or timeout becomes its answer.
             Line::Tick {} => timer_events.next().unwrap_or_else(Answer::done),
         };
+        // `also` holds the retries and timeouts that are reported beside the answer.
         Answer { also: timer_events.collect(), ..answer }.into_ready()
     }
 }
@@ -80,6 +82,7 @@ impl Judge for Receipts {
 impl Receipts {
     /// Delivers a frame from the authenticated sender `from`.
     fn receive(&self, from: Did, frame: &Frame) -> Answer {
+        // No limit applies to the messages that wait for their receipt or handler.
         let max_backlog = usize::MAX;
         match self.receipts.receive_within(max_backlog, Sender::Bound(from), &frame.encode()) {
             Ok(Received::Recorded) => Answer::new("recorded"),
@@ -92,7 +95,7 @@ impl Receipts {
         }
     }
 
-    /// Sends a reply, the kind of message that waits for a receipt.
+    /// Sends `text` as a `Kind::Reply`, because the sender of that kind waits for a receipt.
     fn send(&mut self, to: &str, text: String) -> Answer {
         let to = Did(id_from_name(to));
         let message = message_named(Kind::Reply, text.clone());
@@ -104,6 +107,7 @@ impl Receipts {
             let Err(error) = result else { return Answer::new("sent") };
             let refused = Answer::refused(error.id());
             return match error {
+                // The table of sends that wait for a receipt is full.
                 SendError::NoPlace(NoPlace::WaitsFull { limit }) => refused.with("limit", limit),
                 _ => refused,
             };

@@ -1,5 +1,7 @@
 //! Implements `groundhog judge --field NAME=PATH`, which reads a field of a log record from another name or
 //! from inside an object or array.
+//!
+//! Names are compared with `keywords::is_same`, which ignores letter case and separators.
 
 use super::keywords;
 use serde_json::Value;
@@ -57,7 +59,8 @@ pub fn check(mappings: &[Mapping], fields: &[&'static str]) -> Result<(), String
     Ok(())
 }
 
-/// Whether a column or key called `name` holds one of the two fields that every record has.
+/// Whether a column or key called `name` holds one of the two fields that every record has: its action `do`
+/// or its time `at_ms`. It may have that name itself, or be mapped to it.
 pub fn is_required(mappings: &[Mapping], name: &str) -> bool {
     ["do", "at_ms"].into_iter().any(|field| {
         let is_source = |mapping: &Mapping| {
@@ -67,8 +70,10 @@ pub fn is_required(mappings: &[Mapping], name: &str) -> bool {
     })
 }
 
-/// Replaces each mapped field whose path the record has, and returns those mappings. The top-level field that
-/// a path starts with is removed, so that it is not reported as an extra field.
+/// Sets each mapped field of the record `pairs` to the value at its path. Returns the mappings that were
+/// applied, which are those whose path exists in the record.
+///
+/// The top-level field that a path starts with is removed, so that it is not reported as an extra field.
 pub fn apply<'m>(mappings: &'m [Mapping], pairs: &mut Pairs<'_>) -> Vec<&'m Mapping> {
     // All paths are resolved first, so that two fields can swap their names or share a source.
     let mut resolved = Vec::new();
@@ -123,7 +128,8 @@ fn descend<'v>(value: &'v Value, path: Option<&str>) -> Option<&'v Value> {
     }
 }
 
-/// Appends the path of every value inside the field `name`.
+/// Appends the path of every value inside the field `name`, for an error message. The path of a parent is cut
+/// to 80 characters.
 pub fn list_paths(name: &str, value: &Value, paths: &mut Vec<String>) {
     match value {
         Value::Object(fields) if !fields.is_empty() => {

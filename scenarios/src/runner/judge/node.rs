@@ -21,6 +21,7 @@ pub struct JudgedNode<J: Judge> {
     /// `None` before the first record, and between a crash and the restart.
     engine: Option<J>,
     config: J::Config,
+    /// The name of the node, which a `config` record can set.
     name: String,
     /// The wall-clock time of the latest action.
     at_ms: Option<u64>,
@@ -59,6 +60,7 @@ impl<J: Judge> JudgedNode<J> {
                 self.name = name;
                 None
             }
+            // `crash` is the function that simulates the process crash or the power failure.
             Action::Restart(crash) => {
                 self.engine = None;
                 crash(&self.machine);
@@ -66,7 +68,8 @@ impl<J: Judge> JudgedNode<J> {
             }
             Action::Protection(engine_action) => Some(engine_action),
         };
-        // Open now, not on the next action, because waits that begin at startup depend on the time.
+        // Open the engine now, not at its next action. A wait that begins at startup, such as a quarantine,
+        // must start at this time.
         if self.engine.is_none() {
             self.engine = Some(self.open()?);
         }

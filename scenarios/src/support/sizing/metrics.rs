@@ -23,9 +23,10 @@ const RANK_SCALE: u64 = 100_000;
 /// Figures with such an id carry bookkeeping, not measurements.
 const RESERVED_PREFIX: &str = "groundhog-";
 
-/// To count as overload, the lowest backlog must rise by at least this much in each quarter of the measured
-/// time: a number of messages, and a fraction.
+/// To count as overload, the lowest backlog of each quarter of the measured time must exceed that of the
+/// previous quarter by at least this number of messages.
 const MIN_BACKLOG_RISE: f64 = 2.0;
+/// The rise must also be at least this fraction of the lowest backlog in the second quarter.
 const MIN_BACKLOG_RISE_SHARE: f64 = 0.05;
 
 /// One measured number.
@@ -48,7 +49,8 @@ pub enum Metric {
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
     by_name: BTreeMap<String, Metric>,
-    /// The ids of the metrics that hold a count for each name. Names with a count of zero are omitted.
+    /// The ids of the figures that hold a count for each name, such as `losses`. A name whose count is zero
+    /// has no metric.
     counters: BTreeSet<&'static str>,
     /// Messages per run, including the warm-up.
     pub messages: f64,
@@ -128,6 +130,7 @@ impl Metrics {
         let seeds = totals.seeds.max(1) as f64;
         // A protection reports the measured time only if it provides an `Instrument`. Otherwise, use the
         // totals of the whole run, in which offered messages are `intended` and delivered ones `dispatched`.
+        // An instrument reports the length of the measured time as `window-us`.
         let is_instrumented =
             matches!(shape(THROUGHPUT), Some(Shape::Counts(counts)) if counts.contains_key("window-us"));
         let offered = if is_instrumented { counted(THROUGHPUT, "offered") } else { totals.intended };
@@ -157,7 +160,7 @@ impl Metrics {
                 _ if id.starts_with(RESERVED_PREFIX) => {}
                 // These only echo the configuration.
                 _ if total.figure.unit == SETTING => {}
-                // These cover the measured time. They have no latencies for undelivered messages to affect.
+                // These cover the measured time. They hold no latencies, so 0 is passed as `undelivered`.
                 REFUSED_MESSAGES | BACKLOG => metrics.add_figure(id, &total.figure.shape, measured, 0),
                 _ => {
                     let undelivered = totals.intended.saturating_sub(totals.dispatched);
@@ -385,6 +388,8 @@ mod tests {
 
     #[test]
     fn a_protection_without_an_instrument_meets_no_requirement_by_default() {
+        // 4 of 10 messages are undelivered. A requirement on a metric that only an instrument measures must
+        // be an error, rather than hold because the metric counts as 0.
         let metrics = Metrics::of(&Totals { seeds: 1, intended: 10, dispatched: 6, ..Totals::new("direct") });
         let check =
             |text| crate::support::sizing::requirement::Requirement::parse(text)?.resolve(&[&metrics]);

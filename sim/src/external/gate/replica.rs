@@ -1,6 +1,10 @@
 //! A replica's side of the gate. While the replica waits for the server or for a timer, the rest of the
 //! simulation runs.
 //!
+//! The *gate* stands between the replicas and their shared server, and carries their traffic in simulated
+//! time. A *request* is what the simulator asks of the replica's program, such as to decide a packet. A
+//! *call* is what the program sends to the server.
+//!
 //! The gate listens on the replica's `{port}`. The replica runs in *turns*, each until all of its threads are
 //! blocked ([`TurnEnd::Asleep`]). After each turn, its file operations are applied to the simulated disk, and
 //! what it has written to its sockets is sent as calls. A *delivery*, which is a reply or the news of a
@@ -51,12 +55,13 @@ struct Client {
 struct CurrentRequest {
     /// The message of the packet to decide.
     message: Option<MessageId>,
-    /// Whether its calls skip their latency.
+    /// Whether its calls skip their latency. They do during a boot, if the plan specifies instant boots.
     is_instant: bool,
 }
 
 /// The real sockets between one boot of a replica and the gate.
 pub struct Replica {
+    /// The simulated node that runs this replica.
     peer: Peer,
     port: Port,
     /// `None` during an outage, so that the kernel refuses connections.
@@ -109,6 +114,7 @@ impl Replica {
             self.prepare_turn(boot)?;
             self.deliver(boot, delivery);
             match self.take_turn(boot).await? {
+                // No request is in progress, so the program has nothing to answer.
                 TurnEnd::Answered(line) => return Err(extra_output(&line).into()),
                 TurnEnd::Exited(status) => return Err(Stop::Exited(status)),
                 TurnEnd::TimedOut => {
@@ -188,8 +194,9 @@ impl Replica {
         let step = blocked.next_step();
         let waits_for_server = self.unanswered_call().is_some();
         boot.with_process(|process| {
-            // Only the pause counts towards the timeout. Once the wait exceeds the timeout, the pause is no
-            // longer shortened, so that a program that sleeps forever is stopped soon.
+            // `pause` waits in real time, and only real time counts towards the timeout. The pause is
+            // shortened for a sleeping program, but only until the simulated wait exceeds the timeout. A
+            // program that sleeps forever is therefore stopped soon.
             let is_sleeping = !waits_for_server && blocked.total < process.timeout && process.has_sleeper();
             process.pause(if is_sleeping { step / SLEEP_SPEED_UP } else { step });
             Ok(())
@@ -257,6 +264,7 @@ impl Replica {
         loop {
             let turn = boot.with_process(Process::take_turn)?;
             let is_answered = matches!(turn.end, TurnEnd::Answered(_));
+            // Apply the turn's file operations to the simulated disk.
             boot.mirror.apply(&turn.batch, is_answered).await?;
             let connection_attempts = boot.with_process(|process| Ok(process.take_connection_attempts()))?;
             if connection_attempts > 0 && self.listener.is_none() {

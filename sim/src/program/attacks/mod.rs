@@ -31,11 +31,12 @@ pub(crate) enum Attack {
     ReplayAccepted(ReplaySelection),
     /// Precedes the node's next packet to `to` with a forgery whose number is higher by `ahead`.
     Forge { to: NodeId, ahead: u64 },
-    /// Makes the node retry the next message that `to` accepts from it.
+    /// Makes the node retry the next message that `to` accepts from it, `after_us` later.
     Retry { to: NodeId, after_us: u64 },
-    /// Sends up to `count` messages with the numbers around each power of two.
+    /// Sends up to `count` messages, `every_us` apart. The sender's counter skips ahead, so that their packet
+    /// numbers lie around each power of two.
     NumberGaps { to: NodeId, count: u32, every_us: u64 },
-    /// Hands `target` a copy of the node's next packet to `to` when it arrives there.
+    /// Hands `target` a copy of the node's next packet to `to`, at the instant when `to` gets the original.
     Race { to: NodeId, target: NodeId },
 }
 

@@ -40,7 +40,8 @@ pub(in crate::program) fn copy_if_armed(world: &mut World, to: NodeId, original:
         copy: REPLAYED,
         what: COPY_ARRIVES,
     });
-    // No frame carries the copy, so like a network duplicate it is not counted as lost in a crash.
+    // The copy has no frame of its own. Marking it as a duplicate keeps a crash of the target from counting
+    // the original frame as lost. To the target, it appears to come from `to`.
     let copy = Packet {
         duplicate: true,
         copy: REPLAYED,

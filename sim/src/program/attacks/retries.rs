@@ -65,7 +65,8 @@ impl Retries {
 }
 
 /// Whether a packet's sender waits for its result, and may try again. Nobody waits for a network duplicate or
-/// an attacker's replay, whose copy number exceeds [`MAX_RETRIES`].
+/// for an attacker's replay. The comparison with [`MAX_RETRIES`] excludes replays too, because their copy
+/// number is `u32::MAX`.
 fn can_retry(transport: &Transport, packet: &Packet) -> bool {
     transport.abilities[packet.sent.sender.index()].retries && !packet.duplicate && packet.copy < MAX_RETRIES
 }
@@ -96,6 +97,7 @@ pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, ver
     let message = packet.sent.message;
     let seed = world.plan.seed;
     let retries = &mut world.protection_state_mut::<Transport>().retries;
+    // A stored reply counts only if it answers this packet, and not another copy of the message.
     let has_reply = retries.replies.get(&message.id).is_some_and(|reply| reply.frame == packet.frame);
     let after_us = if verdict == Verdict::Accepted
         && let Some(after_us) = retries.take_armed(sender, message.to)
@@ -109,10 +111,12 @@ pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, ver
         return;
     };
     let copy = packet.copy + 1;
+    // The retry starts afresh: it echoes no challenge `token`, and is not asked to skip packet numbers.
     let retry = Message { copy, first_copy: copy, token: None, skip_to: None, is_repeat: true, ..message };
     let timer = retries.next_timer;
     retries.next_timer += 1;
     retries.scheduled.insert(timer, ScheduledRetry { sender, sender_boot: packet.from_life, message: retry });
+    // The world calls `timer_fired` at that time.
     world.due_at(world.now().plus_ns(after_us.saturating_mul(1_000)), Some(sender), timer);
 }
 

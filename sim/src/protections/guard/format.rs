@@ -18,7 +18,8 @@ const CONTINUATION_BIT: u8 = 0x80;
 const VALUE_BITS: u32 = 7;
 
 /// The storage keys under which a peer can have records, starting with the canonical one. They spell the
-/// peer's name with none, half and all of its 40 hexadecimal digits in upper case.
+/// peer's name with none, half and all of its 40 hexadecimal digits in upper case. Spellings that turn out
+/// equal are listed once.
 pub(super) fn storage_keys(peer: Did) -> Vec<Arc<str>> {
     let mut keys = Vec::from([0, 20, 40].map(|upper_case_digits| spelled_key(peer, upper_case_digits)));
     keys.dedup();
@@ -45,8 +46,8 @@ pub(super) const fn regime_tag(regime: Regime) -> u64 {
     }
 }
 
-/// Decodes a value, which is a series of LEB128 integers: `[version, regime, highest]` for a peer, and
-/// `[version, end]` for a lease.
+/// Decodes a value, which is a series of LEB128 integers. A peer's record holds its version, its regime and
+/// the highest accepted sequence. A lease holds its version and its last sequence.
 pub(super) fn decode(value: &[u8]) -> Vec<u64> {
     value.split_inclusive(|byte| *byte < CONTINUATION_BIT).map(decode_integer).collect()
 }

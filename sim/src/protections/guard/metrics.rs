@@ -55,6 +55,7 @@ impl GuardInstrument {
                 let is_written = staged.is_some();
                 self.leases.reserve((node, ()), first.0..=last.0, is_written, metrics);
             }
+            // A verdict that needs a write may create the first record of its peer.
             GuardEvent::Judged { from, staged: Some(batch), .. } => {
                 let record = *self.record_names.entry(from).or_insert_with(|| record_name(&peer_key(&from)));
                 if peers.insert(record) {
@@ -72,9 +73,11 @@ impl GuardInstrument {
 impl Instrument for GuardInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
         let engine = self.limits.engine_limits();
+        // Each gauge is declared with the limit that applies to each node.
         metrics.declare(PEERS, engine.max_peers as u64);
         metrics.declare(LEASE, self.limits.lease_length.get());
         metrics.measure_store(MEMORY_PER_PEER_BYTES);
+        // The report names each of these limits that differs from its default.
         metrics.limit(&LIMITS.max_peers, engine.max_peers as u64);
         metrics.limit(&LIMITS.max_dormant_peers, self.limits.max_dormant_peers as u64);
         metrics.limit(&LIMITS.max_age_ms, engine.max_age_ms);
@@ -94,12 +97,14 @@ impl Instrument for GuardInstrument {
                 self.staged.entry(node).or_default().retain(|peer| peer.batch != batch);
             }
             Event::Commit { node, event: CommitEvent::BatchFailed { .. }, .. } => {
+                // The batch behind the failed one is undone too, so every staged peer is dropped.
                 for StagedPeer { record, .. } in self.staged.remove(&node).unwrap_or_default() {
                     self.peers.entry(node).or_default().remove(&record);
                 }
             }
             _ => {}
         }
+        // `reported` gives the event as a `GuardEvent`, if the guard's engine reported it.
         if let Some((node, report)) = event.reported() {
             self.on_report(node, report, metrics);
         }

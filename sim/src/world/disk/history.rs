@@ -62,7 +62,7 @@ pub(super) struct History {
     damage: SortedMap<u64, Vec<FileDamage>>,
     /// Paths whose file a fault has removed, and that the program has not durably used again.
     pub missing_paths: SortedMap<DiskPath, Effect>,
-    /// By the number of the operation that made the change.
+    /// The false promises, keyed by the number of the operation that made the pending change.
     pub false_promises: SortedMap<u64, FalsePromise>,
 }
 
@@ -261,6 +261,7 @@ impl Disk {
             self.history.missing_paths.keys().filter(is_inside).filter(|path| self.inode_at(path).is_none());
         let removed = removed.flat_map(|path| self.visible_damage(path));
         let present = self.names_in(directory).flat_map(|(path, inode)| self.damage_of(inode, path));
+        // If the version that a fault destroyed is `Absent`, the fault has undone the removal of a file.
         let brought_back = present.filter(|effect| effect.lost == FileVersion::Absent);
         removed.chain(brought_back).collect()
     }
@@ -288,8 +289,8 @@ impl Disk {
         effects
     }
 
-    /// A pending change of the path, of its content or of a directory above it that the program takes to be
-    /// durable.
+    /// Finds a pending change that the program takes to be durable. It can be a change of the name `path`, of
+    /// the content of its file, or of a directory above it.
     fn find_false_promise(&self, path: &DiskPath, entry: EntryId) -> Option<(FileChange, FalsePromise)> {
         if self.history.false_promises.is_empty() {
             return None;

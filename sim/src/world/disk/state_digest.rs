@@ -33,13 +33,14 @@ pub(super) struct Scope {
     pub(super) read: SortedSet<EntryId>,
     /// `read`, plus the unread entries that still matter.
     pub(super) relevant: SortedSet<EntryId>,
-    /// Directories in which a name that is read is certain to survive. In the others, it matters whether any
-    /// name survives.
+    /// The directories in which a name that is read is certain to survive a power failure. Any other
+    /// directory may end up empty, so its unread names matter too.
     pub(super) dirs_with_read_names: SortedSet<InodeId>,
 }
 
 impl Scope {
     pub(super) fn new(disk: &Disk, is_unread: IsDeletedUnread<'_>) -> Self {
+        // The empty path is the root directory.
         let is_read = |path: &DiskPath| path.as_str().is_empty() || !is_unread(path);
         let mut read = SortedSet::new();
         let mut unread_entries = Vec::new();
@@ -178,6 +179,7 @@ impl Disk {
     pub fn state(&self, is_unread: IsDeletedUnread<'_>) -> State {
         let scope = Scope::new(self, is_unread);
         let mut state = State::default();
+        // Unlike the set in `Scope`, these two describe only the names that are visible now.
         let mut dirs_with_read_names = SortedSet::new();
         let mut dirs_with_unread_names = SortedSet::new();
         for (path, id) in &self.name_index {
@@ -207,6 +209,7 @@ impl Disk {
 
     /// Whether executing this operation now could affect the next boot.
     pub(super) fn affects_next_boot(&self, is_unread: IsDeletedUnread<'_>, request: &Request) -> bool {
+        // Only basic requests are analysed. Any other request counts if it changes the disk at all.
         let Request::Basic(request) = request else { return request.changes_the_disk() };
         let scope = Scope::new(self, is_unread);
         let is_relevant = |path: &DiskPath| match self.entry_id(path.as_str()) {
@@ -358,11 +361,12 @@ impl<'a> PendingEncoder<'a> {
 
     fn encode_content_change(&mut self, change: &ContentChange) {
         let size = change.size_part().and_then(Part::size);
-        // 0 is no size, 1 a plain size and 2 a truncation. A size of zero is always a truncation, so it needs
-        // no marker.
+        // `size_kind` is 0 if the change sets no file size, 2 if it truncates the file to a length above
+        // zero, and otherwise 1. Only a truncation can set the size to zero, so 1 is unambiguous for that.
         let is_partial_truncation = change.truncation().is_some_and(|length| length > 0);
         let size_kind = if is_partial_truncation { 2 } else { u8::from(size.is_some()) };
         self.bytes.extend([u8::from(change.flush_failed), size_kind]);
+        // `garbage` is set if a torn append can leave garbage in the file.
         if self.disk.garbage.is_some() {
             // The old length determines where the garbage of a torn append starts.
             self.encode_number(change.old_length as u64);

@@ -31,8 +31,9 @@ use reads::Reads;
 #[derive(Debug)]
 struct LoggedEffect {
     effect: Effect,
-    /// The last incarnation for which it is reported: the one in which it happened, or a later one in which
-    /// another fault replaced the file that it had damaged.
+    /// A query for the effects since a boot returns this effect if that boot is no later than this one.
+    /// Normally this is the boot in which the effect happened. It is raised if another fault replaces the
+    /// damaged file in a later boot.
     last_relevant_boot: Life,
 }
 
@@ -91,6 +92,7 @@ impl World {
     /// The node's latest incarnation that has booted.
     fn latest_boot(&self, node: NodeId) -> Life {
         let state = &self.nodes[node.index()];
+        // While a node is down, `life` is already the number of its next boot.
         if state.status == Status::Down { Life(state.life.0.saturating_sub(1)) } else { state.life }
     }
 
@@ -136,6 +138,7 @@ impl World {
         fault: Option<FaultId>,
         edit: impl FnOnce(&mut Disk) -> T,
     ) -> T {
+        // A crash sweep caches the states of the disk, which is about to change.
         self.invalidate_probe_cache();
         self.with_effects(node, self.effect_origin(node, fault), |disk| disk.record_tampering(edit))
     }
@@ -143,8 +146,8 @@ impl World {
     /// Gives a node that is down a copy of another node's durable data, including its damage.
     pub fn copy_durable_data(&mut self, from: NodeId, to: NodeId) {
         *self.disk_mut(to) = self.disk(from).clone();
-        // The copy inherits the causes too, because an invalid value outlives the file that a fault wrote it
-        // to.
+        // The copy inherits the logged effects too. An invalid value that a fault wrote can still be in the
+        // data, even if the file that first held it has been replaced.
         let inherited: Vec<Effect> =
             self.nodes[from.index()].fault_record.effects(Life(0)).cloned().collect();
         for effect in inherited {

@@ -41,11 +41,12 @@ impl GuardRecord {
     }
 
     /// Whether `image`, one possible content of this record, keeps the sequence from being issued or accepted
-    /// again. `None` if a guard that writes `record_version` cannot use it.
+    /// again. `None` if a guard that writes records in the format `record_version` cannot use the image.
     pub fn covers(&self, image: &RecordImage, sequence: u64, record_version: u32) -> Option<bool> {
         match image {
             RecordImage::Absent => Some(false),
             RecordImage::Torn => None,
+            // `decode` gives the integer fields of the value.
             RecordImage::Whole { value, .. } if self.peer.is_none() => lease_covers(&decode(value), sequence),
             RecordImage::Whole { value, .. } => peer_record_covers(&decode(value), sequence, record_version),
         }
@@ -56,7 +57,8 @@ impl GuardRecord {
         view.effects_on(self.node, FileId::Record(self.name), since)
     }
 
-    /// Whether a fault has destroyed a version that protected the sequence, and left none that does.
+    /// Whether a fault has destroyed a content of this record that protected the sequence, and left none that
+    /// does.
     pub fn has_lost(&self, view: &dyn View, since: Life, sequence: u64, record_version: u32) -> bool {
         // An unusable record protects too: it blocks the peer, or keeps the node from sending.
         let protects = |image: &RecordImage| self.covers(image, sequence, record_version) != Some(false);
@@ -70,7 +72,8 @@ impl GuardRecord {
         self.effects(view, since).iter().chain(&on_marker).any(|effect| effect.cause.is_unavoidable())
     }
 
-    /// The record as the subject of a violation, with the effects of faults on it from `since` on.
+    /// The record as the subject of a violation. The report lists the effects of faults on the record and its
+    /// related files from `since` on, and the node's latest crash in that time.
     pub fn subject(&self, view: &dyn View, since: SimTime) -> ViolationSubject {
         let recent = |mut effects: Vec<Effect>| {
             effects.retain(|effect| effect.at >= since);
@@ -103,6 +106,7 @@ fn lease_covers(fields: &[u64], sequence: u64) -> Option<bool> {
 fn peer_record_covers(fields: &[u64], sequence: u64, record_version: u32) -> Option<bool> {
     let &[version, regime, highest] = fields else { return None };
     let migrating = regime_tag(Regime::Migrates);
+    // `migrating` is the highest tag that a regime has.
     let is_known_regime = regime <= migrating;
     if version != u64::from(record_version) || !is_known_regime {
         return None;

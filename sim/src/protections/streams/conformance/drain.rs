@@ -28,7 +28,7 @@ enum Attempt {
 /// One mail of a pass.
 pub struct DrainedMail {
     pub bytes: Bytes,
-    /// Whether it was waiting for the application when the pass began.
+    /// Whether it was already admitted, and waiting for the application to take it, when the pass began.
     awaits_application: bool,
     attempt: Attempt,
     pub is_deleted: bool,
@@ -72,8 +72,9 @@ pub fn check_pass<'a>(
     let mut has_ended = false;
     for mail in mails {
         let is_attempted = mail.attempt != Attempt::None;
-        // Until the pass ends, it may skip only mail that awaits the application, or whose hold time may be
-        // ahead of the node's clock.
+        // Until the pass ends, it may skip a mail for two reasons only. Either the mail awaits the
+        // application, or its hold time (when its holder stored it) may be ahead of the node's clock.
+        // `compare` takes a subject, the actual value and the expected one, and reports any difference.
         if has_ended {
             auditor.compare("an attempt to deliver mail after custody was full", is_attempted, false);
         } else if !mail.awaits_application

@@ -190,7 +190,8 @@ invariants! {
          and a result names the records that it depends on.";
     restore::Restore, Mechanism, "streams/restore",
         "When a store is opened, each bad record is reported once, in order of name. The reason for an invalid value is the true one.";
-    // The other quota bugs produce self-consistent reports, so this invariant does not detect them.
+    // This invariant reads the engine's own reports. With the other quota bugs those reports agree with each
+    // other, so only `streams/origin-rate` detects them.
     quota::Quota, Mechanism, "streams/quota",
         "Quotas work as exact token buckets: a refused message uses nothing, a failed batch gives back what it used, and the clock \
          never goes back.",
@@ -264,6 +265,8 @@ mod tests {
     #[test]
     fn outcome_invariants_read_nothing_that_an_engine_reports() {
         for entry in INVARIANTS.iter().filter(|entry| entry.about.kind == InvariantKind::Outcome) {
+            // `reads` is the set of event kinds that the checker receives. The engine reports the commit
+            // kinds and the engine kinds, so the set must contain none of them.
             let reads = (entry.build)().reads();
             let commit = CommitKind::ALL.iter().map(|kind| *kind as u8);
             let engine = EngineKind::ALL.iter().map(|kind| *kind as u8);

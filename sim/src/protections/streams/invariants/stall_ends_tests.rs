@@ -1,6 +1,8 @@
 //! Tests of `streams/stall-ends`.
 //!
 //! Each test fills the receiver's custody, whose limit is 64 mails, and then admits or refuses one more mail.
+//! A *stall* is the time in which full custody refuses mail. The fake `Ledger` passes scripted events to the
+//! invariant, and its `finish` returns the violations.
 
 use super::*;
 use crate::invariants::EffectCause;
@@ -12,17 +14,20 @@ use crate::protections::streams::model::lifespan::spent;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::WallMs;
 
+/// A `Passage` is the way by which a transaction reaches admission. Mail comes from the relay inbox.
 const INBOX: Passage = Passage::FROM_INBOX;
 
 /// The sequence of the mail that arrives last, which is above all those in custody.
 const EXTRA_SEQUENCE: u8 = 200;
 
+/// A mail from `SENDER` to `RECEIVER`.
 fn mail(sequence: u8, expires_ms: u64) -> Transaction {
     let mut mail = with_sequence(sequence);
     mail.expires = WallMs(expires_ms);
     mail
 }
 
+/// Records that `mail` arrives when the receiver's clock shows `clock_ms`, and that admission gives `answer`.
 fn deliver(ledger: &mut Ledger, clock_ms: u64, mail: &Transaction, answer: Answer) {
     ledger.arrived_at(RECEIVER, WallMs(clock_ms), mail, INBOX);
     ledger.answered(RECEIVER, mail, INBOX, answer);
@@ -55,7 +60,8 @@ fn violations(custody: Custody, answer: Answer) -> usize {
             ledger.mail_step(&mail(2, 2_000), step);
         }
     }
-    deliver(&mut ledger, custody.clock_ms, &mail(EXTRA_SEQUENCE, 9_000_000_000), answer);
+    let far_future_ms = 9_000_000_000;
+    deliver(&mut ledger, custody.clock_ms, &mail(EXTRA_SEQUENCE, far_future_ms), answer);
     ledger.finish().len()
 }
 
@@ -65,6 +71,7 @@ fn a_refusal_needs_64_deliveries_that_may_be_in_custody() {
     assert_eq!(violations(FULL, refusal), 0);
     assert_eq!(violations(ONE_FREE, refusal), 1);
     assert_eq!(violations(ONE_TAKEN, refusal), 1, "one of them was taken");
+    // A refusal for another reason does not concern this invariant.
     assert_eq!(violations(FULL, Answer::Refused("message-rate-exhausted")), 0);
 }
 
@@ -78,6 +85,7 @@ fn a_65th_mail_may_not_enter_custody() {
 
 #[test]
 fn a_stall_ends_when_the_earliest_mail_is_spent() {
+    // This is the first mail in custody. Once the clock is past its spent time, its entry is free.
     let spent_ms = spent(&mail(1, 1_000)).0;
     let before_spent = Custody { clock_ms: spent_ms, ..FULL };
     let after_spent = Custody { clock_ms: spent_ms + 1, ..FULL };
@@ -91,8 +99,9 @@ fn a_stall_ends_when_the_earliest_mail_is_spent() {
 fn a_lost_record_ends_a_stall_at_the_next_boot() {
     let refusal = Answer::Refused(CUSTODY_FULL);
     let admission = Answer::Verdict(VerdictKind::First);
-    // A fault replaces the record of `origin`. `expected` has the violations if the next mail is refused, and
-    // if it is admitted.
+    // A fault replaces the record of `origin`. All mail in custody is from `SENDER`, so only the loss of that
+    // record frees custody, and only once a restart has read the store. `expected` is the number of
+    // violations if the next mail is refused, and the number if it is admitted.
     for (origin, replacement, restarts, expected) in [
         (SENDER, Image::Absent, true, (1, 0)),
         (SENDER, Image::Torn, true, (1, 0)),
@@ -101,6 +110,7 @@ fn a_lost_record_ends_a_stall_at_the_next_boot() {
     ] {
         let violations_with = |answer| {
             let mut ledger = Ledger::checking(StallEnds::ID, Ledger::plan());
+            // A new ledger has recorded no boot, so this is the first time that the receiver opens its store.
             ledger.restarted(RECEIVER);
             for sequence in 1..=64 {
                 let advance = Answer::Verdict(VerdictKind::Advance);

@@ -1,7 +1,8 @@
 //! Measures group commits and the size of each store.
 //!
 //! A node's store is sampled once in each time slice in which one of its batches becomes durable, at each of
-//! its crashes, and at the end of the run.
+//! its crashes, and at the end of the run. The time slices are the equal intervals into which a run is
+//! divided for charts.
 
 use super::*;
 use std::collections::BTreeMap;
@@ -43,8 +44,10 @@ impl Commits {
 }
 
 impl Monitor for Commits {
+    // The kinds of event that it receives, grouped by their source.
     reads!(World { Died } Engine { Transition } Commit { BatchClosed BatchDurable });
 
+    /// Returns `true`, which asks for the events of this run.
     fn begin(&mut self, plan: &Plan) -> bool {
         self.slices = Slices::for_plan(plan);
         true
@@ -59,13 +62,14 @@ impl Monitor for Commits {
                     *self.batches_by_size.entry(records).or_default() += 1;
                     self.sample_unfinished_batches(node, now);
                 }
-                // A change was added to the gathering batch, which may be new.
+                // A call has added a change to the gathering batch, and may have started that batch.
                 Report::Own(EngineEvent::Transition { staged: Some(_), .. }) => {
                     self.sample_unfinished_batches(node, now);
                 }
                 Report::Commit(CommitEvent::BatchDurable { .. }) => {
                     // `entry` returns the element of the vector for the current time slice.
                     *self.slices.entry(&mut self.durable_batches, now.at) += 1;
+                    // `now.batches.records` lists the records of the batch that has become durable.
                     *self.slices.entry(&mut self.durable_records, now.at) +=
                         now.batches.records(node).len() as u64;
                     let slice = Some(self.slices.index(now.at));

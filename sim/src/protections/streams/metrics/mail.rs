@@ -37,6 +37,8 @@ impl Mail {
 }
 
 impl Monitor for Mail {
+    // It receives two kinds of observed event: a step in the handling of a mail, and the result of an
+    // admission.
     reads!(Seen { Mail Answered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
@@ -46,13 +48,16 @@ impl Monitor for Mail {
                     MailStep::Held { .. } => "held",
                     MailStep::HoldRefused { .. } => "not held",
                     MailStep::Gone { why } => why.id(),
+                    // This is not an outcome yet. A take ends with `Taken` or `NotTaken`.
                     MailStep::Taking => return,
                     MailStep::Taken => "taken",
                     MailStep::NotTaken { .. } => "not taken",
+                    // This step is recorded only at the end of a run, for mail that a carrier still holds.
                     MailStep::Stored => "undelivered at the end",
                 };
                 *self.counts.entry(outcome).or_default() += 1;
             }
+            // `passage` is the way by which the transaction arrived. Only mail comes from the relay inbox.
             Event::Seen(Observed::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
                 match answer {
                     Answer::Refused(CUSTODY_FULL) => {

@@ -43,6 +43,7 @@ impl OwnFault {
             OwnFault::StallHandler { node, class } => {
                 let sentence_start = format!("the {class} handler of {node} is stalled");
                 FaultDescription {
+                    // `whom` names what is affected, which by default is only the node.
                     whom: format!("{node} {class}"),
                     ..FaultDescription::lasting("stalled-handler", *node, sentence_start)
                 }
@@ -76,6 +77,8 @@ impl From<OwnFault> for FaultKind {
     }
 }
 
+// A key is declared as `name = default, range`. The suffix `=> "kind" x 3` names its kind of fault in swarm
+// testing, which may switch that kind off or multiply it by 3.
 section! {
     /// Faults of handlers and processors.
     HANDLERS Handlers handlers {

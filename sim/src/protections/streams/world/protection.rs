@@ -1,5 +1,8 @@
 //! Implements [`Protection`] for streams: the callbacks through which the simulator generates a plan, sets up
 //! a run and drives it. Most of them only forward to [`StreamsWorld`].
+//!
+//! Two types are named `Plan` here. `plan::Plan` is the general plan, which holds a protection's own parts as
+//! JSON. The unqualified `Plan` is the typed plan of streams, which `Plan::of` parses from it.
 
 use super::node;
 use super::prelude::*;
@@ -26,7 +29,7 @@ use crate::world::recently_accepted::RecentlyAccepted;
 use futures_util::future::BoxFuture;
 
 /// Events that expose a node's state to others, which the node must honour after a crash. Crash sweeps use
-/// them. Each prefix is the event's source, and `Seen` is the simulator's observation of a node.
+/// them. The part before `::` is the event's source. `Seen` marks what the simulator observes of a node.
 const EXPOSING_EVENTS: EventMask = kinds![
     Seen::ReserveAnswered,
     Seen::Exposed,
@@ -51,7 +54,8 @@ impl Protection for Streams {
         &VOCABULARY
     }
 
-    /// Adapts the scenario for one seed. A *quiet* seed keeps only the load and the stalls of `[scenes]`.
+    /// Adapts the scenario for one seed. A *quiet* seed keeps the load, but its only faults are the stalled
+    /// classes and channels that the scenario section `[scenes]` specifies.
     fn scenario(&self, scenario: &Scenario, seed: u64) -> Scenario {
         overtaking::scenario_for_seed(scenario, seed)
     }
@@ -92,6 +96,7 @@ impl Protection for Streams {
         let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
         let description = own.read::<OwnFault>().expect("the plan was checked").describe(&until);
         match Rewrite::read(&fault.kind) {
+            // The fault's options make it replace the value of `record`, which needs another description.
             Ok(Some((rewrite, record))) => rewrite.describe(record, description),
             _ => description,
         }
@@ -109,9 +114,11 @@ impl Protection for Streams {
     }
 
     fn set_up(&self, plan: &Arc<plan::Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
+        // This keeps the packets that an attacker replays after a crash.
         let accepted = RecentlyAccepted::new(plan);
         let plan = Arc::new(Plan::of(plan)?);
         let bugs = VOCABULARY.bugs(&plan.bugs).map_err(|what| PlanError::wrong("plan", what))?;
+        // The audit collects the differences between components of the engine and their reference models.
         let audit = Audit::new(selection);
         // Compare the engine's defaults with the documented ones. No node is involved, so node 0 reports.
         defaults::check(&audit.auditor(Component::Defaults, NodeId(0)));
@@ -119,7 +126,8 @@ impl Protection for Streams {
         let owners = plan.accounts();
         let node_ids = plan.nodes.iter().map(|node| node.id);
         let accounts = state.nodes.iter().map(|node| node.identity.did);
-        // A second runtime shares an account, which is named after the original node.
+        // A *second runtime* is a node that uses another node's account. `owners.of` gives that other node.
+        // Reports name each account after its original node.
         let original_nodes = node_ids.zip(accounts).filter(|(node, _)| owners.of(*node) == *node);
         let names = Names::new(original_nodes);
         // The consumers of the run's events: the invariants, and the naming and filtering of timelines.
@@ -191,6 +199,7 @@ impl Protection for Streams {
     /// so that the order of the events is deterministic.
     fn died(&self, world: &mut World, node: NodeId) {
         let mut world = StreamsWorld(world);
+        // `volatile` is the simulator's state for the node that does not survive a crash.
         let volatile = std::mem::take(world.volatile(node));
         let mut unreleased_frames = Vec::from_iter(volatile.unreleased_frames);
         unreleased_frames.sort_unstable();
@@ -280,10 +289,12 @@ impl Protection for Streams {
         StreamsWorld(world).frame_lost(sent, given_up_at);
     }
 
+    /// Makes the members of the ring refresh their views of it.
     fn reachability_changed(&self, world: &mut World) {
         StreamsWorld(world).streams_mut().ring_changes += 1;
     }
 
+    /// Starts a streams-specific fault. Returns whether the world should end it when its time is up.
     fn begin_fault(&self, world: &mut World, index: usize) -> bool {
         StreamsWorld(world).begin_own_fault(index)
     }
@@ -292,7 +303,8 @@ impl Protection for Streams {
         StreamsWorld(world).end_own_fault(index);
     }
 
-    /// Called at the end of the run.
+    /// Called at the end of the run. Records the mail that is still stored, and checks that no reference
+    /// table leaks and that no node is stuck with work.
     fn over(&self, world: &mut World) {
         let mut world = StreamsWorld(world);
         world.record_stored_mail();

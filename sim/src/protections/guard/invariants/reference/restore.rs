@@ -56,6 +56,7 @@ pub(super) struct Startup {
 fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> RestoredPeer {
     // Indexed by `format::regime_tag`: unproven, durable, migrating.
     let mut highest_by_regime = [None; 3];
+    // Whether a record is unusable, so that the peer's highest sequence is unknown.
     let mut is_history_lost = false;
     let mut is_unsupported = false;
     for record in records {
@@ -64,9 +65,11 @@ fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> 
             [stored_version, regime, sequence] if stored_version == version => {
                 match highest_by_regime.get_mut(regime as usize) {
                     Some(highest) => *highest = Some(sequence).max(*highest),
+                    // No regime has this tag.
                     None => is_unsupported = true,
                 }
             }
+            // The record has an unknown version.
             [stored_version, ..] if stored_version != version && stored_version != LEGACY_VERSION => {
                 is_unsupported = true
             }
@@ -77,7 +80,8 @@ fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> 
     let (regime, floor) = match highest_by_regime {
         [unproven, None, None] => (Regime::Unproven, unproven),
         [None, durable, None] => (Regime::Durable, durable),
-        // A migration was under way, or the records disagree. The old counter's sequences set no floor.
+        // The peer was changing to a durable counter, or its records disagree about the regime. The sequences
+        // of its earlier, unproven counter set no floor.
         [_, durable, migrating] => (Regime::Migrates, durable.max(migrating)),
     };
     let hold = if is_unsupported {
@@ -92,7 +96,8 @@ fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> 
 
 impl Startup {
     /// Builds the tables from the records that the boot has read, and checks that the guard has restored the
-    /// same peers.
+    /// same peers. `version` is the record version of the running release. An error names the record about
+    /// which the guard and the model disagree.
     pub fn finish(
         mut self,
         loaded: Vec<LoadedRecord>,
@@ -124,8 +129,8 @@ impl Startup {
         let mut peers = SortedMap::new();
         for (name, mut records) in self.records_by_peer(names) {
             let expected = merge(records.iter().map(|record| self.records[record].as_deref()), version);
-            let did = format_args!("restored record {}", name.short());
-            expect_equal(did, self.reported.remove(&name), Some(expected), describe_restored)
+            let action = format_args!("restored record {}", name.short());
+            expect_equal(action, self.reported.remove(&name), Some(expected), describe_restored)
                 .map_err(|mismatch| (name, mismatch))?;
             // The remaining records are those under other spellings.
             records.retain(|record| *record != name);

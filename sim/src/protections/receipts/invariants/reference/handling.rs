@@ -4,6 +4,9 @@
 //! handler returns `NotYet`, the job is *deferred*: it is queued again, until the deferred queue is full or
 //! its time limit has passed. It is then abandoned, and the engine must *audit* it, that is, ask the
 //! application to log it.
+//!
+//! A *copy* is one transmission of a message, which its `CopyTag` identifies. A *slot* is one of the
+//! `config.handlers` places for a running handler. The *window* is how long a sender waits for a receipt.
 
 use super::answering::AnsweredCopies;
 use super::{
@@ -59,8 +62,9 @@ impl HandlerModel {
 
     /// Queues a newly recorded copy.
     pub fn enqueue(&mut self, config: &Config, attempt: Attempt, message: &Message, now: Duration) {
-        // The handler follows the write of the receipt, which is given up after one window. `mark_answered`
-        // makes it due earlier if the write ends sooner.
+        // Normally the handler starts when the write of the receipt ends. That write is given up after one
+        // window, and `mark_answered` makes the handler due earlier if it ends sooner. If the receipt is
+        // configured to follow the handler, the handler is due at once.
         let due = if config.timing.is_receipt_after_handler() {
             now
         } else {
@@ -76,8 +80,8 @@ impl HandlerModel {
         self.queued.insert(CopyTag::read_from(message), job);
     }
 
-    /// Makes handlers due now that a write of their receipt has ended. If other writes for the same copies
-    /// are still open, the handlers may start but need not.
+    /// Called when the write of a receipt has ended. The handlers of the copies that it answers become due.
+    /// If other writes for the same copies are still in progress, the handlers may start but need not.
     pub fn mark_answered(&mut self, answered: &AnsweredCopies, now: Duration) {
         for copy in &answered.copies {
             if let Some(job) = self.queued.get_mut(copy)
@@ -174,6 +178,7 @@ impl HandlerModel {
             ));
         }
         Ok(Some(match reason {
+            // A handler returns `Abandoned` if the introduction of the message's sender was abandoned.
             GaveUp::Abandoned => INTRODUCTION_FAILED,
             GaveUp::Expired { .. } => DEFERRAL_EXPIRED,
             GaveUp::QueueFull { .. } => DEFERRAL_REFUSED,

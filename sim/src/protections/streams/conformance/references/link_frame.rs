@@ -30,6 +30,7 @@ pub struct Mention {
 
 /// Returns the origin's and the hop's delegation, or `None` if the frame is malformed.
 pub fn mentions(frame: &[u8]) -> Option<[Mention; 2]> {
+    // `split_off` removes bytes from the front of `rest`, and returns `None` if too few remain.
     let rest = &mut frame.strip_prefix(MARKER)?;
     let mentions = [read_mention(rest)?, read_mention(rest)?];
     let transaction_bytes = usize::try_from(read_varint(rest)?).ok()?;
@@ -46,7 +47,7 @@ fn read_mention(rest: &mut &[u8]) -> Option<Mention> {
             let _validity = [read_varint(rest)?, read_varint(rest)?];
             rest.split_off(..SIGNATURE_BYTES)?;
             let encoded_delegation = &start[..start.len() - rest.len()];
-            // The digest is the end of the hash.
+            // The digest is the last `DIGEST_BYTES` bytes of the hash.
             let hash = sha256(&[encoded_delegation]);
             Some(Mention { digest: DelegationDigest(*hash.last_chunk()?), stamp: Some(stamp) })
         }
