@@ -132,7 +132,7 @@ impl RandomValue {
         self.0
     }
 
-    /// A number below `bound`, by multiply and shift: no value is likelier than another by more than `bound / 2^64`.
+    /// A number below `bound`, computed by a multiplication and a shift. Its bias is at most `bound / 2^64`.
     ///
     /// # Panics
     /// If `bound` is 0.

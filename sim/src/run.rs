@@ -131,11 +131,13 @@ fn simulate(
     // The caller can stop the run through `stop`, and follow its progress through `reached_us`.
     let stop = Arc::clone(&options.stop);
     let reached_us = Arc::clone(&options.reached_us);
+    // `shared` is a handle to the world, and `with` borrows the world through it.
     let shared = World::begin(plan, runtime.handle(), options, nondeterminism, probe)?;
     // `driver` takes ownership of `shared`, so keep a second handle.
     let world = shared.clone();
     let driver = async move {
         let early_end_reason = crate::world::drive(&shared, &stop, &reached_us).await;
+        // A `failure` aborts the run. Unlike a violation, it means that the run could not be simulated.
         if let Some(failure) = shared.with(|world| world.failure.take()) {
             return Err(RunError::Simulator(failure));
         }

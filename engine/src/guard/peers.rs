@@ -68,6 +68,8 @@ impl Peers {
         let now = host.monotonic_now();
         let mut peers = BTreeMap::new();
         for (name, records) in merge_records(&config, scan, lease_name) {
+            // `remembered` is what the peer's records state. It requires a quarantine if they are damaged, or
+            // if the peer is changing its regime.
             let is_quarantined = records.remembered.must_wait(config.bugs);
             let peer = Peer::restored(records, now, &config);
             let hold = match (peer.is_unsupported, is_quarantined) {
@@ -122,7 +124,8 @@ impl Peers {
     }
 
     /// Judges a message, records it if it is accepted, and reports the verdict. Removes idle peers first if
-    /// that is due.
+    /// that is due. The returned `Place` tells whether the message raised the peer's highest sequence or was
+    /// late.
     pub(super) fn receive(
         &mut self,
         arriving: &Arriving,
@@ -154,6 +157,7 @@ impl Peers {
         let Arriving { message: Message { from, sequence, stamped, .. }, now, .. } = *arriving;
         let config = self.config;
         let name = record_name(&arriving.storage_key);
+        // Even a refusal may rest on a write of this record that is not durable yet.
         staging.depend_on(name);
         self.apply_injected_bugs(name, arriving, staging);
         // Only the injected bug `WallClockBarrier` sets a barrier.
@@ -225,6 +229,7 @@ impl Peers {
             self.peers.update(name, |peer| peer.reset_window_after_quarantine(arriving.now, &config));
         }
         let Some(peer) = self.peers.get(&name) else { return };
+        // `shown` is the kind of counter that the sender's connection declares.
         let is_downgrade = peer.regime == Regime::Durable && arriving.message.shown == Some(Shown::Unproven);
         if is_downgrade && bugs.has(Bug::ForgetsUnprovenPeer) {
             self.replace(name, None, staging);
@@ -266,7 +271,7 @@ impl Peers {
         let before = self.peers.set(name, peer.map(Box::new));
         let aliases = before.as_ref().map_or_else(Vec::new, |before| before.aliases.clone());
         staging.stage(name, Undo::Replaced { name, before });
-        // Staging a name that is not in the table deletes its record.
+        // An alias is not in the table, so staging it deletes its record.
         for alias in aliases {
             staging.stage(alias, Undo::Nothing);
         }
@@ -292,6 +297,7 @@ impl Peers {
             // The lease has grown, so it must be written first.
             staging.stage(self.lease_name, Undo::Reserved(before));
         } else if reserved.last <= covered.0 {
+            // A durable lease already covers these sequences, so the result need not wait.
             staging.release_early();
         } else {
             // An earlier call has staged the lease that covers these sequences. Wait for that write.
@@ -349,6 +355,7 @@ impl State for Peers {
         const IN_ORDER: &str = "changes are undone in reverse order";
         let bugs = self.config.bugs;
         let skips_undo = bugs.has(Bug::FailedWriteAccepted) || bugs.has(Bug::FailedWriteRemembered);
+        // These two injected bugs keep the changes that a failed batch made to peers.
         if skips_undo && !matches!(undo, Undo::Reserved(_)) {
             return;
         }

@@ -1,7 +1,11 @@
 //! Tests of the wait table, which tracks the sends that wait for a receipt.
 //!
-//! Times are in milliseconds, and a message is named by one byte, which is also the handle that `receipt`
-//! returns. `waits.due` advances a send at its deadline: it closes the window or begins the next attempt.
+//! Times are in milliseconds, and a message is named by one byte. The table stores a handle with each send,
+//! and `receipt` returns it if the receipt ends the wait. Here the handle is the same byte.
+//!
+//! Each attempt has a *window*, the time for which it waits for its receipt. `waits.due` advances a send at
+//! its deadline: it closes the window or begins the next attempt. `Jitter` holds one number for each of the
+//! two retries, which adds from nothing (0) to 200 ms (`u16::MAX`) to its delay.
 
 use super::*;
 use proptest::prelude::*;
@@ -51,6 +55,7 @@ fn run_unanswered(jitter: Jitter, bugs: Bugs) -> Schedule {
     while attempts.len() < 5 {
         assert_eq!(waits.due(key(MESSAGE), MonotonicNs(deadline.0 - 1)), None, "nothing is due early");
         match waits.due(key(MESSAGE), deadline).expect("it is due") {
+            // `next` is when the next attempt begins, or `None` after the last one.
             Due::TimedOut { next: Some(next), .. } => deadline = next,
             Due::TimedOut { next: None, .. } => {
                 return Schedule { attempts, ended_ms: Some(deadline.0 / 1_000_000) };
@@ -80,6 +85,7 @@ fn jitter_adds_up_to_a_fifth_of_a_second_to_each_retry() {
         schedule,
         Schedule { attempts: vec![(1, 0), (2, 12_200), (3, 27_400)], ended_ms: Some(37_400) }
     );
+    // Just under half of the maximum delays the second attempt by 99 ms, and so the third as well.
     assert_eq!(
         run_unanswered(Jitter([u16::MAX / 2, 0]), Bugs::NONE).attempts[1..],
         [(2, 12_099), (3, 27_099)]
@@ -129,6 +135,7 @@ fn a_full_table_refuses_new_sends_and_keeps_existing_ones() {
     let other = (Did([2; 20]), MessageId([0; 16]));
     let refused = waits.begin(other, (WINDOW, Jitter::default()), 0, at_ms(0));
     assert_eq!(refused, Err(NoPlace::WaitsFull { limit: 256 }));
+    // A message that is already waiting gets its own error, even though the table is full.
     let (_, id) = key(7);
     assert_eq!(begin(&mut waits, 7, at_ms(0)), Err(NoPlace::AlreadyWaiting { message: id }));
     for message in 0..=255 {
@@ -140,6 +147,7 @@ fn a_full_table_refuses_new_sends_and_keeps_existing_ones() {
 fn a_finished_or_cancelled_send_frees_its_slot() {
     let mut waits = Waits::new(ONE_SLOT, Bugs::NONE);
     begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
+    // `give_up` cancels a send, and returns whether it was waiting.
     assert!(waits.give_up(key(MESSAGE)));
     assert!(!waits.give_up(key(MESSAGE)));
     // A second message takes the slot until its last deadline, and then a third one can.
@@ -243,6 +251,7 @@ mod bugs {
             let _ = [1, 2, 3].map(|message| begin(&mut waits, message, at_ms(message.into())));
             [1, 2, 3].map(|message| waits.receipt(receipt_for(message, 1), at_ms(4)))
         });
+        // With the bug, the third send evicts the first. Without it, the third is refused.
         assert_eq!((evicts, refuses), ([None, Some(2), Some(3)], [Some(1), Some(2), None]));
     }
 
@@ -252,6 +261,7 @@ mod bugs {
             let mut waits = Waits::new(ONE_SLOT, bugs);
             begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
             let _ = UNTIL_SECOND_ATTEMPT_MS.map(|due_ms| waits.due(key(MESSAGE), at_ms(due_ms)).unwrap());
+            // The receipt of attempt 1 arrives during attempt 2.
             waits.receipt(receipt_for(MESSAGE, 1), at_ms(12_001)).is_some()
         });
         assert_eq!(closed, [true, false]);
@@ -272,6 +282,7 @@ mod bugs {
     #[test]
     fn without_jitter_two_devices_retry_at_the_same_instants() {
         let in_phase = with_and_without(Bug::NoJitter, |bugs| {
+            // Two devices have different random numbers, which the bug ignores.
             run_unanswered(Jitter([9_000, 500]), bugs) == run_unanswered(Jitter([60_000, 7]), bugs)
         });
         assert_eq!(in_phase, [true, false]);

@@ -90,6 +90,7 @@ impl Streams {
                       change: CustodyChange,
                       remaining: usize| {
             let CustodyEntry { sequence, digest, .. } = entry;
+            // `count` converts a length to the integer type of events.
             let held = count(remaining);
             self.host.report(&EngineEvent::Custody { transition, stream, sequence, digest, change, held });
         };
@@ -106,6 +107,7 @@ impl Streams {
         let was_full = len_before >= limit;
         let is_full = len_after >= limit;
         let stall = match custody.earliest_spent() {
+            // Unless mail is taken first, the stall lasts until the earliest entry is spent.
             Some(until) if is_full && !was_full => CustodyStall::Full { until },
             _ if was_full && !is_full => CustodyStall::Over,
             _ => return,

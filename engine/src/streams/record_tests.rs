@@ -2,6 +2,9 @@
 //!
 //! The size constants allow for 128-bit times, as the disk format does, but the encoder writes 64-bit times.
 //! A receiver record ends with its *charge*: its introducer and its spent time.
+//!
+//! The declared layout is the enum `Layout`, as postcard serializes it. The encoder is separate code, and
+//! must produce the same bytes.
 
 use super::*;
 use crate::identity::Did;
@@ -54,6 +57,7 @@ fn maximum_encoded_sizes_match_their_constants() {
     let one_slot = Window::first(Sequence(u64::MAX), [1; 32]);
     assert_eq!(without_custody(&full_window()) - without_custody(&one_slot), 31 * 32);
     // The other fields are the tag (1 byte), the key (92), the number of custody entries (1) and the charge.
+    // The charge takes at most 23 bytes with a 128-bit time.
     let other_fields_bytes = 1 + 92 + 1 + (23 - TIME_SLACK_BYTES);
     // A window is its highest sequence (10 bytes), and 32 slots of a presence byte and a digest (33 each).
     assert_eq!(without_custody(&full_window()) - other_fields_bytes, 1_066);
@@ -82,6 +86,7 @@ fn a_full_store_has_the_expected_size() {
     assert_eq!(STORAGE_KEY_PREFIX.len(), 36);
     let sender_key = storage_key(Table::Sender, &widest_key()).len();
     let receiver_key = storage_key(Table::Receiver, &widest_key()).len();
+    // A storage key is the prefix (36), `:sender:` (8) or `:receiver:` (10), and the key in hex (2 x 92).
     assert_eq!((sender_key, receiver_key), (228, 230));
     // A pair is a storage key and a value, each with a length prefix of one or two bytes. The receiver's
     // constant includes its value's prefix. Custody is limited for the whole store, so it is added once.
@@ -175,6 +180,7 @@ fn storage_keys_round_trip_and_other_text_is_rejected() {
             format!("{text}00"),
             // A wrong separator after `sender` or `receiver`.
             text.replace("er:", "er;"),
+            // The key under which earlier builds stored all streams together.
             SHARED_SNAPSHOT_KEY.to_owned(),
             String::new(),
         ] {

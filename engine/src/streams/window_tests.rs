@@ -2,6 +2,9 @@
 //!
 //! A test transaction is a pair of a sequence and a seed for its digest. The window has 32 slots, and slot 31
 //! belongs to the highest sequence.
+//!
+//! `observe` judges a transaction, and creates the window if there is none. It returns the verdict, and an
+//! undo entry if it changed an existing window.
 
 use super::*;
 use groundhog_filter::{All, Filter, Item, Promise, check};
@@ -14,7 +17,9 @@ fn digest(seed: u8) -> Digest {
 /// A reference window. It shifts an array instead of using a ring, and is copied instead of changed.
 #[derive(Clone, Debug, PartialEq)]
 struct Model {
+    /// The highest accepted sequence.
     high: u64,
+    /// The digests accepted at the sequences `high - 31` to `high`.
     slots: [Option<Digest>; 32],
 }
 
@@ -144,6 +149,7 @@ struct RestartableWindow(Option<Window>);
 
 impl Filter for RestartableWindow {
     fn accepts(&mut self, item: &Item) -> bool {
+        // The item's nonce serves as its digest.
         let (verdict, _undo) = observe(&mut self.0, Sequence(item.number), &item.nonce());
         verdict.kind().dispatches()
     }

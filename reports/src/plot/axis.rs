@@ -2,6 +2,8 @@
 //!
 //! An [`Axis`] is always linear in its coordinates, so on a logarithmic axis the caller plots the logarithm
 //! of each value. A [`Scale`] chooses between the two kinds and does that conversion.
+//!
+//! A *round number* is 1, 2 or 5 times a power of ten.
 
 use plotters::coord::ranged1d::{KeyPointHint, NoDefaultFormatting, Ranged, ValueFormatter};
 use plotters::coord::types::RangedCoordf64;
@@ -94,6 +96,7 @@ pub(super) struct Scale {
 }
 
 impl Scale {
+    /// A scale is logarithmic if its maximum is at least this many times its minimum.
     const LOGARITHMIC_FROM_RATIO: f64 = 30.0;
 
     /// Share of the range added at the ends, to keep markers off the edge.
@@ -184,6 +187,7 @@ mod tests {
         assert_eq!(logarithmic_labels(0, 9), ["1", "2", "5", "10"]);
         assert_eq!(logarithmic_labels(10, 10), ["10", "20"]);
         assert_eq!(logarithmic_labels(2, 4_000), ["10", "100", "1000"]);
+        // The labels are 10^0 to 10^18.
         assert_eq!(logarithmic_labels(1, u64::MAX).len(), 19);
     }
 

@@ -23,6 +23,7 @@ const MIN_LABEL_WIDTH: usize = 24;
 /// continue in another block below, which repeats the first column.
 pub fn table(headings: &[&str], rows: &[Vec<String>], width: usize) -> String {
     let available_width = width.clamp(MIN_WIDTH, MAX_WIDTH) - INDENT;
+    // There are as many columns as the longest row or the headings have, and at least one.
     let column_count = rows.iter().map(Vec::len).fold(headings.len().max(1), usize::max);
     let mut values: Vec<Column> = (0..column_count).map(|index| Column::new(headings, rows, index)).collect();
     let mut labels = values.remove(0);
@@ -78,6 +79,7 @@ impl Column {
 /// Renders one block of columns that fit side by side.
 fn render(columns: &[&Column], available_width: usize) -> String {
     let spare = available_width - columns.iter().map(|column| column.width).sum::<usize>();
+    // Divide the spare width among the gaps between the columns.
     let gap = (spare / (columns.len() - 1).max(1)).clamp(MIN_GAP, MAX_GAP);
     let mut table = Table::new();
     table.load_preset(presets::NOTHING);
@@ -93,6 +95,7 @@ fn render(columns: &[&Column], available_width: usize) -> String {
             (padding + columns[index].width) as u16,
         )));
     }
+    // Drop blank lines, such as the upper title line if every title is a single word.
     table
         .lines()
         .filter(|line| !line.trim().is_empty())

@@ -52,6 +52,7 @@ impl MessageNames {
     /// Records the message or alias that the next event declares. The run must have logs enabled, because
     /// they carry the aliases.
     pub fn take(&mut self, line: &Line<'_>) {
+        // `Intended` is the workload's request to send a message.
         if let Event::Intended { message, .. } = *line.event {
             self.last_by_action.insert(message.action, message);
         }
@@ -73,7 +74,7 @@ impl MessageNames {
         self.rename(line.node, line.description()).text
     }
 
-    /// A violation with messages renamed and digests shortened.
+    /// A violation whose description (`saw`) has its messages renamed and its digests shortened.
     pub fn violation(&self, violation: &Violation) -> Violation {
         Violation { saw: self.sentence(violation.node, &violation.saw), ..violation.clone() }
     }
@@ -117,6 +118,7 @@ impl MessageNames {
         (self.messages_by_preferred_name[name].len() == 1).then_some(name)
     }
 
+    /// Whether the workload has sent `message`. An action sends its messages in the order of their ids.
     fn was_sent(&self, message: MessageId) -> bool {
         self.last_of(message.action).is_some_and(|last| message <= last)
     }
@@ -219,6 +221,8 @@ mod tests {
     #[test]
     fn a_name_that_is_ambiguous_or_belongs_to_another_node_is_not_replaced() {
         for (node, text) in [
+            // In order: a preferred name that two messages share, an ambiguous alias, an id that no sent
+            // message has, and an alias of another node.
             (NODE, "signs n0->n1/e2e#7 (message 2#0)"),
             (NODE, "message 00000000 is a copy"),
             (NODE, "ticket 77#1"),

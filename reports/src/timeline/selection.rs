@@ -4,6 +4,9 @@
 //! that repeat the same pattern then collapse, and the least important rows are dropped until the rest fit. A
 //! *landmark* is a crash, a boot, a fault or a violation. The messages that the violation concerns are *in
 //! focus*, and their rows are kept before those of other messages.
+//!
+//! The result is a list of parts. Each is a shown row, or a *fold*: a stretch of hidden rows, which the
+//! diagram can summarise in one line.
 
 use super::ascii;
 use super::folded::{Entry, Fold, Part, TimeRange};
@@ -101,6 +104,7 @@ impl Selection<'_> {
     /// Keeps rows by importance, then by closeness to the violation.
     fn limit_height(&self, rows: &[Row], in_focus: &[bool], height: usize, visibility: &mut [Visibility]) {
         let priority_of = |index: usize| match rows[index].role {
+            // `Place::Broken` marks the row of a violation.
             _ if matches!(rows[index].place, Place::Broken(_)) => Priority::Violation,
             Role::Landmark => Priority::Landmark,
             Role::Step if !rows[index].messages.is_disjoint(self.focus) => Priority::NamesFocus,
@@ -108,6 +112,7 @@ impl Selection<'_> {
             _ => Priority::Other,
         };
         let shown = (0..rows.len()).filter(|index| visibility[*index] == Visibility::Shown);
+        // Within one priority, later rows come first, because they are closer to the violation.
         let mut ranked: Vec<_> = shown.map(|index| (priority_of(index), Reverse(index))).collect();
         ranked.sort_unstable();
         let mut lines_left = height;
@@ -172,6 +177,7 @@ fn fold(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, 
     // The oldest hidden rows are counted, but not kept.
     let mut to_drop = hidden.saturating_sub(MAX_HIDDEN);
     let mut parts = Vec::new();
+    // The nodes that are down at the current row.
     let mut crashed_nodes = BTreeSet::new();
     let mut fold = Fold::default();
     // Whether the current fold has an omitted row. It then cannot be summarised as repeats of the rows above.
@@ -194,6 +200,7 @@ fn fold(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, 
             has_omissions |= *visibility == Visibility::Omitted;
             if *visibility != Visibility::Detail {
                 fold.events += 1;
+                // While the fold holds only repeats, extend their time range to this row.
                 let first = fold.repeats.map_or(row.at, |repeats| repeats.first);
                 fold.repeats = if has_omissions { None } else { Some(TimeRange { first, last: row.at }) };
             }
@@ -264,6 +271,7 @@ mod tests {
     #[test]
     fn a_violation_is_shown_however_little_room_there_is() {
         assert_eq!(steps(Some(0)), ["expected a refusal"]);
+        // The three lines go to the crash, which is a landmark, and to the two rows of message 4.
         assert_eq!(steps(Some(3)), ["takes 4", "writes 4", "crash", "expected a refusal"]);
     }
 }

@@ -43,6 +43,7 @@ impl Behaviour {
 pub fn all() -> &'static [Behaviour] {
     static FILE: LazyLock<BTreeMap<String, Vec<Behaviour>>> =
         LazyLock::new(|| toml::from_str(include_str!("behaviours.toml")).expect("a test parses this file"));
+    // `REGISTERED` is set if the command tests a third party's protection or an external program.
     if REGISTERED.get().is_some() { &[] } else { &FILE["behaviour"] }
 }
 
@@ -63,12 +64,14 @@ mod tests {
             assert_ne!(scenario.is_some(), because.is_some(), "{name}");
             assert!(scenario.iter().all(|scenario| exists(Kind::Scenarios, scenario)), "{name}");
             assert!(deviation.iter().all(|deviation| exists(Kind::Deviations, deviation)), "{name}");
+            // A reason must be a real sentence.
             assert!(because.iter().all(|reason| reason.len() > 40 && reason.ends_with('.')), "{name}");
         }
     }
 
     #[test]
     fn a_scenario_demonstrates_each_non_guarantee() {
+        // A non-guarantee is something that a protection explicitly does not promise.
         let shown = all().iter().filter(|behaviour| behaviour.scenario.is_some());
         let names: Vec<_> =
             shown.filter_map(|behaviour| behaviour.name.strip_prefix("non-guarantee/")).collect();

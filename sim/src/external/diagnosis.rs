@@ -3,6 +3,10 @@
 //! An [`Investigation`] reads the timeline of a run, one [`Line`] per event, and keeps a [`History`] of each
 //! node's crashes and of the actions that it must not repeat. At the first violation it selects the crashes
 //! that can explain it, and [`cause`] turns those into sentences.
+//!
+//! The program under test is driven by *requests*, such as one to decide a packet, and gives an *answer* to
+//! each. If it is *traced*, its file operations are known. A *replica* is a node that keeps its state on a
+//! shared server.
 
 use super::cause::{self, Crash, FirstRequest};
 use super::directory::Directory;
@@ -92,6 +96,7 @@ struct History {
     repeated: Option<Occurrence>,
     /// The number of crashes when the node last became ready.
     crashes_when_ready: usize,
+    /// The program's standard error, if it has exited since it last became ready.
     stderr: Vec<String>,
 }
 
@@ -148,7 +153,8 @@ impl History {
         // This slice is empty if the node has never crashed.
         let latest_crash = &self.crashes[self.crashes.len().saturating_sub(1)..];
         let diagnosis = match &self.repeated {
-            // These two invariants are not about a repetition, so there is no first request.
+            // The first two arms are for a node that did not become ready, and for a program that exited.
+            // Neither is a repetition, so there is no first request.
             _ if invariant == READY.id => {
                 cause::describe_crashes(&self.crashes[self.crashes_when_ready..], None)
             }
@@ -209,6 +215,7 @@ impl Investigation {
         if let Some(acceptance) = &replica_acceptance {
             self.record_at_server(acceptance);
         }
+        // `broken` holds the violations that this event caused.
         let violations = line.broken.iter();
         for violation in violations.filter(|violation| violation.invariant == self.invariant) {
             if self.first_diagnosis.is_none() {
@@ -241,6 +248,7 @@ impl Investigation {
         let history = self.histories.get(&self.server_use.server?)?;
         let earlier = history.repeated.as_ref()?;
         let diagnosis_with = |sentences| Some(Diagnosis { crashes: sentences, ..Diagnosis::default() });
+        // The replicas' calls may already explain it, for example by a race.
         if !acceptance.causes.is_empty() {
             return diagnosis_with(acceptance.causes.clone());
         }
@@ -263,6 +271,8 @@ impl Investigation {
     pub fn conclude(&self, violation: &Violation) -> Diagnosis {
         // A violation that is found at the end of the run has no line.
         let mut diagnosis = self.first_diagnosis.clone().unwrap_or_else(|| self.diagnosis_at_node(violation));
+        // The diagnosis blames a crash. If another repetition needed none, warn that durability is not the
+        // only problem.
         if let Some(at) = self.repeated_without_crash_at
             && !diagnosis.crashes.is_empty()
         {

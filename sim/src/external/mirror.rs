@@ -3,6 +3,10 @@
 //! At a boot, a [`Mirror`] reads the files that the program starts on from the simulated disk. It then
 //! repeats each traced operation on that disk, where the operation takes simulated time and a crash can undo
 //! it.
+//!
+//! The simulator sends the program *requests*, and the program gives an *answer* to each. A `Batch` holds the
+//! operations that were traced in one turn of the program. The node's *session* outlives its boots, and
+//! `session.losses` follows the operations in order to describe what a crash has lost.
 
 use super::boot::with_world;
 use super::directory::{Directory, FileId};
@@ -25,6 +29,7 @@ use std::sync::Arc;
 fn contents(disk: &Disk) -> Directory {
     let mut directory = Directory::default();
     for (path, bytes) in disk.snapshot(&DiskPath::new(DATA_DIRECTORY)) {
+        // A directory has no bytes.
         match bytes.zip(disk.inode_number(&path)) {
             Some((bytes, number)) => directory.add_file(relative_path(&path), FileId(number), &bytes),
             None => directory.add_directory(relative_path(&path)),
@@ -81,6 +86,7 @@ impl Mirror {
     /// request's work is reported.
     pub async fn apply(&mut self, batch: &Batch, is_answered: bool) -> Result<(), String> {
         let node = self.peer.id();
+        // The program has used a server that Groundhog did not start. Report that this server is not tested.
         if let Some(socket) = &batch.outside_server {
             outside_server::record(socket);
             self.peer.observe(&TopicReport::Unavailable(Topic::OutsideServer));
@@ -88,6 +94,7 @@ impl Mirror {
         // The disk numbers its operations. `first_number..=last_number` are those of the current request.
         let mut last_number = self.peer.inspect_disk(Disk::operations);
         let mut first_number = last_number + 1;
+        // The paths that the request has changed.
         let mut changed = SortedSet::new();
         let background_count = batch.before_request.unwrap_or(0);
         for (index, operation) in batch.operations.iter().enumerate() {
@@ -149,8 +156,10 @@ impl Mirror {
             Operation::Flush(path) => host.flush(self.open(path, WriteMode::Buffered).await?).await,
             Operation::FlushData(path) => host.flush_data(self.open(path, WriteMode::Buffered).await?).await,
             Operation::FlushRange { path, range } => self.flush_range(path, range).await,
+            // The call looks like a flush, but makes nothing durable.
             Operation::FalseFlush { .. } => Ok(()),
             Operation::Rename { from, to } => {
+                // Handles are found by path, so those of both paths become outdated.
                 self.close(from);
                 self.close(to);
                 host.rename(&self.disk_path(from), &self.disk_path(to)).await

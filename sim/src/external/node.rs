@@ -3,6 +3,10 @@
 //! The node starts the process and sends it `open`. It then handles one piece of [`Work`] at a time: a
 //! message to send, or a packet to accept or refuse. [`protocol`](super::protocol) defines the requests and
 //! answers.
+//!
+//! If the run has a shared server, each node is a *replica*. It reaches the server through a *gate*, a port
+//! on which Groundhog listens in order to carry the traffic over the simulated network. A node's *session* is
+//! the state that Groundhog keeps for it across boots.
 
 use super::ExternalProgram;
 use super::boot::{Boot, SEED_PURPOSE, Stop};
@@ -124,6 +128,8 @@ impl Program {
             abilities = abilities.number_bits(bits);
         }
         self.peer.declare_abilities(abilities);
+        // `sends` means that the program numbers its own packets. Such a program can be asked to skip
+        // numbers, but a crash right after a skip is not tested.
         if declarations.sends && declarations.number_bits.is_some() {
             self.peer.observe(&TopicReport::Unavailable(Topic::CrashAfterSkip));
         }
@@ -142,12 +148,14 @@ impl Program {
         let stable_id = declarations
             .retries
             .then(|| self.boot.with_session(|session| session.numbering.stable_id(message.id)));
+        // The program chooses the number if it has declared `sends`. Otherwise Groundhog counts for it.
         let number = if declarations.sends {
             self.ask_for_number(&message, stable_id, declarations).await?
         } else {
             self.boot
                 .with_session(|session| session.numbering.next(message.skip_to(), declarations.max_number()))
         };
+        // There is no number if the program declined to send, or if Groundhog's counter is exhausted.
         let Some(number) = number else {
             if declarations.sends {
                 self.peer.withhold(&message);
@@ -167,8 +175,10 @@ impl Program {
             number,
             sends: declarations.sends,
             stamp_ms,
+            // A retry echoes the token with which the receiver challenged the previous copy.
             token: message.challenge(),
             message: stable_id,
+            // Only an attacker changes these two fields.
             unsigned: 0,
             forged: false,
         };
@@ -233,6 +243,7 @@ impl Program {
         Ok(())
     }
 
+    /// Waits for the simulated time that the scenario charges for one request.
     async fn spend_cpu_time(&self) {
         if self.config.cpu_us > 0 {
             self.peer.host().sleep(Duration::from_micros(self.config.cpu_us)).await;

@@ -102,6 +102,7 @@ impl<M, T> Slots<M, T> {
 
     /// Frees a slot and returns its metadata, or `None` if it was already free.
     pub fn free(&mut self, key: SlotKey) -> Option<M> {
+        // A stale key must not free the slot that now has its index.
         self.slot_mut(key)?;
         Some(self.slots.remove(key.index).meta)
     }
@@ -127,6 +128,7 @@ mod tests {
         const STALE_VALUE: u8 = 9;
         const VALUE: u8 = 7;
         let mut slots: Slots<u8, u8> = Slots::default();
+        // The argument of `open` is the slot's metadata, which does not matter here.
         let stale_key = slots.open(1);
         slots.free(stale_key);
         // The new slot takes the index that was just freed.

@@ -28,6 +28,7 @@ pub struct Direction {
 /// A frame that the transport has accepted, and that waits because its receiver is stalled.
 pub(super) struct HeldFrame {
     frame: Frame,
+    /// Whether it is an extra copy that the network made.
     duplicate: bool,
 }
 
@@ -99,6 +100,7 @@ impl World {
         let is_peer_silent = self.nodes[connection.peer.index()].is_without_power();
         match self.network.notices_later(self.now(), &unnoticed, is_peer_silent) {
             Some(at) => {
+                // Store the check, and schedule `recheck_unnoticed_close` with its key.
                 let key = self.unnoticed_closes.open(unnoticed);
                 self.timeline.schedule(at, QueueEntry::Notice { node, key });
             }
@@ -123,6 +125,7 @@ impl World {
         }
         match sent {
             Sent::InFlight { scheduled, .. } => {
+                // The world uses this time to tell whether any frame may still be in flight.
                 self.last_arrival_due = self.last_arrival_due.max(scheduled.deliver_at);
                 self.timeline
                     .schedule(scheduled.deliver_at, QueueEntry::Deliver { to, frame: scheduled.handle });
@@ -147,7 +150,10 @@ impl World {
                 self.record(&Event::FrameDelivered { frame: frame.number, message, to, duplicate });
                 self.protection().arrives(self, frame, duplicate);
             }
+            // A frame in a stalled channel is rescheduled when the fault ends. `Gone` means that nothing is
+            // left to deliver.
             Delivery::Held | Delivery::Gone => {}
+            // An earlier frame of its ordered channel must be delivered first.
             Delivery::Postponed(at) => {
                 let to = self.network.receiver(handle).expect("a postponed frame is in flight");
                 self.timeline.schedule(at, QueueEntry::Deliver { to, frame: handle });

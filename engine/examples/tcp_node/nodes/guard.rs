@@ -53,6 +53,7 @@ async fn serve_connection(
                 signed_at.0
             ));
         }
+        // The answer is the verdict and the message's text.
         let line = format!("{verdict}: {}", envelope.payload.escape_ascii());
         println!("{line}");
         tcp::write_frames(&mut writer, &[line.into()]).await?;

@@ -2,6 +2,10 @@
 //!
 //! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
 //! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
+//!
+//! `node.message` builds an already verified message, which `guard.judge` takes. `guard.receive` takes a
+//! signed envelope instead. The clock starts at `START_MS`, and no message stays fresh for longer than
+//! `HORIZON_MS`.
 
 use super::*;
 use crate::guard::conduct::Violation;
@@ -15,6 +19,7 @@ fn envelope(from: &KeyPair, sequence: u64) -> Envelope {
     Envelope::sign(from, header, (PAYLOAD_KIND, "hello".into()), NetworkId(1), Crypto::KeyedHash)
 }
 
+/// A connection whose peer declares no kind of counter.
 fn connection_from(peer: Did) -> Connection {
     Connection { peer, shown: None }
 }
@@ -28,17 +33,20 @@ async fn the_first_message_is_served_at_once_and_a_copy_of_it_is_not() {
     assert_eq!(node.receive(ALICE, 9).await, "accept", "gaps are usual: one counter serves all receivers");
     assert_eq!(node.receive(ALICE, 5).await, "late");
     assert_eq!(node.receive(ALICE, 5).await, "replay");
+    // A new peer's floor is 0.
     assert_eq!(node.receive(ALICE, 0).await, "floor");
 }
 
 #[tokio::test]
 async fn only_an_invalid_signature_lowers_the_score() {
     let mut node = Node::start().await;
-    // Provoke refusals that prove no misconduct: replays, bad timestamps and a failed write.
+    // Provoke refusals that prove no misconduct: replays, bad timestamps and a failed write. The score must
+    // not change. The tests below cover invalid signatures.
     assert_eq!(node.receive(ALICE, 1).await, "accept");
     for _ in 0..100 {
         assert_eq!(node.receive(ALICE, 1).await, "replay");
     }
+    // After a restart, the floor refuses the replay instead of the filter.
     node.restart().await;
     assert_eq!(node.receive(ALICE, 1).await, "floor");
     let message = node.message(ALICE, 2);
@@ -113,6 +121,7 @@ async fn a_full_peer_table_refuses_new_peers_and_evicts_none() {
 #[tokio::test]
 async fn concurrent_messages_share_a_flush() {
     let node = Node::start().await;
+    // Discard the disk operations of the open.
     node.machine.take_disk_log();
     let judgements = (0..50).map(|peer| node.guard.judge(node.message(Did([peer; 20]), 1)));
     for result in futures_util::future::join_all(judgements).await {
@@ -130,6 +139,7 @@ async fn a_backward_clock_step_admits_no_replay_if_the_record_is_intact() {
     let mut node = Node::start().await;
     let captured = node.message(ALICE, 5);
     assert_eq!(node.receive(ALICE, 5).await, "accept");
+    // Let the message become stale. The restart empties the filter, so only the record remembers it.
     node.advance_ms(HORIZON_MS + 100_000);
     node.restart().await;
     assert_eq!(verdict(&node.guard.judge(captured).await), "stale");

@@ -6,6 +6,9 @@
 //! Memory is counted as *cost*: a chunk's length plus a fixed overhead, so that tiny chunks are not almost
 //! free. A completed message leaves a *tombstone*, its key and expiry time, by which later copies of its
 //! chunks are recognised and dropped. Incomplete messages and tombstones expire with the message's lifetime.
+//!
+//! Each chunk arrives in an `Envelope`, the signed transaction that carries it. All envelopes of one message
+//! have the same `MessageKey`.
 
 use super::{CHUNK_DATA_MAX_BYTES, CHUNKS_MAX, Chunk, Envelope, MESSAGE_MAX_BYTES, MessageKey};
 use crate::identity::Did;

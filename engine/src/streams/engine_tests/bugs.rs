@@ -2,6 +2,8 @@
 //!
 //! `reserve_range(n)` reserves `n` sequences and returns them. `verdict` admits a transaction and returns the
 //! id of the result. `now_or_never` returns `None` if a call still waits for the disk.
+//!
+//! `transaction_from` takes an origin and a sequence. `ALICE` normally signs through the key `DELEGATEE`.
 
 use super::*;
 
@@ -39,6 +41,7 @@ async fn a_memory_store_forgets_windows_and_leases() {
     assert_eq!(node.verdict(transaction_from(ALICE, 5)).await, "first");
     assert_eq!(node.reserve_range(1).await, 0..=0);
     node.restart().await;
+    // A correct node would refuse the transaction as a replay, and resume after its lease.
     assert_eq!(node.verdict(transaction_from(ALICE, 5)).await, "first");
     assert_eq!(node.reserve_range(1).await, 0..=0);
 }
@@ -50,6 +53,7 @@ async fn keyed_by_delegatee_starts_a_new_stream_for_each_key() {
     let next_sequence = async |delegatee| {
         node.reserve_as(&signer(ALICE, delegatee), Class::Control, 1).await.unwrap().first.0
     };
+    // The two keys should share one stream. That would give the sequences 0 and 1, and only one "first".
     assert_eq!((next_sequence(DELEGATEE).await, next_sequence(new_delegatee).await), (0, 0));
     assert_eq!(node.verdict(transaction_from(ALICE, 5)).await, "first");
     assert_eq!(node.verdict(transaction(&signer(ALICE, new_delegatee), 5, CONTENT)).await, "first");
@@ -59,6 +63,7 @@ async fn keyed_by_delegatee_starts_a_new_stream_for_each_key() {
 async fn one_stream_for_all_classes_shares_sequences() {
     let node = start_with_bug(Bug::OneStreamForAllClasses).await;
     let next_sequence = async |class| node.reserve_as(&signer_of(ALICE), class, 1).await.unwrap().first.0;
+    // Each class should have its own stream, which would give 0 twice.
     assert_eq!((next_sequence(Class::Control).await, next_sequence(Class::Application).await), (0, 1));
 }
 
@@ -67,6 +72,7 @@ async fn early_release_of_refusals_returns_them_before_they_are_durable() {
     let node = start_with_bug(Bug::EarlyReleaseOfRefusals).await;
     node.block_commits();
     let mut admitted = node.admit(transaction_from(ALICE, 5));
+    // The refusal should wait until the first admission is durable. It is returned while that still waits.
     let replay = node.admit(transaction_from(ALICE, 5)).now_or_never();
     assert_eq!(replay.map(outcome_id), Some("replay"));
     assert!((&mut admitted).now_or_never().is_none());

@@ -1,5 +1,8 @@
 //! Tests of streams on real files, across restarts. `outcome_id` gives the id of an admission's verdict or
 //! error, and `state_digest` hashes the tables in memory.
+//!
+//! `CONTENT` and `OTHER_CONTENT` are two different message bodies. `receiver()` is the signer of the node
+//! under test.
 
 use super::*;
 use crate::host::Machine;
@@ -36,6 +39,7 @@ impl NativeNode {
         let class = Class::Application;
         let transaction =
             fixtures::sign(origin, destination, class, sequence, content, (now, DEFAULT_LIFETIME_MS));
+        // Alice signs as the last hop, whoever the origin is.
         let payload = Payload::sign(transaction, &signer_of(ALICE), fixtures::NETWORK, fixtures::CRYPTO);
         let mut verifier = Verifier::new(fixtures::NETWORK, fixtures::CRYPTO, Bugs::NONE);
         // The `witness` is the key that signs the evidence of a fork.
@@ -86,6 +90,7 @@ async fn concurrent_admissions_of_64_origins_each_write_a_record_file() {
     }
     let entries = std::fs::read_dir(directory.path().join(store_root().as_str())).unwrap();
     let names = entries.map(|entry| entry.unwrap().file_name());
+    // Only record files have names of this length, so markers are not counted.
     let records = names.filter(|name| name.len() == RECORD_NAME_LENGTH).count();
     assert_eq!(records, 64);
     node.machine.shutdown();

@@ -5,6 +5,9 @@
 //!
 //! In [`Charges`], `of` counts an introducer's streams, `pooled` counts the streams above the floors, and
 //! `over_floor` counts the slots that have such streams.
+//!
+//! `room_for` returns the limit that refuses one more stream, if any. `Introducer::Own` is the node's own
+//! signalling, whose limit is `self_share`. `Introducer::Slotless` stands for all senders without a slot.
 
 use super::*;
 use crate::streams::slots::{DEFAULT_SUCCESSORS, SlotIndex};
@@ -120,6 +123,7 @@ fn the_pool_is_never_exceeded_although_claims_are_rounded_up() {
         let last = slot(over_floor - 1);
         assert!(charges.of(last) < FLOOR + claim);
         assert_eq!(charges.room_for(last), Err(CapacityLimit::Pool { pool: POOL }));
+        // Once the pool has room, the first slot is refused because of its claim.
         charges.remove(last);
         assert_eq!(
             charges.room_for(slot(0)),
@@ -136,6 +140,7 @@ fn a_whole_table_of_shares_is_15_616_streams() {
         .chain([Introducer::Inbox, Introducer::Own])
         .map(|introducer| streams_that_fit(&mut charges, introducer))
         .sum();
+    // 328 floors of 32, the pool of 3,328, 768 for the inbox and 1,024 for signalling.
     assert_eq!(total, 15_616);
     assert_eq!(u64::from(total), production_limits().max_streams());
 }
@@ -181,6 +186,7 @@ fn a_slotless_sender_has_no_floor_but_a_fair_claim_on_the_pool() {
 fn without_a_pool_the_floor_is_the_limit() {
     let mut charges = Charges::new(SlotLimits { pool: 0, ..production_limits() });
     assert_eq!(fill(&mut charges, slot(0)), (FLOOR, CapacityLimit::Floor { floor: FLOOR }));
+    // Conversely, without a floor the pool is the limit.
     let mut charges = Charges::new(SlotLimits { floor: 0, pool: 3, ..production_limits() });
     assert_eq!(fill(&mut charges, slot(0)), (3, CapacityLimit::Pool { pool: 3 }));
 }
@@ -204,8 +210,10 @@ fn model_has_room(streams: &[Introducer], introducer: Introducer) -> bool {
         Introducer::Slot(_) => SMALL.floor,
         Introducer::Slotless => 0,
     };
+    // Everyone who shares the pool, each with their floor.
     let slots = (0..SMALL.slots).map(|other| (slot(other), SMALL.floor));
     let floors: Vec<_> = slots.chain([(Introducer::Slotless, 0)]).collect();
+    // The new stream may lift its introducer above its floor, which then counts among those that share.
     let count_with_new_stream = |other| count_of(other) + u32::from(other == introducer);
     let over_floor =
         floors.iter().filter(|(other, floor)| count_with_new_stream(*other) > *floor).count() as u32;

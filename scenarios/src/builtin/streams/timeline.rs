@@ -45,6 +45,7 @@ fn engine_caption(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<
         Quota { charge, .. } if charge.refused.is_none() => {
             Caption::new(line, Mark::Plain, format!("charges {} B to the origin's quota", charge.data_bytes))
         }
+        // A record could not be restored at an open, or a new stream was refused at a limit.
         Unrestorable { .. } => Caption::new(line, Mark::Wrong, line.description().to_owned()),
         LimitMet { .. } => Caption::verbatim(line, Mark::Wrong),
         LinkLocal { decision: Decision::Verdict { verdict, sequence, .. }, .. } => {
@@ -58,6 +59,7 @@ fn engine_caption(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<
 
 /// Names a stream's record, such as `receiver record of n0->n1/control`.
 fn record_label(line: &Line<'_>, table: &str) -> String {
+    // `subjects` lists the streams that the event concerns. It can name only the accounts of nodes.
     match line.subjects.first() {
         Some(stream) => {
             format!("{table} record of n{}->n{}/{}", stream.origin.0, stream.destination.0, line.lane(stream))
@@ -69,6 +71,7 @@ fn record_label(line: &Line<'_>, table: &str) -> String {
 fn observed_caption(line: &Line<'_>, event: &Observed) -> Option<Caption> {
     let message_of = |transaction: Transaction, copy| Message::new(line, Some(transaction.sequence.0), copy);
     Some(match *event {
+        // A signed transaction leaves its sender for the first time.
         Observed::Exposed { message, node, transaction, .. } => Caption::of_message(
             node,
             message_of(transaction, ORIGINAL),
@@ -86,6 +89,7 @@ fn observed_caption(line: &Line<'_>, event: &Observed) -> Option<Caption> {
                 Answer::FailedBatch => ": failed with its batch".to_owned(),
                 Answer::Unscheduled => ": not started, the node is going down".to_owned(),
             };
+            // `passage` describes how the frame reached admission, including which copy it is.
             Caption::of_message(node, message_of(transaction, passage.copy), "", &answer)
         }
         Observed::Link { .. } => Caption::new(line, Mark::Plain, line.description().to_owned()),
@@ -107,6 +111,7 @@ mod tests {
     use groundhog_sim::plan::Plan;
     use groundhog_sim::run::RunError;
 
+    /// Runs the plan, and draws its sequence diagram as text, `width` columns wide.
     fn render(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
         crate::builtin::register();
         let diagram = diagram(plan, until, Default::default());
@@ -150,6 +155,7 @@ mod tests {
             assert!(lines.len() <= 100, "{picture}");
             assert!(lines.iter().all(|line| line.chars().count() <= width), "{picture}");
             assert!(picture.contains("!!! commit/release:") && picture.contains("reserves "), "{picture}");
+            // A second run gives the same diagram.
             assert_eq!(picture, render_to_first_violation(&plan, width).expect("the plan runs"));
         }
     }
@@ -157,6 +163,7 @@ mod tests {
     #[test]
     fn a_diagram_for_one_invariant_continues_past_other_violations() {
         let plan = plan(&["early-release"]);
+        // The bug violates `commit/release` first, and `streams/lease` later.
         let first = render_to_first_violation(&plan, 80).expect("the plan runs");
         let later = render(&plan, Until::Invariant("streams/lease".to_owned()), 80).expect("the plan runs");
         assert!(!first.contains("streams/lease"), "{first}");

@@ -139,6 +139,7 @@ struct SweepState {
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let sweep = Sweep::new(arguments)?;
+    // If a run hangs and ignores the stop, report what was found before the process exits.
     let on_forced_exit = || {
         sweep.progress.finish();
         sweep.finish(Some(&sweep.monitor.reason().unwrap_or(Reason::Stuck)), /* shrink_with */ None)
@@ -179,7 +180,8 @@ impl<'a> Sweep<'a> {
         let file_name = journal_name(&plan, &settings, arguments);
         let folder = claim_folder(&arguments.out.clone().unwrap_or_else(default_folder), Some(&file_name))?;
         let journal_path = folder.path().join(file_name);
-        // Another command may have moved the journal to `earlier/` since the interruption.
+        // Another command may have archived the journal in `earlier/` since the interruption. `moved` finds
+        // it there.
         if !journal_path.exists()
             && let Some(archived) = moved(&journal_path)
         {
@@ -221,6 +223,7 @@ impl<'a> Sweep<'a> {
             }
         };
         self.state().survey.clone_from(&survey);
+        // `broken` lists what the unmodified plan violates.
         let fails_without_crash = !survey.broken.is_empty();
         if self.arguments.first && fails_without_crash {
             return Ok(false);
@@ -252,7 +255,8 @@ impl<'a> Sweep<'a> {
         Ok(true)
     }
 
-    /// Sweeps and journals one part. Returns whether to continue.
+    /// Sweeps and journals one part. Returns false if the sweep was stopped or the journal could not be
+    /// written.
     fn run_part(&self, survey: &Survey, node: NodeId, points: Range<u64>, journal: &File) -> bool {
         let mut runner = self;
         let (tally, stopped) =
@@ -350,9 +354,11 @@ pub struct Part {
 fn journal_name(plan: &Plan, settings: &Settings, arguments: &Arguments) -> String {
     let mut hash = Sha256::new_with_prefix(b"groundhog sweep\0");
     hash.update(plan.to_json());
+    // These arguments name the external program under test, if there is one.
     hash.update(format!("{:?}", external::arguments()));
     hash.update(format!("{settings:?} {:?} {}", arguments.invariants, arguments.down_us));
-    // Another build may behave differently. Fall back to the version if the executable cannot be found.
+    // Another build may behave differently, so hash the executable's size and modification time. If it cannot
+    // be found, only the version identifies the build.
     let executable = crate::runner::campaign::executable::path().and_then(fs::metadata);
     let size_and_time = executable.and_then(|executable| Ok((executable.len(), executable.modified()?)));
     if let Ok((length, modified)) = size_and_time {

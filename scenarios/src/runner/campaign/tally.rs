@@ -160,8 +160,10 @@ impl Tally {
     /// The number of failed runs, excluding those that were only stopped.
     pub fn failed_runs(&self) -> u64 {
         let failed_runs = |results: &TargetResults| {
+            // `causes` groups the failing runs by their first violated invariant, so each run counts once.
             let violating: u64 = results.totals.causes.values().map(|cause| cause.seeds).sum();
             let nondeterministic = results.totals.differ;
+            // Only the first run that ended in an error is kept, so such runs count as one.
             violating + nondeterministic + u64::from(results.failed.is_some())
         };
         self.by_target.iter().map(failed_runs).sum()
@@ -187,7 +189,7 @@ impl TargetResults {
         self.failed.get_or_insert((seed, failure));
     }
 
-    /// Records a seed that was scheduled but did not finish.
+    /// Records a seed that was scheduled but did not finish, so that a resumed campaign runs it.
     pub fn postpone(&mut self, seed: u64) {
         self.postponed.insert(seed);
     }

@@ -41,10 +41,12 @@ impl std::fmt::Display for Verdict {
 
 /// Runs by result.
 #[derive(Clone, Default, Serialize, Deserialize)]
+// The tally holds `&'static str` ids, which can only be borrowed from input that is never freed.
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct RandomTally {
     pub runs: u64,
-    /// Runs that were requested and not done.
+    /// Runs that were requested and not done. The caller sets it to the number requested, and each recorded
+    /// run lowers it.
     pub not_run: u64,
     passed: u64,
     nothing_checked: u64,
@@ -166,6 +168,7 @@ mod tests {
             tally.record(seed, verdict);
         }
         let part = tally.part().expect("the phase ran");
+        // The row shows 1 of 1 passed. The other four runs neither passed nor failed.
         assert_eq!((part.passed, part.of), (1, 1));
     }
 }

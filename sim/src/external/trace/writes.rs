@@ -2,6 +2,10 @@
 //!
 //! A change to a file on the node's disk becomes an [`Operation`]. A file elsewhere is checked once, when it
 //! is opened for writing, and later writes to it are ignored.
+//!
+//! Each `Call` is a system call that strace has printed, and a `Task` is the thread or process that made it.
+//! `opened_path` gives the path on the node's disk to which a descriptor refers, or `None` for any other
+//! file.
 
 use super::parse::{Call, Target, Value};
 use super::recorder::not_modelled;
@@ -36,6 +40,7 @@ impl Recorder {
         let takes_effect = |flag| access != Access::PathOnly && (call.name == "creat" || call.has_flag(flag));
         let creates = takes_effect("O_CREAT");
         let truncates = takes_effect("O_TRUNC");
+        // strace prints the path of the opened file beside the new descriptor.
         let Target { path: target, is_deleted } = result.last_target().unwrap_or_default();
         let is_unnamed = call.has_flag("O_TMPFILE") || call.has_flag("__O_TMPFILE");
         // The path on the node's disk, or `None` for a file that is not tracked.
@@ -71,6 +76,7 @@ impl Recorder {
             appends: call.has_flag("O_APPEND").into(),
             is_synchronous: call.has_flag("O_SYNC") || call.has_flag("O_DSYNC"),
         });
+        // The weak reference shows when the last descriptor of the file is closed.
         if is_unnamed && let Some(path) = path {
             self.unnamed.insert(path, Rc::downgrade(&file));
         }
@@ -104,6 +110,7 @@ impl Recorder {
                 "a write of {written} bytes to {path} cannot be traced; the limit is {limit_mib} MiB"
             ));
         }
+        // A short write means that the real disk has failed, which is not part of the simulation.
         if bytes.len() as u64 > written {
             return Err(real_disk_failed(&format!("a write to {path} stopped after {written} bytes")));
         }
@@ -154,10 +161,11 @@ impl Recorder {
         if length == 0 {
             return Ok(());
         }
-        // The source is read like any file, wherever the data goes.
+        // A copy counts as a read of its source, which may be standard input, wherever the data goes.
         self.note_read(source.descriptor);
         let source_file = task.file(source.descriptor.number()?);
         let offset = source.position.or(source_file.as_ref().map(|file| file.offset.get()));
+        // Without an explicit position, the source's own offset advances.
         if let (None, Some(file)) = (source.position, source_file) {
             file.advance(length);
         }
@@ -213,10 +221,12 @@ impl Recorder {
             return self.push(Operation::SetLength { path, length: number(1)? });
         }
         let offset = number(2)?;
-        let length = offset.saturating_add(number(3)?);
+        let end = offset.saturating_add(number(3)?);
         // Mode 0 extends the file if necessary, and `FALLOC_FL_KEEP_SIZE` only reserves space.
         match call.argument(1).text {
-            "0" if length > self.directory.length(&path) => self.push(Operation::SetLength { path, length }),
+            "0" if end > self.directory.length(&path) => {
+                self.push(Operation::SetLength { path, length: end })
+            }
             "0" | "FALLOC_FL_KEEP_SIZE" => Ok(()),
             mode => Err(not_modelled(&format!("fallocate with {mode}"), &path)),
         }

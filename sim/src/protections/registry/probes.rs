@@ -2,6 +2,10 @@
 //!
 //! The prober only chooses input; the reference model checks the results. In a `match` on `dice.below(N)`,
 //! the width of an arm's range is its probability out of N.
+//!
+//! A registry remembers each message id until the message expires. It also remembers the newest *certificate*
+//! number of each signer, and refuses a message with an older one. `max_entries` limits both the ids and the
+//! signers.
 
 use super::calls::{self, ProbedRegistry, RegistryId, Verdict, wall_s};
 use super::{Config, SPECIFIED_ENTRIES, SPECIFIED_LIFETIME_S};
@@ -32,7 +36,8 @@ const DEFAULT_CONFIG_EVERY: u32 = 3;
 /// The prober waits for an expiry only if it is this near.
 const MAX_WAIT_MS: u64 = 2_000_000;
 
-/// The value of `releases_rejected` for the default policy.
+/// The value of `releases_rejected` for the default policy, under which the id of a message that the handler
+/// rejects stays in the registry.
 const KEEPS_REJECTED: bool = false;
 
 // The numbers of the two special registries. The others count up from 0.
@@ -64,7 +69,7 @@ pub(super) async fn run(peer: Peer, config: Config) {
 }
 
 /// Submits messages of three signers to a registry that remembers two, and then an older certificate of each.
-/// Only the first signer's may be accepted, because that signer has been forgotten.
+/// Only signer 0's older certificate may be accepted, because that signer has been forgotten.
 async fn replace_signers(peer: &Peer) {
     const NEWER: u64 = 5;
     const OLDER: u64 = 4;
@@ -111,10 +116,12 @@ fn saturating_u32(seconds: u64) -> u32 {
     u32::try_from(seconds).unwrap_or(u32::MAX)
 }
 
-/// A probed registry. Each clone acts as a separate connection.
+/// The target of probes: a registry, with what the prober must know about it. Each clone acts as a separate
+/// connection.
 #[derive(Clone)]
 struct Target {
     peer: Peer,
+    /// Tells the reference model which registry a call goes to, and what its limits are.
     id: RegistryId,
     /// How far ahead its messages may expire.
     lifetime_s: u64,
@@ -128,7 +135,7 @@ impl Target {
     }
 
     fn with_random_limits(peer: &Peer, number: u32, dice: &mut Dice) -> Self {
-        // Negative limits, the default, and values that change in a narrower integer.
+        // Negative limits, 0 for the default, and values that a narrower integer type would truncate.
         let extreme = one_of(dice, &[i64::MIN, -2, 0, 1 << 16, 1 << 32, (1 << 32) + 1, i64::MAX]);
         let max_entries = one_of(dice, &[1, 2, 5, extreme, extreme]);
         let max_lifetime_s = one_of(dice, &[0, 1, 3, (1 << 16) + 1, u32::MAX]);
@@ -139,15 +146,20 @@ impl Target {
         Self::new(peer, ProbedRegistry { number, max_entries, max_lifetime_s }, releases_rejected, config)
     }
 
+    /// `probed` and `releases_rejected` describe the registry to the reference model, and `config` configures
+    /// the engine. They must agree.
     fn new(peer: &Peer, probed: ProbedRegistry, releases_rejected: bool, config: RegistryConfig) -> Self {
         Self {
             peer: peer.clone(),
             id: RegistryId { releases_rejected, probed: Some(probed) },
+            // This resolves a limit of 0 to the default.
             lifetime_s: Config::default().with_limits_of(probed).lifetime_limit_s(),
             registry: Registry::new(&probe_host(peer), RegistryConfig { bugs: peer.bugs(), ..config }),
         }
     }
 
+    /// Submits a message. `authenticate` gives its certificate, if it has one, or `Err` for a forgery.
+    /// `handle` gives the handler's verdict, or `None` to cancel the submission.
     async fn submit(
         &self,
         message: Message,
@@ -251,8 +263,8 @@ impl Prober<'_> {
         certificate
     }
 
-    /// Often waits for the first or the last millisecond of the message's last second, or for the one after
-    /// it.
+    /// Waits before a submission. One time in five, it waits for an edge of the message's expiry: the first
+    /// or the last millisecond of its last valid second, or the millisecond after that.
     async fn pause(&mut self, message: Message) {
         let edge_ms = u64::from(message.expires_at_s) * 1_000 + one_of(self.dice, &[0, 999, 1_000]);
         let until_edge_ms = edge_ms.saturating_sub(self.target.peer.host().wall_now().0);

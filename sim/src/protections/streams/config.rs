@@ -34,7 +34,7 @@ pub struct Config {
     pub store_budget_bytes: u64,
     /// Lifetime of a delegation, in milliseconds of the delegator's wall clock.
     pub delegation_lifetime_ms: u64,
-    /// Lifetime of a transaction (its `ttl_ms`).
+    /// Lifetime of a transaction, in milliseconds.
     pub transaction_lifetime_ms: u64,
     /// Maximum difference between any two clocks, in milliseconds.
     pub clock_tolerance_ms: u64,
@@ -207,7 +207,8 @@ impl Options {
     }
 }
 
-/// Samples the options, and serializes them with `config`. They are omitted if they are the defaults.
+/// Samples the options, and serializes them with `config` as the plan's `config` field. They are omitted if
+/// they are the defaults.
 pub(super) fn to_plan_entry(draft: &plan::Draft, config: &Config) -> Entry {
     let mut dice = draft.dice("tuning", 0);
     let options = Options {
@@ -240,6 +241,7 @@ fn pick_nodes_without_store(draft: &plan::Draft) -> BTreeSet<NodeId> {
 /// Reads and validates a plan's lease length, custody size and lane window.
 pub(super) fn read_tuning(plan: &plan::Plan) -> Result<Tuning, PlanError> {
     let Options { lease_length, custody_entries, lane_window, .. } = Options::read(plan)?;
+    // Each value must be from 1 to the maximum of its scenario key.
     let check_range = |key: &Key, value| ensure_in_range(key.path, value, 1, key.range.end().unsigned_abs());
     check_range(&CONFIG.lease_length, lease_length.get())?;
     check_range(&CONFIG.custody_entries, custody_entries.get() as u64)?;
@@ -258,6 +260,7 @@ pub(super) fn nodes_without_store(plan: &plan::Plan) -> Result<BTreeSet<NodeId>,
 /// Samples the limits of slots. Returns `None` if every limit has its production value.
 fn sample_slot_limits(draft: &plan::Draft) -> Option<SlotLimits> {
     let mut dice = draft.dice("slots", 0);
+    // By default, the number of slots follows from the length of a node's successor list.
     let derived_limits = specified::slots(draft.roll(&CONFIG.successors, &mut dice));
     let slots = draft.roll(&CONFIG.slots, &mut dice);
     // An explicit number of slots overrides the derived one, so report `successors` as ignored.

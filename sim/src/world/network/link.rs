@@ -4,6 +4,9 @@
 //! A direction is indexed by its *side*: 0 for `a -> b`, and 1 for `b -> a`. A *loopback* link connects a
 //! node to itself. Its two ends are told apart by their connection generations, which are even for side 0 and
 //! odd for side 1.
+//!
+//! A *generation* numbers the successive connections of a link. The network stores each frame in flight in a
+//! numbered *slot*, and a `Chain` is a queue of such slots in send order.
 
 use super::frame::{Chain, LinkGeneration};
 use crate::plan::{LinkFault, LinkPlan};
@@ -171,12 +174,13 @@ impl Link {
         usize::from(is_second_end)
     }
 
-    /// The key for a frame's random values on this link. It extends the sender's key to distinguish parallel
-    /// links, and the two directions of a loopback link.
+    /// The identity from which a frame's random values on this link are derived. It extends `frame_identity`
+    /// to distinguish parallel links, and the two directions of a loopback link.
     pub fn identity(&self, frame_identity: Identity, side: usize) -> Identity {
         let is_loopback_return = self.is_loop() && side == 1;
+        // `plan.number` tells parallel links between the same two nodes apart.
         let path = u64::from(self.plan.number) << 1 | u64::from(is_loopback_return);
-        // The first link uses the sender's key unchanged.
+        // Link 0 uses `frame_identity` unchanged, except in the return direction of a loopback link.
         if path == 0 { frame_identity } else { frame_identity.with(path) }
     }
 

@@ -77,7 +77,9 @@ struct Point {
     /// When the stall ended. `None` if there was none, or if it outlasted the run.
     admits_again_after_ms: Option<u64>,
     admits_again_after_ms_by_the_formula: Option<u64>,
+    /// Attempts to deliver mail that were refused because custody was full.
     deliveries_refused: u64,
+    /// Mails that expired at their carriers.
     mails_expired: u64,
     /// A violated invariant, an early stop, or a mismatch with the formula.
     trouble: Option<Failure>,
@@ -87,6 +89,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let options = &arguments.output;
     let seed = options.seed;
     let measure = |lifetime_s, lost| Ok(Point::run(seed, lost, lifetime_s * 1_000)?);
+    // Measure every pair of a lifetime and a loss. The points are sorted by lifetime.
     let (_folder_lock, points) =
         options.run_all("--lifetimes", &arguments.lifetimes, &arguments.lost, measure)?;
     let answer = answer_sentence(&points);
@@ -143,6 +146,7 @@ fn formula(lost: u32, lifetime_ms: u64, tolerance_ms: u64) -> Prediction {
         return Prediction { peak_entries: lost + 1, stall_end_ms: None };
     }
     // Carriers may hold mail for `RELAY_INBOX_MAX_MS`, which is seven days.
+    // The clock tolerance counts once for the transaction's lifetime, and once for the time that it is held.
     let spent_after_ms = lifetime_ms + RELAY_INBOX_MAX_MS + 2 * tolerance_ms;
     Prediction { peak_entries: capacity, stall_end_ms: Some(spent_after_ms) }
 }
@@ -261,6 +265,7 @@ fn plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
     plan.schedule_seed = seed;
     plan.config.change(|config: &mut Config| {
         config.transaction_lifetime_ms = lifetime_ms;
+        // No delegation may expire during the run.
         config.delegation_lifetime_ms = 30 * DAY_US / 1_000;
         config.mail = Some(MailPlan {
             lifetime_ms: RELAY_INBOX_MAX_MS,
@@ -269,6 +274,7 @@ fn plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
             take_after_us: TAKE_DELAY_US,
         });
     });
+    // Faults end after seven days. The run continues until the first custody entry must be spent.
     plan.quiesce_us = DAYS * DAY_US;
     plan.end_us = plan.quiesce_us + (lifetime_ms + RUN_TAIL_MS) * 1_000;
     plan.actions.clear();
@@ -294,7 +300,8 @@ fn add_lost_mail(plan: &mut Plan, lost: u32) {
     add_action(plan, crash_us - 1_000, NODE, Act::Mail(MailAct::Lose {}));
     add_action(plan, crash_us + 1_000, NODE, Act::Mail(resume_taking));
 
-    // The origins share the messages evenly, and send them within half of the downtime.
+    // The origins share the messages evenly, and the first ones take the remainder. They send them within
+    // half of the downtime.
     let origins = ORIGINS.len() as u32;
     for (origin, index) in ORIGINS.into_iter().zip(0..) {
         let count = lost / origins + u32::from(index < lost % origins);
@@ -345,6 +352,7 @@ mod tests {
     fn the_answer_describes_only_the_simulated_loads() {
         let none = answer_sentence(&[point(3, None), point(9, None)]);
         assert_eq!(none, "Relay custody of 64 entries holds 9 lost messages and never stalls.");
+        // 90,061 s are 1 day, 1 hour, 1 minute and 1 second.
         let both = answer_sentence(&[point(63, None), point(64, Some(90_061_000)), point(65, Some(2_000))]);
         for expected in
             ["holds 63 lost messages and stalls with 64", "for 0 d 00:00:02 to 1 d 01:01:01 after"]
@@ -360,6 +368,7 @@ mod tests {
         const TOLERANCE_MS: u64 = 3_000;
         const WEEK_MS: u64 = 604_800_000;
         let no_stall = |peak_entries| Prediction { peak_entries, stall_end_ms: None };
+        // The peak is the 63 lost mails and the day's new one.
         assert_eq!(formula(63, LIFETIME_MS, TOLERANCE_MS), no_stall(64));
         let stall =
             Prediction { peak_entries: 64, stall_end_ms: Some(WEEK_MS + LIFETIME_MS + 2 * TOLERANCE_MS) };
@@ -371,7 +380,8 @@ mod tests {
 
     #[test]
     fn a_point_agrees_only_within_the_tolerance_of_the_formula() {
-        // The formula predicts 1 s, so the stall must end after that, by at most 61 s.
+        // The formula predicts 1 s. The stall must end after that, by at most 61 s: one drain interval and
+        // the allowance for the pass.
         let measured =
             |after_ms| Point { admits_again_after_ms_by_the_formula: Some(1_000), ..point(64, after_ms) };
         for (after_ms, agrees) in [
@@ -383,7 +393,9 @@ mod tests {
         ] {
             assert_eq!(measured(after_ms).matches_formula(), agrees, "{after_ms:?}");
         }
+        // The predicted peak of these points is 0, so any other peak is a mismatch.
         assert!(!Point { most_in_custody: 63, ..measured(Some(1_001)) }.matches_formula());
+        // `point` predicts no stall, so only a run without one matches.
         assert!(!point(64, Some(9)).matches_formula() && point(64, None).matches_formula());
     }
 

@@ -8,6 +8,10 @@
 //! A sender has one durable counter, and a separate in-memory counter for each boot in which it runs the
 //! *legacy* release. An *upgrade quarantine* is the one that follows a change from that release to the
 //! current one, at the sender or at the receiver.
+//!
+//! A node *checks counters* if it asks each peer to declare whether its counter is durable. A sender's first
+//! such declaration *migrates* it, which starts a quarantine. The `View` tells what faults have really done
+//! to a node's clocks and files.
 
 use super::records::{GuardRecord, peer_record_names};
 use crate::invariants::{ClockSpan, View};
@@ -186,6 +190,8 @@ impl History {
     /// Creates the empty history of a run.
     pub fn new(plan: &Plan) -> Self {
         let config: Config = plan.config.read_validated();
+        // One message costs a frame and a verification. `load_factor` allows for the probes that can be
+        // queued before it.
         let frames = 1;
         let verifications = 1;
         Self {
@@ -232,6 +238,7 @@ impl History {
                 let is_legacy = self.config.is_legacy(node, life);
                 let receiver = self.receivers.entry(node).or_default();
                 receiver.add_work(at, self.message_work_ns);
+                // A copy that an attacker has altered costs processor time, but does not count as an arrival.
                 if self.config.tampering(message, copy).is_none() {
                     receiver.record_arrival(message, &signed, at, now.0, is_legacy);
                 }
@@ -277,10 +284,12 @@ impl History {
         let arrived_after_quarantine =
             receiver.quarantine_ended_at.get(&signed.sender).is_some_and(|ended| *ended <= arrived_at);
         let may_be_in_upgrade_quarantine = may_have_upgrades && !arrived_after_quarantine;
+        // Probes and inherited records add peers that never appear as arrivals.
         let possible_peers = receiver.arrivals_by_sender.len() + config.unobserved_peers(node);
         let may_be_evicted = checks_counters && possible_peers > config.limits.max_dormant_peers;
-        // A replay declares no durable counter, so the sender's old sequences apply to it until the
-        // quarantine ends.
+        // A guard that checks counters discards the sequences of a sender's in-memory counter when the sender
+        // migrates, so the two kinds do not collide. A replay declares no durable counter, so it can still
+        // meet the old sequences until the quarantine ends, or if the sender was evicted.
         let may_meet_old_sequences = is_replayed && (may_be_in_upgrade_quarantine || may_be_evicted);
         let separates_counters = checks_counters && !may_meet_old_sequences;
         let overlaps_other_counter = receiver.overlaps_other_counter(&signed, is_legacy, separates_counters);
@@ -303,6 +312,7 @@ impl History {
         }
         let quarantined_since = match receiver.migrations.get(&signed.sender) {
             Some(quarantine) => quarantine.since,
+            // Without a migration, a quarantine can only have begun at the boot.
             None => receiver.ready_at,
         };
 
@@ -341,6 +351,7 @@ impl History {
         // Add the decision to the history. Duplicates can arrive before the first copy is decided.
         let is_first_decided = copies.arrived == copies.undecided + 1;
         copies.was_refused_as_replay |= refusal == Some("replay") && is_first_decided;
+        // No copy was accepted and none is pending, so this boot has not accepted the sequence.
         if refusal.is_some() && !decision.is_accepted_or_pending {
             sequences.maybe_accepted.remove(&signed.sequence);
         }
@@ -446,6 +457,7 @@ impl Receiver {
         quarantine_ns: u64,
         clocks: ClockSpan,
     ) {
+        // The message may have met the boot quarantine, so a later one may start the second quarantine.
         let may_restart = arrived_at <= self.ready_at.plus_ns(clocks.longest_ns(quarantine_ns));
         let boot_quarantine_may_be_over =
             decided_at >= self.ready_at.plus_ns(clocks.shortest_ns(quarantine_ns));

@@ -23,7 +23,9 @@ impl Judge for TrueRefusal {
         let Some(decision) = self.history.event(found.at, event) else { return };
         let Some(reason) = decision.refusal else { return };
         let Decision { node, message, expires_at_s, now_s, other_held_ids, entry_limit, .. } = decision;
-        // An id that the registry forgot before its clock went back counts as new.
+        // An id is reserved if this boot has taken it into the registry and not released it. If the message
+        // had expired before the clock went back, the registry may have forgotten the id, which then counts
+        // as new.
         let is_reserved = decision.is_reserved() && !decision.may_be_forgotten();
         let is_full_despite_room = reason == "full" && !is_reserved && other_held_ids < entry_limit;
         if is_full_despite_room && decision.clock_went_back() {
@@ -35,9 +37,11 @@ impl Judge for TrueRefusal {
             "expired" => now_s > expires_at_s,
             "too-far" => expires_at_s > now_s + decision.lifetime_limit_s,
             "invalid" => !decision.authentic,
+            // The registry need not have forgotten an expired id, so this ignores `may_be_forgotten`.
             "already-received" => decision.is_reserved(),
             // The registry looks for a duplicate first, so these two reasons apply only to new ids.
             "full" => !is_reserved && other_held_ids >= entry_limit,
+            // The registry has seen a newer certificate of the same signer.
             "old-certificate" => !is_reserved && decision.newest_certificate > Some(decision.certificate),
             _ => false,
         };

@@ -7,6 +7,10 @@
 //!
 //! In all events, `life` is the number of the node's boot. `message` is the workload's message, or `None` for
 //! an adversary's traffic.
+//!
+//! In this module, `World` is the type of the ledger's events, not the simulated world itself. A `Passage`
+//! describes how a frame reached admission: which copy it is, and whether it is *honest*, which means an
+//! original that came in order and directly from its origin.
 
 pub mod link;
 pub mod loss;
@@ -272,6 +276,7 @@ impl Observation for Observed {
         }
     }
 
+    /// The workload's message that this event dispatches, if any.
     fn dispatched(&self) -> Option<MessageId> {
         let Self::Dispatched { message, .. } = *self else { return None };
         message
@@ -298,6 +303,7 @@ impl Reported for Observed {
             Self::Relayed { message, .. } => write!(out, "{}", MessageSuffix(message)),
             Self::Unverified { message, reason, .. } => write!(out, "{reason}{}", MessageSuffix(message)),
             Self::Arrived { wall, transaction, passage, .. } => {
+                // `passage.copied()` is a suffix that describes which copy this is.
                 let honest = if passage.honest { " honest" } else { "" };
                 write!(out, "{}{honest}{} wall {wall}", transaction.named(node_of), passage.copied())
             }

@@ -93,6 +93,7 @@ impl Monitor for StalledClass {
 
     fn begin(&mut self, plan: &Plan) -> bool {
         self.bound_ns = bound_ns(plan);
+        // The monitor receives events only if the plan has a stall.
         plan.faults.iter().any(|fault| Stall::of(plan, fault).is_some())
     }
 
@@ -189,7 +190,8 @@ fn bound_ns(plan: &Plan) -> u64 {
         + frame_kib * (2 * costs.hash_kib_ns + costs.code_kib_ns)
         + costs.handler_ns;
 
-    // A message waits for at most two batches. The total is doubled as a margin.
+    // A message waits for at most two batches: the one being written, and its own. The total is doubled as a
+    // margin.
     2 * (network_ns + 2 * batch_ns + frames_in_flight * work_ns)
 }
 
@@ -225,7 +227,8 @@ mod tests {
     /// A plan with three faults at the receiver: a stalled control handler, a slow processor and a stalled
     /// e2e handler.
     fn plan() -> crate::plan::Plan {
-        let mut plan = plan_of_a_burst(SENDER, RECEIVER, 9);
+        let message_count = 9;
+        let mut plan = plan_of_a_burst(SENDER, RECEIVER, message_count);
         plan.links.push(LinkPlan {
             a: NodeId(SENDER),
             b: NodeId(RECEIVER),
@@ -243,6 +246,7 @@ mod tests {
             FaultKind::SlowProcessor { node: NodeId(RECEIVER), factor: 2 },
             OwnFault::StallHandler { node: NodeId(RECEIVER), class: Class::E2e }.into(),
         ];
+        // The times in the plan do not matter, because the test records each fault's events itself.
         for (kind, id) in kinds.into_iter().zip(0..) {
             plan.faults.push(Fault { id: FaultId(id), at: When::Time { us: 0 }, until_us: Some(1), kind });
         }
@@ -253,6 +257,7 @@ mod tests {
     /// Returns the violations.
     fn violations_after(class: Class, wait_us: u64, other: Option<OtherFault>, fate: Fate) -> Vec<String> {
         let mut ledger = Ledger::checking(StalledClass::ID, plan());
+        // Send the message at 1 s, well after the start of the run.
         ledger.wait_us(1_000_000);
         ledger.event(&Event::World(World::FaultBegan { fault: CONTROL_STALL }));
         ledger.event(&Event::World(World::FrameSent {
@@ -268,6 +273,7 @@ mod tests {
         if let Some(OtherFault { fault, has_delayed }) = other {
             ledger.event(&Event::World(World::FaultBegan { fault }));
             if has_delayed {
+                // Make the fake view report that work was held up for the whole wait.
                 ledger.view.delayed_until = Some(SimTime::from_us(1_000_000 + wait_us));
             }
         }
@@ -281,6 +287,7 @@ mod tests {
 
     #[test]
     fn unstalled_classes_are_dispatched_within_the_bound() {
+        // The bound of this plan is between 5 ms and 500 ms.
         assert_eq!(violations_after(Class::E2e, 5_000, None, Fate::Dispatched), Vec::<String>::new());
         for fate in [Fate::Dispatched, Fate::StillInFlight] {
             let descriptions = violations_after(Class::E2e, 500_000, None, fate);

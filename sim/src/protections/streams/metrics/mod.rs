@@ -45,6 +45,7 @@ impl Collector {
     pub fn event(&mut self, event: &Event<'_>, now: &Now<'_>) {
         let Self(totals) = self;
         match event {
+            // `arrived` counts answered admissions and mail events. At 0, the run has tested nothing.
             Event::Seen(Observed::Answered { .. } | Observed::Mail { .. }) => totals.arrived += 1,
             Event::World(event) => totals.event(now.at, event, &now.plan),
             _ => {}
@@ -54,6 +55,7 @@ impl Collector {
     /// The outcome, without the results of the monitors.
     pub fn finish(&mut self, now: &Now<'_>) -> Outcome {
         let Self(totals) = self;
+        // `endings` gives the status that each message has if the run ends now.
         let delivery_statuses = now.fates.endings().map(|(_, status)| status);
         Outcome {
             slice_ns: Slices::for_plan(&now.plan).width_ns(),

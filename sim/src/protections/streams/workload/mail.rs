@@ -6,6 +6,8 @@
 //!
 //! Episodes fall into the *fault period*, the start of the run up to `draft.chaos_us`. `draft.roll` samples a
 //! scenario key, and `draft.adjusted` warns the user if another value had to be used instead.
+//!
+//! Here `Draft` is the draft of a streams plan. `plan::Draft` is the part that all protections share.
 
 use super::acts::ActionContext;
 use super::draft::prelude::*;
@@ -218,6 +220,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
         (EpisodeKind::StoreReset, &MAIL.resets, "resets", "reset"),
         (EpisodeKind::Flood, &MAIL.floods, "floods", "flood"),
     ] {
+        // The number of episodes, after swarm scaling.
         let count = draft.faults_of(count_key, count_purpose);
         for index in 0..count {
             // All floods target one hub, so that together they fill its inbox share.
@@ -299,6 +302,7 @@ impl MailEpisode<'_, '_> {
                 at_us + UNREACHABLE_AFTER_US,
                 MailAct::Unreachable { for_us: 3 * drain_every_us },
             );
+            // Later steps begin while the carriers are still unreachable.
             at_us += 2 * drain_every_us;
         }
         if crashes_again {
@@ -308,6 +312,7 @@ impl MailEpisode<'_, '_> {
             self.crash_hub(at_us, OPEN_US);
             // The hub is down for `OPEN_US`, and then needs as long again to open.
             at_us += 2 * OPEN_US;
+            // These messages advance the stream's window before the mail is delivered again.
             if overtaking_messages > 0 {
                 self.send(at_us, origins[0], overtaking_messages, OVERTAKING_INTERVAL_US);
             }
@@ -369,6 +374,7 @@ impl MailEpisode<'_, '_> {
         let reset_us = second_absence_us + absence_and_drains_us;
         let when = When::Time { us: reset_us.min(self.draft.chaos_us - 1) };
         let reset = OwnFault::Store { node: self.hub, act: StoreAct::RemoveStore, stopped_us: OPEN_US };
+        // `None` means that the fault has no end time.
         self.draft.fault(when, None, reset.into());
         self.add_mail_act(reset_us + STEP_GAP_US, resume_taking);
         // The streams continue after the reset.

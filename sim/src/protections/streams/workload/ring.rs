@@ -5,6 +5,10 @@
 //!
 //! The generators add to a `Draft`, the plan under construction. `draft.roll` samples a scenario key from
 //! `dice`, a seeded random stream.
+//!
+//! The ring is a Chord overlay: each member knows its predecessor, a list of successors, and distant members
+//! called *fingers*. `Draft` is the draft of a streams plan, and `plan::Draft` is the part that all
+//! protections share.
 
 use super::draft::prelude::*;
 use crate::accounts::account;
@@ -27,7 +31,7 @@ pub struct RingPlan {
     pub maintenance_ms: u64,
     /// The maximum number of hops per message.
     pub hop_budget: u8,
-    /// The duration of a hand-off between two members, in milliseconds.
+    /// The duration of a hand-off, in which one member passes mail to another, in milliseconds.
     #[serde(default)]
     pub hand_off_ms: u64,
     /// The nodes that are not members at the start, sorted. Each boots at its first join.
@@ -107,7 +111,8 @@ section! {
     }
 }
 
-/// The delay from a join to the node's first contact. It is long enough for any store to open.
+/// The delay from a join to the node's *first contact*, an out-of-band message that opens a connection. It is
+/// long enough for any store to open.
 const CONTACT_AFTER_US: u64 = 2_000_000;
 
 /// Samples the ring's settings. Returns `None` if the scenario has no ring.
@@ -144,6 +149,7 @@ fn pick_late_joiners(draft: &plan::Draft) -> Vec<NodeId> {
 fn sample_link_template(draft: &plan::Draft) -> LinkTemplate {
     let mut dice = draft.dice("ring links", 0);
     let bounds_of = |key: &Key| {
+        // `draw` returns the key's distribution, without sampling it.
         let (least, most) = draft.scenario.draw(key).bounds();
         (least as u64, most as u64)
     };
@@ -153,7 +159,7 @@ fn sample_link_template(draft: &plan::Draft) -> LinkTemplate {
         bandwidth_bytes_per_s: bounds_of(&LINKS.bandwidth_bytes_per_s),
         channels: bounds_of(&LINKS.channels),
         ordered_per_mille: draft.ordered_per_mille(&mut dice) as u16,
-        // `thin_share` samples a share that a heavy swarm level does not raise above one half.
+        // `thin_share` samples a share per 1,000. Swarm testing may multiply it, but not beyond 500.
         loss_per_mille: draft.thin_share(&LINKS.loss_per_mille, &mut dice),
         duplicate_per_mille: draft.thin_share(&LINKS.duplicate_per_mille, &mut dice),
     }
@@ -163,6 +169,7 @@ fn sample_link_template(draft: &plan::Draft) -> LinkTemplate {
 /// are present.
 pub(crate) fn peer_pairs(draft: &plan::Draft, ring: &RingPlan) -> Vec<(NodeId, NodeId)> {
     let nodes = || (0..draft.scenario.nodes as u16).map(NodeId);
+    // `order` places the nodes on the ring by account. `view` holds the peers of one node at a time.
     let order = Order::new(nodes().map(|node| account(draft.seed, node)));
     let mut view = View::default();
     let mut pairs = Vec::new();
@@ -185,7 +192,9 @@ pub(crate) fn generate_membership_changes(draft: &mut Draft<'_>) {
     }
     // A random node leaves in the first 90% of the fault period, and returns if there is time.
     let departures = draft.faults_of(&RING.leaves, "leaves");
+    // Each departure has its own random stream.
     for mut dice in draft.each(departures, "leave") {
+        // `pair` picks two random nodes, of which only one is needed.
         let (node, _) = draft.pair(&mut dice);
         let at_us = dice.below(draft.chaos_us * 9 / 10 + 1);
         let hand_off = draft.chance(&RING.hand_off_per_mille, &mut dice);

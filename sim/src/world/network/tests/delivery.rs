@@ -3,6 +3,9 @@
 //! A plain link has 10 ms of latency and four ordered channels, and each frame has 1,000 bytes. `FORWARD`
 //! leads from node 0 to node 1. The last argument of `send` is the frame's sequence number, and `arrived`
 //! lists `(sequence, arrival time in ms)`.
+//!
+//! A `Run` starts with every node ready and connected, and `finish` makes all remaining deliveries. A link
+//! numbers its successive connections from 1, and that number is the connection's *generation*.
 
 use super::*;
 
@@ -35,6 +38,7 @@ fn an_ordered_channel_keeps_order_under_jitter_and_an_unordered_one_does_not() {
 fn channels_do_not_wait_for_each_other() {
     let mut run = Run::with_nodes(2, &[LinkPlan { jitter_us: 20_000, ..plain_link(0, 1) }]);
     for sequence in 0..100 {
+        // Each millisecond, send one frame on each of the four lanes. Each lane has its own channel.
         run.send(at_ms(sequence / 4), FORWARD.on_lane((sequence % 4) as u8), sequence);
     }
     run.finish();
@@ -100,6 +104,7 @@ fn loss_and_duplication_occur_at_the_rates_in_the_plan() {
 fn nothing_passes_without_a_link_or_a_live_connection() {
     let mut run = Run::with_nodes(3, &[plain_link(0, 1)]);
     let is_lost_to = |sent, expected| matches!(sent, Sent::Lost { cause, .. } if cause == expected);
+    // Node 2 has no link.
     assert!(is_lost_to(run.send(SimTime(0), Route::new(0, 2), 0), LossCause::CONNECTION_CLOSED));
     run.disconnect_crashed(1);
     assert!(is_lost_to(run.send(SimTime(0), FORWARD, 1), LossCause::RECEIVER_NOT_READY));
@@ -141,7 +146,7 @@ fn a_crash_closes_connections_and_returns_each_frame_once_with_its_cause() {
     run.end_fault(at_ms(20), FaultId(0));
     run.finish();
     assert_eq!(run.sequences(), [0, 1]);
-    // A node that is not ready has nothing to close.
+    // After one more crash the node is not ready, so a further call has nothing to close.
     run.disconnect_crashed(1);
     assert!(run.disconnect_crashed(1).connections.is_empty());
 }
@@ -153,6 +158,7 @@ fn a_full_direction_drops_frames_without_affecting_the_other() {
         run.send(SimTime(0), FORWARD, sequence);
     }
     assert!(run.lost.is_empty());
+    // The limit is shared by all lanes of a direction, so the first of these two frames is lost.
     run.send(SimTime(0), FORWARD.on_lane(1), 1);
     run.send(SimTime(0), BACKWARD, 1);
     assert_eq!(run.lost.iter().map(|(_, cause)| *cause).collect::<Vec<_>>(), [LossCause::LANE_FULL]);
@@ -164,7 +170,8 @@ fn a_replayed_frame_has_its_own_latency() {
         Run::with_nodes(2, &[LinkPlan { jitter_us: 1_000_000, ordered: false, ..plain_link(0, 1) }]);
     let original = outgoing(FORWARD, LinkGeneration(1), 5);
     let mut latencies = Vec::new();
-    // The last word of the identity numbers the replay. Only the two equal identities give equal latencies.
+    // A frame's random values are derived from its identity, whose last word numbers the replay. Only the two
+    // equal identities give equal latencies.
     for replay in [0, 0, 1, 2] {
         let identity = [0, 1, 5, replay];
         let sent = run.send_frame(SimTime(0), Outgoing { identity, ..original.clone() });
@@ -180,11 +187,13 @@ fn signals_return_after_the_latency_of_their_own_direction() {
     let mut run = Run::with_nodes(2, &[LinkPlan { jitter_us: 5_000, ..plain_link(0, 1) }]);
     run.send(SimTime(0), FORWARD, 0);
     run.finish();
+    // A signal is a credit or a delivery notice, which a frame's receiver returns to its sender.
     let path = run.arrivals[0].frame.return_path();
     let now = run.arrivals[0].at;
     let send_signal = |kind| run.network.signal(now, kind, &path).unwrap();
     let (credit, credit_at) = send_signal(SignalKind::Credit);
     let (_, notice_at) = send_signal(SignalKind::DeliveryNotice);
+    // Each signal takes the 10 ms of latency, plus its own jitter of up to 5 ms.
     assert_ne!(credit_at, notice_at);
     for at in [credit_at, notice_at] {
         assert!((now.plus_ns(10 * MS)..=now.plus_ns(15 * MS)).contains(&at));

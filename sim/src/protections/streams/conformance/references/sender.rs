@@ -4,6 +4,9 @@
 //! delegation, it echoes the stamp, and the sender holds a *lease* for [`LEASE_NS`] from then. The sender
 //! must use a reference if and only if it holds a lease. A full table evicts its least recently used
 //! delegation.
+//!
+//! This lease is unrelated to a sender's lease of sequences. The `Auditor` reports each difference between
+//! the engine and the model: `compare` takes a description, the engine's value and the model's value.
 
 use super::RecentUses;
 use super::link_frame::{Mention, mentions};
@@ -20,6 +23,7 @@ const LEASE_NS: u64 = 25_000_000_000;
 /// [`SentReferences`] whose frames are compared with a model.
 #[derive(Debug)]
 pub struct CheckedSentReferences {
+    /// The engine's table. The fields after `auditor` are the model.
     table: SentReferences,
     auditor: Auditor,
     capacity: usize,
@@ -44,8 +48,9 @@ impl CheckedSentReferences {
 
     /// Lets the engine encode `payload` as a link frame, and checks the form of both delegations in it.
     pub fn frame(&mut self, payload: &Payload, now: MonotonicNs) -> Bytes {
+        // If the engine panics, the auditor catches that, and the frame is empty.
         let frame = self.auditor.call(|| self.table.frame(payload, now)).unwrap_or_default();
-        // The frame's two delegations, or `None` if it is malformed.
+        // The frame's two delegations, the origin's and the hop's, or `None` if the frame is malformed.
         let mentions = mentions(&frame);
         self.auditor.compare("validity of a sent link frame", mentions.is_some(), true);
         for Mention { digest, stamp } in mentions.into_iter().flatten() {

@@ -37,6 +37,7 @@ pub const LOOKUPS: [u8; 2] = [2, 7];
 /// The class of a message whose first byte is `kind`, or `None` if the kind is unknown.
 pub const fn class_of(kind: u8) -> Option<Class> {
     match kind {
+        // The numbers are those of the engine's `MessageKind`, repeated here on purpose.
         0..=6 | 16 | 17 | 19 => Some(Class::Control),
         7..=11 => Some(Class::Storage),
         13..=15 => Some(Class::E2e),
@@ -55,6 +56,7 @@ pub struct WireTransaction {
     pub destination: Did,
     pub id: [u8; 16],
     pub sequence: u64,
+    /// The optional reply path.
     pub reply_via: Option<Did>,
     pub data: Bytes,
     pub issued: u64,
@@ -80,7 +82,7 @@ impl WireTransaction {
         self.issued.saturating_add(self.lifetime_ms)
     }
 
-    /// The fields that each chunk's envelope must repeat.
+    /// The fields that each chunk's envelope must repeat: id, sequence, time of issue and lifetime.
     pub const fn envelope_fields(&self) -> ([u8; 16], u64, u64, u64) {
         (self.id, self.sequence, self.issued, self.lifetime_ms)
     }
@@ -156,7 +158,8 @@ impl WireMail {
     }
 }
 
-/// Evidence that an origin signed two different transactions with one sequence.
+/// Evidence that an origin signed two different transactions with one sequence. The *witness* is the
+/// destination that received both.
 #[derive(Clone, Debug)]
 pub struct WireEvidence {
     /// The digest of the transaction that the witness accepted first.

@@ -86,6 +86,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
         if monitor.is_stopped() {
             return Ok(checker.failures());
         }
+        // `step` asks for a number of failures to log. Violations are reported only at the end.
         let no_failures = || 0;
         progress.step(no_failures);
     }
@@ -123,6 +124,7 @@ fn run_worker(
 ) -> Result<()> {
     checker.start_incarnation();
     let signed = checker.exposed.len();
+    // A worker that will be killed signs new transactions without end.
     let new_per_stream = if kill.is_some() { u64::MAX } else { NEW_AT_THE_END };
     let resubmitted = if kill.is_some() { RESUBMITTED.min(signed) } else { signed };
     let mut command = Command::new(crate::runner::campaign::executable::path()?);
@@ -155,7 +157,8 @@ fn run_worker(
             std::thread::sleep(delay);
             worker.kill()?;
         }
-        // A truncated last line is ignored: the worker reports an action before it performs it.
+        // A truncated last line is ignored. The worker reports an action before it performs it, so that
+        // action has not happened.
         let line = lines.next().transpose()?.and_then(|line| serde_json::from_str::<Line>(&line).ok());
         let Some(line) = line else { break };
         checker.check_line(line);
