@@ -13,8 +13,9 @@ pub fn csv(head: &[&str], rows: &[Vec<String>]) -> String {
 /// Formats one line of CSV, with its line break.
 fn record(cells: &[impl AsRef<str>]) -> String {
     let cells: Vec<String> = cells.iter().map(|cell| escape_formula(cell.as_ref())).collect();
-    // At worst, each byte is a doubled quote. Each cell, and an empty record, adds two quotes and a
-    // separator.
+    // The writer needs a buffer that is large enough for the worst case. In that case every byte is a quote,
+    // which is doubled. Each cell also adds two enclosing quotes and a separator. One more such overhead is
+    // reserved for a record without cells.
     const OVERHEAD_BYTES: usize = 3;
     let max_cell_bytes: usize = cells.iter().map(|cell| 2 * cell.len() + OVERHEAD_BYTES).sum();
     let mut bytes = vec![0; max_cell_bytes + OVERHEAD_BYTES];

@@ -94,7 +94,7 @@ impl Trace {
         )
     }
 
-    /// Adds the next event.
+    /// Adds the next event. A [`Line`] is one event of the timeline, with its time and description.
     pub fn take(&mut self, line: &Line<'_>) {
         self.events += 1;
         if self.events > Self::MOST_EVENTS {
@@ -113,6 +113,7 @@ impl Trace {
                 self.open_slices.insert(track, (at, format!("boot {}", life.0)));
             }
             Event::Commit { event: CommitEvent::BatchClosed { batch, .. }, .. } => {
+                // A batch's slice starts when the batch stops gathering changes.
                 self.open_slices.insert(track, (at, format!("batch {}", batch.0)));
             }
             Event::Commit {
@@ -167,6 +168,7 @@ impl Trace {
         }
         // Boots and batches that are still in progress end with the run.
         for track in self.open_slices.keys().copied().collect::<Vec<_>>() {
+            // `covered` is the simulated time at which the run ended.
             self.close_slice(SimTime(outcome.covered.0.max(self.next_ns)), track);
         }
         // Each fault is an interval in the world process. `id2` pairs its beginning with its end.
@@ -199,6 +201,7 @@ impl Trace {
 
     /// Chooses the track of an event, and records its node and thread for the metadata.
     fn register_track(&mut self, line: &Line<'_>) -> Track {
+        // `place` returns the node and the boot that the event belongs to, if any.
         let (Some(node), _boot) = line.place() else { return Track::WORLD };
         self.nodes.insert(node);
         // An event's subjects are the streams that it concerns.

@@ -119,6 +119,8 @@ impl<S: State> Staging<'_, S> {
     /// record is written once.
     pub fn stage(&mut self, key: S::Key, undo: S::Undo) {
         let transition = self.transition;
+        // The transition now belongs to the gathering batch, so its earlier memory-only effects move to that
+        // batch's undo log.
         self.undo.extend(self.memory_only_undo.drain(..).map(|undo| (transition, undo)));
         self.staged.push(key);
         self.undo.push((self.transition, undo));
@@ -278,10 +280,11 @@ impl<S: State> GroupCommit<S> {
         let value = run(&mut core.state, &mut staging);
         let Staging { staged, mut read_keys, memory_only_undo, releases_early, is_buffered, .. } = staging;
 
-        // Add the changed records to the gathering batch. Events report their number in each table, and the
-        // generation of every record that was read or changed.
+        // Add the changed records to the gathering batch.
         core.gathering.is_buffered |= is_buffered;
         staged.iter().for_each(|key| core.mark_dirty(*key, WriteReason::Changed));
+        // Events report two things about the transition: how many records it changed in each table (`Roles`),
+        // and the generation of every record that it read or changed.
         let record_counts = Roles::of(staged.iter().map(|key| core.state.table(*key)));
         read_keys.extend(staged.iter().copied());
         let dependencies = core.generations_of(&mut read_keys);
@@ -293,6 +296,7 @@ impl<S: State> GroupCommit<S> {
         {
             Arc::clone(&core.already_durable)
         } else {
+            // The result waits for the latest pending batch: the gathering one, or else the one in flight.
             core.join_pending(memory_only_undo.into_iter().map(|undo| (transition, undo)))
         };
         if !staged.is_empty() {

@@ -3,6 +3,9 @@
 //!
 //! From top to bottom, a chart has a [`Header`], the plotting area and the labels of the horizontal axis. All
 //! sizes are in pixels unless stated otherwise.
+//!
+//! A [`Line`] is one data series. It has a line through its `points` and a marker at each of its `dots`, and
+//! either list may be empty. A [`Band`] is a filled rectangle behind the series.
 
 use super::axis::Axis;
 use super::fault_labels::{self, PlacedLabel};
@@ -140,6 +143,7 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
         canvas.draw_text(&label.text, &font(LABEL), (label_left + FAULT_LABEL_INSET, label_top))?;
     }
     for (row, caption) in plot.row_captions.iter().enumerate() {
+        // In a chart with rows, a row's index is the vertical coordinate of its top edge.
         let (left, top) = chart.backend_coord(&(x_axis.from, to_f64(row as u64)));
         canvas.draw_text(
             &shortened(caption, plot_width),
@@ -178,6 +182,7 @@ impl HorizontalLayout {
 /// The axis with the most labels that fit side by side.
 fn horizontal_axis(plot: &Plot, plot_width: i32) -> Axis {
     let labels_fit = |axis: &Axis| {
+        // `map` converts a coordinate of the axis to a position in the given range of pixels.
         let pixel_of = |coordinate: f64| axis.map(&coordinate, (0, plot_width));
         axis.ticks.iter().zip(axis.ticks.iter().skip(1)).all(|(tick, next)| {
             let distance = pixel_of(next.coordinate) - pixel_of(tick.coordinate);
@@ -266,6 +271,7 @@ impl<'a> Header<'a> {
         let mut entry_left = MARGIN;
         let mut entry_top = header.height;
         for (name, swatch) in lines.chain(bands) {
+            // Lines and bands with the same name share one entry.
             if name.is_empty() || !legend_names.insert(name) {
                 continue;
             }
@@ -312,6 +318,7 @@ impl<'a> Header<'a> {
             let middle = top + SWATCH_HEIGHT / 2;
             match swatch {
                 Swatch::Band(band) => draw_band(canvas, band, [(left, top), (right, top + SWATCH_HEIGHT)])?,
+                // A series that has only markers is shown by one marker.
                 Swatch::Line(line) if line.points.is_empty() => {
                     draw_marker(canvas, line, (left.midpoint(right), middle), MARKER_RADIUS)?;
                 }

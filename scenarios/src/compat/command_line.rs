@@ -14,6 +14,7 @@ const RENAMED_TOPICS: [(&str, &str); 4] =
 
 /// Parses the arguments of this process, in their current or old spelling.
 pub fn parse(command: Command) -> ArgMatches {
+    // `convict` is the old name of `self-test`.
     let command = with_flag_aliases(command).mut_subcommand("self-test", |command| command.alias("convict"));
     command.get_matches_from(rewritten(std::env::args_os().collect()))
 }
@@ -59,7 +60,8 @@ fn rewritten(mut words: Vec<OsString>) -> Vec<OsString> {
     words
 }
 
-/// Repeats the topics of `list --json` under their old keys, unless the caller used the new name.
+/// Adds a copy of each renamed topic to the output of `list --json`, under the topic's old name, so that old
+/// scripts still find it. A topic is not copied if the command line contains its new name.
 pub fn add_old_topics(topics: &mut Map<String, Value>) {
     for (old, new) in RENAMED_TOPICS {
         if let Some(topic) = topics.get(new).cloned()

@@ -175,6 +175,7 @@ pub fn check_all(
     progress: impl Fn() + Sync,
 ) -> CorpusResults {
     let mut results = CorpusResults { total: corpus.cases.len() as u64, ..CorpusResults::default() };
+    // `work` runs in parallel. The pool passes each result to the last closure, in the order of the cases.
     let work = |_, case: &&RegressionCase| check_case(case, run_settings);
     pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
         match checked {
@@ -214,14 +215,15 @@ fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64,
     let corpus_option =
         folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
     let arguments = ["corpus", "run", name].map(str::to_owned).into_iter().chain(corpus_option);
+    // If an external program is under test, `with_program` appends its command line.
     let repeat_command = with_program(command(arguments));
     let new_failure = |exit, subject: &str, description: String| {
         Failure::new(exit, subject, description).repeat(&repeat_command)
     };
     let mut runs = 0;
     let is_stopped = || run_settings.stop.load(Ordering::Relaxed);
-    // Tries one schedule seed after another, until an invariant is violated. Returns `None` if the
-    // expectation is met or the command is stopped.
+    // Tries one schedule seed after another, until an invariant is violated. Returns the failure, or `None`
+    // if the expectation is met or the command is stopped.
     let mut check_schedules = |plan: &Plan, expectation: Expectation| {
         let must_violate = expectation == Expectation::Violation;
         for schedule_seed in schedule_seeds(plan.schedule_seed).take(SCHEDULE_SEEDS) {
@@ -246,6 +248,7 @@ fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64,
             // `cut` is the reason why the run ended early, if it did.
             match (violation, outcome.cut) {
                 (Some(violation), _) if !must_violate => {
+                    // `saw` is the description of a violation or failure. `explained` adds the cause.
                     let failure = new_failure(Exit::Broken, violation.invariant, violation.saw.clone());
                     let failure = explained(failure, &scheduled, run_settings, /* folder */ None);
                     let description = format!("regression case {run_name}: {}", failure.saw);
@@ -270,6 +273,7 @@ fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64,
         let description = format!("no longer detects {bugs} in regression case {name}, {schedules}");
         Some(new_failure(Exit::Broken, invariant, description))
     };
+    // A case without injected bugs comes from a real bug that has been fixed, so it only has to pass.
     let mut failure = if plan.bugs.is_empty() { None } else { check_schedules(plan, Expectation::Violation) };
     if failure.is_none() {
         let without_bugs = Plan { bugs: Vec::new(), ..plan.clone() };
@@ -285,13 +289,15 @@ impl CorpusResults {
     /// The row of this phase in a report.
     pub fn part(&self) -> Part {
         let verdict_of_skipped = if self.skipped.is_empty() { Exit::Passed } else { Exit::Incomplete };
+        // `exit` is the worst verdict among the failures.
         let verdict = exit(&self.failures).max(verdict_of_skipped);
         let passed = self.total - self.failed - self.skipped.len() as u64;
         Part { what: PART, passed, of: self.total, verdict }
     }
 }
 
-/// The failure for cases that were skipped. `why` distinguishes an interrupt from a timeout.
+/// The failure for cases that were skipped. `why` is the start of its description, and names an interrupt or
+/// a timeout as the reason. The number of cases follows it.
 pub fn skipped_failure(cases: u64, why: &str) -> Failure {
     Failure::new(Exit::Incomplete, PART, format!("{why} {}", counted(cases, "case")))
 }
@@ -320,19 +326,23 @@ mod tests {
     fn plan() -> Plan {
         let target =
             crate::support::target::find("crash-mid-batch", &[]).expect("it is in the catalogue").remove(0);
-        target.plan(7, &[])
+        let seed = 7;
+        let bugs = [];
+        target.plan(seed, &bugs)
     }
 
     #[test]
     fn an_added_case_keeps_its_reason_and_may_share_a_built_in_name() {
         let folder = tempfile::tempdir().expect("a folder");
         let folder = folder.path().join("new");
+        // A folder that does not exist yet is an error that names it.
         let missing = all(std::slice::from_ref(&folder)).expect_err("it is not there").to_string();
         assert!(missing.starts_with(&format!("{}: ", folder.display())), "{missing}");
         let built_in = built_in().expect("they are regression cases");
         let plan = plan();
         let invariant = "streams/at-most-once";
         assert_eq!(name_of(&plan, invariant), "streams-at-most-once-crash-mid-batch-7");
+        // Add one case with a new name, and one with the name of a built-in case. Both must be loaded.
         for name in ["x", built_in[0].name.as_str()] {
             add(&folder, name, &plan, invariant, "a \"quoted\" reason", KEEP_EXISTING).expect("it is added");
         }
@@ -352,7 +362,8 @@ mod tests {
     #[test]
     fn without_any_case_nothing_was_checked() {
         let empty_corpus = Corpus { cases: Vec::new(), empty: Vec::new() };
-        let results = check_all(&empty_corpus, 1, &RunSettings::default(), || {});
+        let jobs = 1;
+        let results = check_all(&empty_corpus, jobs, &RunSettings::default(), || {});
         assert_eq!(
             (results.part().verdict, exit(&results.failures)),
             (Exit::NothingChecked, Exit::NothingChecked)
@@ -368,6 +379,7 @@ mod tests {
         add(folder, "x", &plan, "commit/release", "once", KEEP_EXISTING).expect("it is added");
         add(folder, "x", &plan, "commit/release", "once", KEEP_EXISTING)
             .expect("the same may be added again");
+        // Each of these differs from the stored case in one part: the plan, the invariant or the reason.
         for (plan, invariant, reason) in [
             (&other, "commit/release", "once"),
             (&plan, "streams/honest", "once"),

@@ -161,6 +161,7 @@ impl Controls {
 pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> Result<Option<Case>> {
     let started = Instant::now();
     let scenario = scenario_of(bug)?;
+    // The target generates the scenario's plans. A scenario's name matches exactly one target.
     let target = target::with_swarm(target::find(scenario, &[])?, config.swarm)?.remove(0);
     let run_seed = |seed, bugs: &[Bug], needs_fingerprint: bool| -> Result<(Plan, Outcome), RunError> {
         // The keyed hash is faster than signatures, and skipping the fingerprint saves more time.
@@ -215,6 +216,7 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
             let control = || {
                 let needs_fingerprint = false;
                 let (_, outcome) = run_seed(seed, &[], needs_fingerprint)?;
+                // `held` means that the run completed without a violation.
                 Ok(outcome.held())
             };
             if case.broken_without.is_none() && !controls.passes(scenario, seed, control)? {
@@ -274,10 +276,11 @@ mod tests {
 
     #[test]
     fn only_the_expected_invariants_count_as_detecting_a_bug() {
-        // Each trial has two searches.
+        // Each trial has two searches. `Some(n)` is a detection after n seeds, and `None` is a miss.
         let always = || trial("outcome", &[Some(1), Some(2)]);
         let partly = || trial("outcome", &[Some(1), None]);
         let never = || trial("mechanism", &[None, None]);
+        // The arguments of `case` are the outcome trial, the mechanism trial and all violated invariants.
         for (case, is_detected, has_no_other_violation) in [
             (case(always(), None, &["outcome"]), true, true),
             (case(always(), None, &["outcome", "other"]), true, false),

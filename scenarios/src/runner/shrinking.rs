@@ -136,6 +136,7 @@ pub fn shrink_from(
     let (shrunk, reproduction) = run_with_watcher(GRACE, poll_stop, on_forced_exit, || {
         if plan.protection.is_external() {
             let run_settings = RunSettings { max_polls: budget.max_polls, ..RunSettings::default() };
+            // An external program may not be deterministic, so this also measures how often the plan fails.
             let shrunk =
                 external_shrinking::shrink(plan, invariant, first_run.result, &mut runner, &run_settings);
             shrunk.map(|(shrunk, reproduction)| (shrunk, Some(reproduction)))
@@ -216,6 +217,7 @@ impl ShrunkPlan {
                 if !settings.is_empty() {
                     sentences.push(format!("settings: {}", settings.join(", ")));
                 }
+                // `story` selects the events of the sequence diagram, and `picture` draws it as text.
                 let diagram = picture(timeline.story(), TEXT_COLUMNS);
                 let cause_text = format!("Cause:\n\n{}\n{diagram}", indented(cause));
                 (description.clone(), indented(&sentences), cause_text)
@@ -289,6 +291,7 @@ impl CandidateRunner<'_> {
         let stop = Arc::clone(&self.stop);
         let poll_budget = self.candidate_polls;
         let outcome = run(plan, RunOptions { ledger, poll_budget, stop, ..RunOptions::default() });
+        // `cut` is the reason why the run ended early. An interrupted run has no usable result.
         match outcome.map(|outcome| CandidateResult::of(&outcome, invariant)) {
             Ok(CandidateResult { cut: Some(Cut::Interrupted), .. }) => None,
             result => Some(result),
@@ -320,8 +323,10 @@ impl Runner for CandidateRunner<'_> {
             |_, plan| self.run_candidate(invariant, plan),
             |_, result| {
                 match result {
+                    // Candidates that were already running when an earlier one decided are ignored.
                     _ if decided.load(Ordering::Relaxed) => {}
                     None => decision = Err(OutOfTime),
+                    // `breaks` means that the candidate violates the invariant.
                     Some(Ok(result)) if result.breaks() => decision = Ok(Some((candidate_index, result))),
                     // The candidate passes, or simplifying it made the plan invalid.
                     Some(Ok(_) | Err(RunError::Plan(_))) => {}
@@ -381,14 +386,17 @@ mod tests {
 
     #[test]
     fn a_changed_fingerprint_is_reported_as_nondeterminism() {
+        // Claim that the first run had a fingerprint that no real run has.
         let error = shrink_buggy_plan(Some([9; 32]), Duration::from_secs(600)).expect_err("no run has it");
         let ShrinkError::Flaky(flaky) = &error else { panic!("{error}") };
+        // The second run violates the invariant again, but its fingerprint is not the given one.
         assert!(flaky.broke_again && flaky.first == [9; 32], "{error}");
         assert!(error.to_string().starts_with("not deterministic"), "{error}");
     }
 
     #[test]
     fn the_first_candidate_in_order_wins_on_any_number_of_cores_and_none_after_the_deadline() {
+        // A short plan that passes, and the same plan with a bug that violates `commit/release`.
         let mut sound = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         sound.actions.truncate(2);
         let mut buggy = sound.clone();
@@ -417,6 +425,7 @@ mod tests {
                 (candidate_index, result.broken.map(|broken| broken.invariant)),
                 (2, Some("commit/release"))
             );
+            // No candidate violates this other invariant.
             assert_eq!(in_time.first_broken("streams/one-digest", &mut batch()), Ok(None));
             assert_eq!(runner(Duration::ZERO).first_broken("commit/release", &mut batch()), Err(OutOfTime));
         }

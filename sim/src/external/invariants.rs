@@ -34,8 +34,9 @@ impl Judge for NumberOnce {
         found.checked();
         let previous_use = self.last_used_at.insert(PacketNumber { from: node, to, number }, found.at);
         if let Some(first_at) = previous_use {
-            // The subject supplies the `cause` lines of the report. The sender's latest crash, and what
-            // faults did to its files, may explain the reuse if they came after the first use.
+            // The subject is what the report explains in its `cause` lines. Two things may explain the reuse:
+            // what faults did to the sender's files (the *effects*), and its latest crash. Both count only if
+            // they came after the first use.
             let first_boot = Life(0);
             let mut effects = found.view.effects(node, first_boot);
             effects.retain(|effect| effect.at >= first_at);

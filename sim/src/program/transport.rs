@@ -7,6 +7,11 @@
 //!
 //! A program receives each message and packet once. Whatever it still holds when its node crashes is recorded
 //! as lost. The state is a [`Transport`], which the [`World`] stores so that it outlives crashes.
+//!
+//! A *challenge* is a receiver's request to send a message again with a token. A *control message* is sent by
+//! a program on its own, and is not part of the workload. A node's `Abilities` are the optional features that
+//! its program declares, such as retries or authentication. Some attacks are *armed* by an action, and then
+//! wait for the next suitable packet on their route.
 
 use super::abilities::Abilities;
 use super::attacks::history::{self, History};
@@ -33,7 +38,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::Waker;
 
-/// A receiver that challenges every retry would otherwise keep the run going forever.
+/// The limit on the retries of one message. A receiver that challenges every retry would otherwise keep the
+/// run going forever.
 pub(super) const MAX_RETRIES: u32 = 8;
 
 // A frame's delay and loss are derived from its route, number and salt. The salts keep frames of different
@@ -56,8 +62,8 @@ pub(super) struct Transport {
     inboxes: Vec<Inbox>,
     /// The packets that the plan replays, by sender, receiver and number. Each is `None` until it is sent.
     recorded: SortedMap<(NodeId, NodeId, u64), Option<CapturedPacket>>,
-    /// The packets to replay after a crash, each with the neighbour that delivered it. A server has those of
-    /// all nodes.
+    /// The packets to replay after a crash, each with the neighbour that delivered it. The list of a shared
+    /// server holds the packets that any of its replicas accepted.
     recently_accepted: RecentlyAccepted<(NodeId, CapturedPacket)>,
     /// Disk snapshots that have not been restored yet.
     snapshots: SortedMap<ActionId, Box<Disk>>,
@@ -65,7 +71,7 @@ pub(super) struct Transport {
     routes: SortedMap<(NodeId, NodeId), RouteCounters>,
     /// The number of control messages sent, by sender and receiver.
     control_counts: SortedMap<(NodeId, NodeId), u64>,
-    /// A cache, because deriving a key is slow.
+    /// The account of each node. This is a cache, because deriving a key is slow.
     pub accounts: SortedMap<NodeId, Did>,
     /// The messages that a node has accepted in an attacker's packet or a network duplicate.
     accepted_as_copy: SortedSet<(NodeId, MessageId)>,
@@ -78,9 +84,13 @@ pub(super) struct Transport {
     alter: Alter,
     /// What each node has declared.
     pub abilities: Vec<Abilities>,
+    /// The accepted packets that a `ReplayAccepted` action can replay.
     pub history: History,
+    /// The armed attacks that send a forged packet just before a genuine one.
     pub forgeries: Vec<forgeries::Armed>,
+    /// The armed attacks that hand a copy of a packet to a second node as the original arrives.
     pub races: Vec<races::Armed>,
+    /// The state of the retries in which the sending application repeats a message.
     pub retries: Retries,
 }
 
@@ -193,8 +203,9 @@ impl Transport {
     }
 }
 
-/// The amount of unfinished work that delays the end of a run which replays accepted packets. The backlog of
-/// messages does not include replays.
+/// The amount of unfinished work for which the end of the run must wait. The world already waits for the
+/// workload's messages, but not for replays. If the plan replays accepted packets, this therefore counts all
+/// queued work, undecided packets and frames in flight. Otherwise it is 0.
 pub(super) fn unfinished_work(world: &World) -> u64 {
     let transport = world.protection_state::<Transport>();
     if !transport.history.is_enabled {
@@ -213,6 +224,7 @@ pub(super) fn inbox(world: &mut World, node: NodeId) -> &mut Inbox {
 pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Option<Work> {
     let inbox = inbox(world, node);
     let Some(work) = inbox.work.pop(waker) else {
+        // The node has just become idle, which an armed replay may be waiting for.
         history::replay_to_idle_nodes(world);
         return None;
     };
@@ -255,6 +267,8 @@ pub(super) fn execute_action(world: &mut World, index: u32, ordinal: u32) {
     match world.protection_state::<Transport>().actions[index as usize].clone() {
         ParsedAction::Send(burst) => offer_message(world, index, ordinal, &burst, None),
         ParsedAction::NumberGaps { to, count, every_us } => {
+            // This attack makes the sender skip to extreme packet numbers. It needs a program that declares
+            // the width of its numbers.
             let bits = world.protection_state::<Transport>().abilities[node.index()].number_bits;
             if let Some(skip_to) = bits.and_then(|bits| gaps::skip_target(bits, ordinal)) {
                 let burst = Burst { to, count, every_us, bytes: GAP_MESSAGE_BYTES };
@@ -289,6 +303,7 @@ pub(super) fn execute_action(world: &mut World, index: u32, ordinal: u32) {
         ParsedAction::Replay { recorded, target } => {
             let key = (recorded.from, recorded.to, recorded.number);
             let transport = world.protection_state::<Transport>();
+            // The packet to replay may not have been sent yet.
             let Some(packet) = transport.recorded[&key].clone() else {
                 return world.record(&Event::ReplayMissed { node });
             };
@@ -300,7 +315,8 @@ pub(super) fn execute_action(world: &mut World, index: u32, ordinal: u32) {
     }
 }
 
-/// Hands one message of a burst to its sender, and schedules the next.
+/// Hands one message of a burst to its sender, and schedules the next. `skip_to` is the packet number to
+/// which the sender must jump for this message, if any.
 fn offer_message(world: &mut World, index: u32, ordinal: u32, burst: &Burst, skip_to: Option<u64>) {
     let Action { id: action, at_us, node, .. } = world.plan.actions[index as usize];
     let Burst { to, count, every_us, bytes } = *burst;
@@ -334,6 +350,7 @@ pub(super) fn packet_decided(world: &mut World, node: NodeId, packet: Packet, ve
             transport.accepted_as_copy.insert((node, packet.id()));
         }
     }
+    // A *topic* is a kind of attack or fault. The run reports which ones reached the program.
     if transport.counts_topics {
         world.observe(node, &TopicReport::Decided { packet, is_accepted });
     }
@@ -459,6 +476,7 @@ pub(super) fn send_control_message(world: &mut World, from: NodeId, to: NodeId, 
 /// Sends a challenge to the sender of `packet`. The frame carries the retry, so losing the frame loses the
 /// message.
 pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, token: u64) {
+    // No sender waits for the answer to a network duplicate or a replay, so neither leads to a retry.
     if packet.duplicate || packet.copy == REPLAYED || packet.copy >= MAX_RETRIES {
         return;
     }

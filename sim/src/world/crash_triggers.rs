@@ -23,8 +23,8 @@ use groundhog_engine::host::observe::Step;
 struct ArmedCrash {
     /// Its index in the plan.
     fault_index: usize,
-    /// Its `count` is the number of occurrences left. That runs down to 1, and stays there until the crash
-    /// strikes.
+    /// A copy of the plan's trigger, whose `count` is lowered at each occurrence. A count of 1 means that the
+    /// crash is due at the next occurrence.
     trigger: Trigger,
     /// The kind of the last operation that it saw.
     last_operation_kind: Option<DiskOperation>,
@@ -45,8 +45,8 @@ impl ArmedCrash {
 #[derive(Debug, Default)]
 pub(super) struct WaitingCrashes {
     armed: SortedMap<NodeId, Vec<ArmedCrash>>,
-    /// The plan indices of the crashes that have been armed. If one of them begins again, it is due to
-    /// strike.
+    /// The plan indices of the crashes that have been armed. `begin_crash` uses it to tell its first call,
+    /// which arms the crash, from a later one, which strikes.
     ever_armed: SortedSet<usize>,
     /// The crashes that have happened.
     struck: SortedSet<FaultId>,
@@ -122,7 +122,8 @@ impl World {
             });
             // `begin_crash` runs again at the deadline, in case the trigger never fires.
             self.schedule_crash(SimTime::from_us(deadline_us), fault_index);
-            // If the node is not ready, `resume_crashes` starts counting its polls later.
+            // Start counting the node's task polls. If the node is not ready, `resume_crashes` does that
+            // later.
             if trigger.on == Point::Poll && trigger.after.is_none() && self.is_ready(node) {
                 self.wait_for_polls(node, fault_index, trigger.count);
             }

@@ -49,6 +49,7 @@ impl SimMachine {
         let if_running = |world: &mut World| {
             if world.is_alive(self.node, self.life) { Some(operation(world)) } else { None }
         };
+        // `try_with` returns `None` if the run is over and the world has been released.
         self.shared.try_with(if_running).flatten()
     }
 

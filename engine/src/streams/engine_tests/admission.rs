@@ -3,6 +3,10 @@
 //! `transaction_from(origin, sequence)` signs an application message, and `conflicting_from` signs a
 //! different one with the same sequence. `verdict` admits a transaction and returns the id of the result.
 //! `admit` only starts the admission.
+//!
+//! `sign(origin, destination, class, sequence, content, validity)` gives full control over a transaction.
+//! `signer_of` returns an origin's signer, and all origins delegate to the same key, `DELEGATEE`.
+//! `reserve(count)` reserves sequences of one outgoing stream.
 
 use super::*;
 use crate::streams::evidence::EvidenceError;
@@ -24,6 +28,7 @@ async fn an_admitted_transaction_stays_a_replay_across_restarts() {
     // The window has 32 sequences, from 11 to 42.
     assert_eq!(node.verdict(conflicting_from(ALICE, 10)).await, "stale");
     node.restart().await;
+    // The restart restores one record, that of Alice's stream.
     let opened = RecordedCommitEvent::Opened { restored: 1, unrestorable: 0 };
     assert_eq!(node.take_commit_events().iter().filter(|event| **event == opened).count(), 1);
     for sequence in [40, 41, 42] {
@@ -41,6 +46,7 @@ async fn streams_are_separate_per_class_and_origin_but_not_per_delegatee() {
     let destination = receiver().account();
     let sequence = 5;
     let signed_by = |origin: &Signer, class| sign(origin, destination, class, sequence, CONTENT, VALIDITY);
+    // Any key other than `DELEGATEE` will do.
     let alice_with_new_key = signer(ALICE, DELEGATEE + 2);
     for class in Class::ALL {
         assert_eq!(node.verdict(signed_by(&signer_of(ALICE), class)).await, "first");
@@ -86,6 +92,7 @@ async fn a_transaction_for_another_destination_changes_neither_tables_nor_disk()
     let other_node = Did([5; 20]);
     let misaddressed = sign(&signer_of(ALICE), other_node, Class::Application, 1, CONTENT, VALIDITY);
     assert_eq!(node.verdict(misaddressed).await, "not-destination");
+    // Let the writer task run, in case the admission gave it something to write.
     tokio::task::yield_now().await;
     assert_eq!(node.take_commit_events(), []);
     assert!(node.take_events().is_empty());
@@ -99,6 +106,7 @@ async fn neither_an_acceptance_nor_a_replay_is_returned_before_the_batch_is_dura
     node.block_commits();
     let mut admitted = node.admit(transaction_from(ALICE, 1));
     let mut replay = node.admit(transaction_from(ALICE, 1));
+    // Let the writer task run until the batch blocks.
     tokio::task::yield_now().await;
     assert!((&mut admitted).now_or_never().is_none());
     assert!((&mut replay).now_or_never().is_none());
@@ -194,6 +202,7 @@ async fn a_full_receiver_table_refuses_new_streams_but_serves_existing_ones() {
     let second_origin = 2;
     assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "first");
     assert_eq!(node.verdict(transaction_from(second_origin, 1)).await, "first");
+    // The two streams fill the table, so Bob's is one too many.
     let digest = node.streams.state_digest();
     assert_eq!(node.verdict(transaction_from(BOB, 1)).await, "stream-capacity-exceeded");
     assert_eq!(node.streams.state_digest(), digest, "a refusal changes nothing");

@@ -119,6 +119,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let kind = message.transaction().kind();
         let destination = message.transaction().destination;
         let is_signed_for_us = destination == self.node.streams.config.account;
+        // `Hold` asks this node to keep the message as mail, `Local` to deliver it, and `Forward` to relay
+        // it.
         let ends_here = match route {
             Route::Hold => true,
             // A lookup is signed for its first hop, so only the header can specify where it ends.
@@ -164,6 +166,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let message = self.verify(payload).await?;
         let destination = message.transaction().destination;
         let is_lookup = message.transaction().kind().is_lookup();
+        // A lookup that a relay has split is the only reassembled message that may be signed for another
+        // node.
         let is_relayed_lookup = is_lookup && is_split_by_relay(chunk);
         if destination != node.streams.config.account && !is_relayed_lookup {
             return Err(ReceiveError::OtherDestination(destination));
@@ -173,6 +177,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             self.forward(&message, tag).await;
             return Ok(None);
         }
+        // The injected bug relies on reassembly alone to refuse a repeated message.
         Ok(Some(Candidate { message, skips_admission: node.is_injected(Bug::TombstonesInsteadOfWindow) }))
     }
 
@@ -238,6 +243,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let Candidate { message, skips_admission } = candidate;
         let source = self.transport.source(&tag);
         let introducer = source.introducer;
+        // The link is the state of the frame's connection. It is `None` if there is no open connection.
         let link = self.node.open_link(self.peer, &source);
         let step = Step::Admitting { message: &message, introducer, connected: link.is_some() };
         self.application.observe(&mut tag, step);

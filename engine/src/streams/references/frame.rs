@@ -12,6 +12,9 @@
 //! The receiver returns an [`Answer`] for each delegation that is sent in full (*inline*), from which the
 //! sender learns whether it may use a reference next time. A reference *misses* if the receiver does not have
 //! its delegation.
+//!
+//! A `Slot` here is a field of the frame, and is unrelated to connection slots. An inline delegation comes
+//! with a *stamp*: its send time, which the receiver echoes in its answer.
 
 use super::{Answer, DelegationDigest, Miss, ReceivedReferences, SentReferences, Slot};
 use crate::identity::delegation::Delegation;
@@ -97,6 +100,8 @@ impl ReceivedReferences {
         now: MonotonicNs,
         answers: &mut SmallVec<[Answer; 2]>,
     ) -> Result<Payload, FrameError> {
+        // `proof` names the delegation in an error: `Transaction` is the origin's, and `Payload` is the
+        // hop's.
         let mut resolve = |proof, slot| {
             let resolved = self.resolve(slot, now);
             let (delegation, answer) = resolved.map_err(|miss| FrameError::ReferenceMiss { proof, miss })?;

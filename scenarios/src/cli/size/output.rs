@@ -2,6 +2,9 @@
 //!
 //! There is one search for each combination of the `--by` values. Each has an [`Answer`] and a table of
 //! trials, with one row for each tested value and one [`Column`] for each reported metric.
+//!
+//! The *varied key* is the scenario key that `--vary` names. A *trial* tests one value of it. Once a search
+//! has found where the requirements stop holding, longer trials *confirm* that result.
 
 use super::answer::{Answer, Status};
 use super::experiment::{Experiment, assignments};
@@ -25,6 +28,7 @@ pub struct Results<'a> {
     /// The requirements, each resolved to a metric.
     pub checks: Vec<Check>,
     pub columns: Vec<Column>,
+    /// The trials and the answer of each search.
     pub searches: Vec<(SearchTrials, Answer)>,
     pub failures: Vec<Failure>,
 }
@@ -88,6 +92,7 @@ impl<'a> Results<'a> {
     pub fn terminal_text(&self) -> String {
         let mut out = self.answers_text();
         for (search, _) in self.searches.iter().filter(|(search, _)| !search.trials.is_empty()) {
+            // The table's heading is this search's `--by` values, as `key=value`.
             if !search.by_settings.is_empty() {
                 out += &text::wrapped(&assignments(&search.by_settings), text::width(), 0);
                 out.push('\n');
@@ -206,6 +211,7 @@ impl<'a> Results<'a> {
                 .notes
                 .extend(answer.details().iter().map(|(label, text)| format!("{label}{by_suffix}: {text}")));
             let mut chart = report::Search::new(&search.by_values().unwrap_or_default());
+            // The boundary is the pair of a passing and a failing value at which the search ended.
             chart.last_good = answer.boundary.map(|boundary| x_coordinate(boundary.good));
             chart.first_bad = answer.boundary.map(|boundary| x_coordinate(boundary.bad));
             for trial in &search.trials {

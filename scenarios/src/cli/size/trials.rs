@@ -26,8 +26,8 @@ use groundhog_sim::plan::{Adjustment, Scenario};
 /// The metrics that are reported unless the question names others.
 const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
 
-/// A question about only these metrics may be about an overloaded system. In any other, overload fails a
-/// trial.
+/// The metrics that are meaningful for an overloaded system. An overloaded trial can pass only if every
+/// requirement is on one of these.
 const OVERLOAD_METRICS: [&str; 3] = ["offered", "goodput", "backlog"];
 
 /// The maximum number of seeds that one trial runs in a batch. Their results stay in memory until the batch
@@ -77,6 +77,8 @@ impl Trial {
     /// seeds are not needed to decide it.
     fn needs_more_seeds(&self, range: SeedRange) -> bool {
         let has_settled_failure = self.assessments.iter().any(|verdict| !verdict.holds && verdict.is_settled);
+        // `range.first` is the number of seeds that every trial runs, and `range.to_pass` is the number that
+        // it needs to pass.
         let is_in_doubt =
             self.seeds < range.to_pass || self.assessments.iter().any(|verdict| !verdict.is_settled);
         let is_decided = !is_in_doubt || has_settled_failure || self.fails_clearly();
@@ -161,6 +163,7 @@ impl Measurements {
     /// Keeps the first failure of each cause.
     fn add_failures(&mut self, failures: Vec<Failure>) {
         for failure in failures {
+            // `what` names the cause, such as the violated invariant.
             if self.failures.iter().all(|known| known.what != failure.what) {
                 self.failures.push(failure);
             }
@@ -264,6 +267,7 @@ impl Simulation<'_> {
 
     /// The seeds that a trial runs next, which are none once it has its verdict.
     fn next_seeds(&self, trial: &Trial) -> std::ops::Range<u64> {
+        // A trial that decides the answer may need more seeds, depending on the requirements.
         let decides_answer =
             self.experiment.is_decisive(trial.phase) && !self.experiment.requirements.is_empty();
         let checks = if decides_answer { Some(&self.measurements.checks[..]) } else { None };
@@ -271,6 +275,7 @@ impl Simulation<'_> {
         if !trial.needs_more_seeds(range) {
             return trial.seeds..trial.seeds;
         }
+        // Double the number of seeds, but add at most one batch at a time.
         let doubled = (2 * trial.seeds).clamp(range.first, range.max);
         trial.seeds..doubled.clamp(trial.seeds, trial.seeds + BATCH_SEEDS)
     }
@@ -291,6 +296,7 @@ impl Simulation<'_> {
 
         // Each run is its own target, so there is one result for each seed.
         let results_by_run = self.runner.run(runs);
+        // `cuts` lists the runs that were stopped early.
         let ran_to_end =
             |results: &TargetResults| results.totals.seeds == 1 && results.totals.cuts.is_empty();
         let is_complete = results_by_run.iter().all(ran_to_end);
@@ -349,6 +355,7 @@ impl Simulation<'_> {
         );
         trial.assessments.clear();
         for (check, samples) in checks.iter().zip(samples) {
+            // Reject a requirement that is easier to meet because its metric includes time without faults.
             confirmation::check_undiluted(&trial.scenario, check)
                 .map_err(|why| format!("--require {why}"))?;
             // A trial that only guides the search is judged by its measured values, without confidence
@@ -385,7 +392,8 @@ impl Oracle for Simulation<'_> {
         Ok(verdicts)
     }
 
-    /// The peak use, in the trial of `value`, of a gauge whose limit equals the varied value in every trial.
+    /// If the varied key is a limit, returns its peak use in the trial of `value`. The gauge of that limit is
+    /// recognised by having the varied value as its limit in every trial.
     fn peak_use(&self, value: i64) -> Option<i64> {
         let trials = &self.search.trials;
         let limit_equals_value = |trial: &Trial, name: &str| {

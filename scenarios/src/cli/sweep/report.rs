@@ -8,6 +8,9 @@
 //!
 //! In the simulator's types, `broken` holds violations, `deaths` are crashes, and `saw` is a description of
 //! what went wrong.
+//!
+//! The *survey* comes before the sweep. It runs the plan without added crashes and lists the crash points.
+//! The *journal* is the file from which an interrupted sweep resumes.
 
 use super::{Sweep, SweepState};
 use crate::runner::campaign::monitor::{OnForcedExit, Reason};
@@ -57,7 +60,8 @@ impl Sweep<'_> {
     pub fn finish(&self, reason: Option<&Reason>, shrink_with: Option<OnForcedExit<'_>>) -> Exit {
         let state = self.state().clone();
         let mut write_errors = WriteErrors::default();
-        // The most severe finding comes last.
+        // Findings are numbered from the most severe one, but reported in reverse order, so that it comes
+        // last.
         let mut failures = Vec::new();
         for (index, finding) in self.findings(&state).iter().enumerate().rev() {
             failures.extend(self.report_finding(index + 1, finding, shrink_with, &mut write_errors));
@@ -122,6 +126,7 @@ impl Sweep<'_> {
 
     /// The swept plan with the crashes of a failing point.
     fn plan_with_crashes(&self, point: &SweepFinding) -> Plan {
+        // `struck` adds the crashes to the plan, and `with_downtime` applies `--down-us` to them.
         let crashing_plan = struck(&self.plan, &point.deaths);
         self.with_downtime(crashing_plan)
     }
@@ -148,6 +153,8 @@ impl Sweep<'_> {
             failures.push(Failure::new(Exit::Incomplete, subject, message).repeat(repeat));
         };
         let sweep_command = current_command_line();
+        // `failed` is a point whose run Groundhog itself could not complete as predicted. `cut` is one whose
+        // run was stopped early, at its limit on task polls.
         if let Some(aborted) = &tally.failed {
             add_incomplete(diagnosis::abort_subject(), describe_point(aborted), &sweep_command);
         }
@@ -242,6 +249,8 @@ impl Sweep<'_> {
             failure = explanation.add_to(failure);
         }
         if let Some(shrink_result) = &shrink_result {
+            // A failure without an injected bug is a real one, so the report suggests adding it to the
+            // corpus.
             let is_new_bug = self.plan.bugs.is_empty();
             failure = shrink_result.add_to(failure, is_new_bug);
         }
@@ -301,6 +310,7 @@ impl Sweep<'_> {
             add_line("injected bugs", self.plan.bugs.join(", "));
         }
         for node in &survey.nodes {
+            // There is one crash point for each phase of a disk operation, and one for each step.
             let [operations, phases, steps] = [node.operations, node.at_operations, node.at_steps].map(count);
             let text = format!("operations {operations} in {phases} phases, steps {steps}");
             add_line(&format!("node {}", node.node.0), text);
@@ -316,6 +326,7 @@ impl Sweep<'_> {
             if level.beyond > 0 {
                 text += &format!("; NOT complete for {} crashes", count(level.beyond));
             }
+            // These recoveries outlasted the period with faults, after which no crash can be added.
             if level.late > 0 {
                 text += &format!("; {} recoveries continued past quiescence", count(level.late));
             }

@@ -24,6 +24,7 @@ fn fuzz_text_decoder() {
     let utf16_be_bom = b"\xfe\xff";
     // Each sample is an empty file in one encoding, with some text appended in that encoding.
     let samples = [utf8_bom, utf16_le_bom, utf16_be_bom, empty_gzip].map(|start| {
+        // `decode_all` returns the text and the detected format, which can encode more text to append.
         let (_, format) = input::decode_all(start).unwrap();
         [start, &format.encode("{\"name\": \"é𝄞\"}\r\n")].concat()
     });
@@ -41,6 +42,7 @@ fn fuzz_text_decoder() {
 /// Asserts that every value that the scenario can generate for a key is within the key's legal range.
 fn assert_in_range(scenario: &Scenario) {
     for key in scenario.protection.vocabulary().keys() {
+        // `draw` returns the distribution that the scenario specifies for the key.
         let (min, max) = scenario.draw(key).bounds();
         assert!(key.range.contains(&min) && key.range.contains(&max), "{}", key.path);
     }
@@ -103,10 +105,11 @@ fn fuzz_plans() {
     });
 }
 
-/// An error names the file.
+/// If a summary or baseline cannot be loaded, the error names its file.
 #[test]
 fn fuzz_summaries_and_baselines() {
     let mut samples = first_release_files("summary.json");
+    // Add a summary and a baseline of a later release.
     for name in ["run/summary.json", "baselines/registry-full.json"] {
         samples.push(fs::read_to_string(format!("{RELEASED}/90409bd/{name}")).unwrap());
     }

@@ -5,6 +5,10 @@
 //! A plan is treated as one JSON tree, in which a field's default depends only on its name. The protection's
 //! [`Vocabulary`] describes the fields that it adds. A number whose default is 1, such as `count`, is taken
 //! to be a number of repetitions.
+//!
+//! `search.best` is the simplest failing plan so far. `search.try_any` runs candidate plans, makes the first
+//! one that still fails the new best plan, and returns its index. `search.bisect` does the same for an
+//! ordered series of candidates, and returns whether it accepted one. A *pass* is one kind of simplification.
 
 use super::OutOfTime;
 use super::search::Search;
@@ -28,7 +32,7 @@ const PACKET_NUMBERS: [&str; 2] = ["number", "sequence"];
 const SIMPLIFIED_FIELDS: [&str; 8] =
     ["crypto", "profile", "nodes", "links", "actions", "faults", "quiesce_us", "end_us"];
 
-/// Fields that hold ids or nodes, which other passes handle.
+/// Fields that hold ids or nodes, which other passes handle. `a` and `b` are the two ends of a link.
 const ID_FIELDS: [&str; 6] = ["id", "node", "from", "to", "a", "b"];
 
 /// The defaults of the simulator's own fields, if they are not 0, `false` or empty.
@@ -117,6 +121,7 @@ fn visit_fields(
 
 /// Visits every value of a plan that can be simplified.
 fn visit_values(plan: &mut Value, vocabulary: &Vocabulary, visit: &mut dyn FnMut(&str, &mut Value)) {
+    // `vocabulary.nodes` names the protection's own fields that hold node ids.
     visit_fields(&SIMPLIFIED_FIELDS, plan, vocabulary.nodes, visit);
     // Skip durations: a shorter period makes a node's periodic work more frequent, and so the run slower.
     let skip = |field: &str| field.ends_with("_us") || field.ends_with("_ms");
@@ -144,7 +149,8 @@ pub(super) fn simplify_all(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 
 /// Lowers the number of messages in each burst.
 pub(super) fn lower_counts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    // A burst cannot become shorter than the number of a packet that is replayed from it.
+    // A burst cannot become shorter than the number of a packet that is replayed from it, so lower those
+    // numbers first.
     simplify_fields(search, |field| PACKET_NUMBERS.contains(&field))?;
     simplify_fields(search, |field| field == "count")
 }
@@ -299,6 +305,7 @@ fn reset_groups(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         let defaults = Defaults::of(plan);
         let mut tree = to_tree(plan);
         visit_fields(group, &mut tree, defaults.vocabulary.nodes, &mut |field, value| {
+            // The default of an array is empty, so resetting one would remove the nodes or links themselves.
             if !value.is_array() {
                 *value = defaults.default_of(field, value);
             }
@@ -337,7 +344,7 @@ fn parse_tree(plan: &Plan, tree: Value) -> Option<Plan> {
     Some(Plan { protection: plan.protection, ..parsed })
 }
 
-/// Doubling a number makes it as much harder to read as this many more significant digits.
+/// The cost of each bit of a number's magnitude. For comparison, a significant decimal digit costs 1.
 const COST_PER_BIT: u64 = 8;
 
 /// How hard a number is to read. The default costs nothing. Other numbers are ranked by magnitude, then by
@@ -485,8 +492,9 @@ fn detail_costs(plan: &Plan) -> DetailCosts {
     costs
 }
 
-/// The cost of a fault's trigger, counted as a number of extra values in the plan. A step of the engine is
-/// simplest for a crash, and a time for any other fault. Operation and poll numbers mean little to a reader.
+/// The cost of a fault's trigger, counted as a number of extra values in the plan. A crash is easiest to
+/// understand if it strikes at a step of the engine, and any other fault if it starts at a time. Operation
+/// and poll numbers mean little to a reader, so they cost more.
 fn trigger_cost(fault: &Fault) -> u64 {
     let is_crash = matches!(fault.kind, FaultKind::Crash { .. });
     match fault.at {

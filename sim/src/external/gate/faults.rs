@@ -2,6 +2,8 @@
 //!
 //! A plan stores each [`GateFault`] as JSON in a `FaultKind::Own`. The world calls [`begin`] and [`end`], and
 //! in between the [`Gate`] consults the fault for every connection, call and reply.
+//!
+//! The *gate* is the simulator's proxy between the replicas of an external program and their shared server.
 
 use super::{Gate, with_gate};
 use crate::ledger::event::Event;
@@ -98,7 +100,8 @@ pub fn end(world: &World, index: usize) {
     with_gate(world, |gate| gate.faults.remove(&index));
 }
 
-/// Counts a reply to a replica, and returns whether it is lost. That ends the fault.
+/// Counts a reply to a replica, and returns whether it is lost. A lost-reply fault ends as soon as it has
+/// lost one reply.
 pub(super) fn loses_reply(world: &mut World, replica: NodeId) -> bool {
     let Some(index) = with_gate(world, |gate| gate.count_reply(replica)) else { return false };
     // The fault has now had an effect, so it belongs in the outcome.

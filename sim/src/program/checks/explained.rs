@@ -21,7 +21,8 @@ impl Explained {
     pub(in crate::program) fn track(&mut self, event: &Event<'_>) {
         let Self(unresolved) = self;
         match (*event, event.seen::<NodeEvent>()) {
-            // A challenge refuses the packet, but leaves its message unresolved until the retry is decided.
+            // A challenge is a receiver's request for a retry. It refuses the packet, but leaves the message
+            // unresolved until the retry is decided.
             (Event::Intended { message, .. }, _)
             | (_, Some(NodeEvent::Noted { message, what: RETRY_REQUESTED, .. })) => {
                 unresolved.insert(message);
@@ -65,6 +66,7 @@ impl Judge for Explained {
             let first = found.name(*first);
             let text =
                 format!("message {first} was not acted on, refused or lost ({total} unresolved in total)");
+            // The violation belongs to no single node, and has no faults to list as its cause.
             found.violation(None::<NodeId>, text);
             found.attach_explanation(Explanation::new(format!("message {first}"), Vec::new()));
         }

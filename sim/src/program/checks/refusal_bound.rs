@@ -3,6 +3,9 @@
 //!
 //! The checker keeps the latest decision about each message, and compares the share at the end of the run. It
 //! reports the share as a metric even if the guarantee sets no bound.
+//!
+//! A *challenge* is a receiver's request to send the message again. The original is copy 0, each retry has
+//! the next number, and an attacker's copy has the number `REPLAYED`.
 
 use crate::figures::LimitUse;
 use crate::invariants::Explanation;
@@ -73,6 +76,7 @@ impl Judge for RefusalBound {
             (_, Some(Decision::Acted)) => return,
             // Refusing a duplicate of the challenged copy does not decide the retry.
             (_, Some(Decision::Challenged { copy: challenged })) if copy <= *challenged => return,
+            // Refusing an attacker's copy is not a refusal of the message.
             (NodeEvent::Refused { why, .. }, _) if copy != REPLAYED => Decision::Refused { reason: why },
             (NodeEvent::Noted { what: RETRY_REQUESTED, .. }, _) => Decision::Challenged { copy },
             _ => return,
@@ -82,6 +86,8 @@ impl Judge for RefusalBound {
 
     fn end(&mut self, found: &mut Found<'_>) {
         let LimitUse { most: refused, limit: decided } = self.refused_share();
+        // A bound of 100% means that there is none. `checked_if` returns its argument, and counts the run as
+        // a checked or a skipped case.
         if self.max_micropercent == HUNDRED_PERCENT || !found.checked_if(decided > 0) {
             return;
         }

@@ -11,7 +11,7 @@ use std::any::Any;
 /// An observation about a replica's current request.
 #[cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs share a server"))]
 pub(crate) enum ServerAccess {
-    /// A request begins. If it is for a packet that is not forged, this is its message.
+    /// A request begins. It holds the packet's message, or `None` if the packet is forged.
     Began(Option<MessageId>),
     /// The server has run a call that the replica made for this message.
     Reached(MessageId),
@@ -42,6 +42,7 @@ impl ServerRequests {
                 self.current
                     .insert(node, Request { message, has_reached_server: false, has_met_fault: false });
             }
+            // A forged packet needs no excuse, so its request is not tracked.
             (Some(ServerAccess::Began(None)), _) => _ = self.current.remove(&node),
             (Some(ServerAccess::Reached(message)), Some(request)) => {
                 request.has_reached_server |= request.message == *message;
@@ -112,6 +113,7 @@ mod tests {
 
     #[test]
     fn only_a_fault_after_a_call_excuses_a_later_request() {
+        // The request has ended, so only a message that is in doubt is still excused.
         let excuses_later_request = |steps| after_refusal(steps).excuses(NodeId(0), MESSAGE);
         assert!(excuses_later_request(&[ServerAccess::Reached(MESSAGE), ServerAccess::MetFault]));
         assert!(!excuses_later_request(&[ServerAccess::MetFault]));

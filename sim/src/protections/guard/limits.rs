@@ -97,7 +97,8 @@ impl GuardLimits {
         Ok(guard.with_lease_length(self.lease_length))
     }
 
-    /// The limits that are part of the engine's configuration.
+    /// The limits that are part of the engine's configuration. Unlike `override_limits`, this includes the
+    /// values that the plan leaves at their defaults.
     pub const fn engine_limits(self) -> Limits {
         let Self { max_peers, max_age_ms, max_skew_ms, max_peer_age_ms, .. } = self;
         Limits { max_age_ms, max_skew_ms, max_peer_age_ms, max_peers }
@@ -110,6 +111,7 @@ pub(super) fn find_conflict(scenario: &Scenario) -> Option<(&'static str, String
     // `draw` returns the distribution of a key, and `bounds` its lowest and highest value.
     let lowest = |key: &Key| scenario.draw(key).bounds().0.unsigned_abs();
     let highest = |key: &Key| scenario.draw(key).bounds().1.unsigned_abs();
+    // For a key that is 0 or 1: whether any seed can switch it on.
     let may_be_set = |key: &Key| scenario.draw(key).bounds().1 == 1;
     if may_be_set(&LIMITS.serial_flush) && may_be_set(&PROBES.probe_floods) {
         let remedy = "a flood needs shared commits: set guard.probe_floods to 0";

@@ -19,6 +19,7 @@ impl Disk {
         // Unlike a rename, a link frees no name.
         let source_entry = None;
         self.change_names(inode, source_entry, Some(entry));
+        // `change_names` has stored the unflushed change under the number of this operation.
         if let Some(change) = self.name_changes.get_mut(&self.latest_operation) {
             change.is_link = true;
         }
@@ -69,16 +70,19 @@ mod tests {
         disk.power_failure(&mut |choice| !matches!(choice, Choice::Name { .. }));
         assert_eq!(disk.visible(&path("a")), Some("x".into()));
         assert_eq!(disk.visible(&path("b")), None);
+        // A lost link is reported like a lost creation.
         assert_eq!(Vec::from_iter(disk.lost_operations().iter().map(|lost| &lost.kind)), [&LostKind::Create]);
     }
 
     #[test]
     fn on_ext4_an_fsync_of_the_file_commits_its_link_and_an_fdatasync_does_not() {
         for is_fsync in [true, false] {
+            // The `Ordered` profile models ext4. `FlushData` is an fdatasync.
             let (mut disk, file) = disk_with_pending_link(DiskProfile::Ordered);
             let fsync = Request::Basic(DiskRequest::Flush { file });
             let flush = if is_fsync { fsync } else { Request::File(FileRequest::FlushData { file }) };
             disk.execute(&flush, None).unwrap();
+            // Every unflushed change is lost.
             disk.power_failure(&mut |_| false);
             assert_eq!(disk.visible(&path("b")).is_some(), is_fsync);
         }

@@ -42,7 +42,8 @@ const ADMINISTRATIVE: &str = "\
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "needs Linux on x86-64")]
 fn every_call_of_the_kernel_is_classified_once() {
-    // No call appears in two lists.
+    // `names` lists the calls of the table `CALLS`. No call may appear twice in that table and the two lists
+    // above.
     let mut known = names(|_| true);
     known.extend(STATELESS.split(' ').chain(ADMINISTRATIVE.split(' ')));
     let distinct: BTreeSet<&str> = known.iter().copied().collect();
@@ -73,6 +74,8 @@ fn the_manual_gives_each_call_its_class() {
         for name in calls.split('`').skip(1).step_by(2) {
             let actual = match class(name) {
                 Class::Modelled(_) => "Modelled",
+                // The manual groups the classes by their effect on a run. A `Compared` call makes the run
+                // incomplete if it changes a file. strace disables `Refused` and `Skipped` calls.
                 Class::Incomplete(_) | Class::Compared => "INCOMPLETE",
                 Class::Refused | Class::Skipped | Class::Harmless => "Harmless",
             };

@@ -19,10 +19,12 @@ struct Totals {
 /// Checks that a registry never exceeds its limit.
 #[derive(Debug, Default)]
 pub(super) struct Limit {
+    /// Turns events into decisions, and tracks the ids that each registry must hold. The registry's
+    /// invariants share it.
     history: SharedHistory,
     /// The configured limit, which labels the row of the report.
     limit: u64,
-    /// By server, and then by author.
+    /// By server, and then by author, which is the client that created the message.
     outcomes: SortedMap<NodeId, SortedMap<NodeId, Outcomes>>,
     was_ever_full: bool,
 }
@@ -38,6 +40,7 @@ impl Limit {
         if is_handled || decision.refusal == Some("full") {
             let of_author =
                 self.outcomes.entry(decision.node).or_default().entry(decision.author).or_default();
+            // A message counts as handled if any of its attempts was.
             *of_author.entry(decision.message).or_default() |= is_handled;
             self.was_ever_full |= !is_handled;
         }
@@ -79,6 +82,8 @@ impl Judge for Limit {
             found.checked();
         }
         let Decision { node, message, other_held_ids, entry_limit, .. } = decision;
+        // If the other ids already fill the registry, it can handle this message only by exceeding its limit
+        // or by evicting one of them.
         if decision.refusal.is_none() && other_held_ids >= entry_limit {
             let other_ids = counted(other_held_ids as u64, "other id");
             let description =

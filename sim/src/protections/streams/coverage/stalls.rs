@@ -38,6 +38,7 @@ impl Monitor for Stalls {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
+            // A new boot has no messages waiting for a handler.
             Event::World(World::Booted { node, .. }) => *self.unhandled.at(node) = [0; 4],
             Event::Seen(Observed::Dispatched { node, transaction, .. }) => {
                 self.unhandled.at(node)[transaction.stream.class.index()] += 1;
@@ -62,6 +63,7 @@ impl Monitor for Stalls {
             {
                 self.bypassing.insert(frame);
             }
+            // Here and below, the test for an empty set only saves a lookup for most frames.
             Event::World(World::FrameLost { frame, .. }) if !self.bypassing.is_empty() => {
                 self.bypassing.remove(&frame);
             }

@@ -4,6 +4,10 @@
 //! An *image* is one version of a record's file; the *visible* one is what a read would return. An *effect*
 //! is the simulator's note of what a fault did to a file. It is *unavoidable* if even a correct engine loses
 //! data to it.
+//!
+//! `now` is the model of the run at the current event. `now.view` shows the simulated disks, `now.numbers`
+//! maps between the names of records and the model's numbers for them, and `now.lifespans` knows when each
+//! stream may be retired.
 
 use super::excuses;
 use super::prelude::*;
@@ -27,8 +31,9 @@ pub struct StoreLimits {
     initial_records: PerNode<Option<Vec<InitialRecord>>>,
 }
 
-/// Counts the files of receiver records that may be retired. Such a file is unlinked only after the batch
-/// that replaces its stream with another, so a crash can leave both.
+/// Counts the record files that still exist although their streams may have been retired. A batch removes
+/// such a file only after it has written the stream that takes its place in the table. A crash in between
+/// leaves both files, so the store can exceed its limit by this number.
 fn retired_files(node: NodeId, now: &Now<'_>) -> u64 {
     let is_retired_file = |record: &RecordNumber| {
         now.lifespans.may_be_retired(node, Some(*record))
@@ -56,6 +61,7 @@ fn added_by_faults(node: NodeId, now: &Now<'_>) -> StoreUse {
 /// Checks the limits, allowing for files that await removal or that faults have added.
 fn check_size(node: NodeId, now: &Now<'_>, findings: &mut Found) {
     let config = &now.plan.config;
+    // The sender table and the receiver table can each hold `stream_capacity` records.
     let max_records = MOST_RECORDS.min(2 * u64::from(config.stream_capacity));
     let budget_bytes = config.store_budget_bytes;
     let StoreUse { records, bytes } = now.view.store_use(node);
@@ -88,6 +94,7 @@ fn check_kept(node: NodeId, initial_records: &[InitialRecord], now: &Now<'_>, fi
             continue;
         }
         let subject = Subject::in_current_boot(node, record, now);
+        // The loss is excused if a fault destroyed any existing version of the file.
         let excuse = excuses::lost_evidence(subject, now, |image| *image != RecordImage::Absent);
         let description = format!("{node} lost {}, which was still needed", now.record_title(node, record));
         findings.violation_unless_excused(excuse, node, subject, description);
@@ -106,6 +113,7 @@ impl Monitor for StoreLimits {
                 findings.checked();
                 check_size(*node, now, findings);
                 let can_retire = |name| {
+                    // `open.restored` holds the records that the node could restore at this boot.
                     let restored = now.store(*node).and_then(|store| store.open.restored.get(&name));
                     restored.is_some_and(|restored| restored.stored.table() == Table::Receiver)
                 };
@@ -142,6 +150,7 @@ mod tests {
     /// The violations if the store has this size at the end of the run.
     fn violations_at_size(bytes: u64, records: u64) -> Vec<String> {
         let mut ledger = Ledger::checking(StoreLimits::ID, Ledger::plan());
+        // The restart makes the node ready. Only the stores of ready nodes are checked.
         ledger.restarted(RECEIVER);
         ledger.view.store_use = StoreUse { bytes, records };
         ledger.finish()
@@ -149,6 +158,7 @@ mod tests {
 
     #[test]
     fn a_store_stays_within_its_limits() {
+        // The production limits are 40 MiB and 32,768 records. The arguments are bytes and records.
         let budget_bytes = 40 << 20;
         assert_eq!(violations_at_size(budget_bytes, 32_768), Vec::<String>::new());
         assert!(violations_at_size(500, 32_769)[0].contains("32769 records"));
@@ -159,6 +169,8 @@ mod tests {
     /// disappears. Returns the violations.
     fn violations_after_removal(record: RecordName, clock_ms: u64) -> Vec<String> {
         let mut ledger = Ledger::checking(StoreLimits::ID, Ledger::plan());
+        // The receiver admits sequence 1 of a stream that is spent at `SHORT_LIVED_SPENT_MS`. Its disk then
+        // gets the lease of a stream that it sends, and the window of the admitted stream.
         ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
         ledger.view.set_durable(
             RECEIVER,
@@ -170,6 +182,7 @@ mod tests {
             record_of(&short_lived(SENDER, RECEIVER, 1)),
             Image::ShortLived { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] },
         );
+        // The monitor notes which records exist when the node becomes ready, so restart it.
         ledger.restarted(RECEIVER);
         ledger.receiver_reads_clock_ms(clock_ms);
         ledger.view.set_durable(RECEIVER, record, Image::Absent);
@@ -179,6 +192,7 @@ mod tests {
     #[test]
     fn only_retirement_may_remove_a_record_file() {
         let window = record_of(&short_lived(SENDER, RECEIVER, 1));
+        // The window may be retired only once the clock has passed its spent time.
         assert_eq!(violations_after_removal(window, SHORT_LIVED_SPENT_MS + 1), Vec::<String>::new());
         assert!(violations_after_removal(window, SHORT_LIVED_SPENT_MS)[0].contains("which was still needed"));
         assert!(

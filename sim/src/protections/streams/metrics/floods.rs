@@ -1,7 +1,11 @@
 //! Measures the streams that floods from new accounts open, and their effect on honest senders.
 //!
-//! It uses arrivals and answers, and runs only if the plan has a flood. A transaction is honest if and only
-//! if it belongs to the workload.
+//! The monitor runs only if the plan has a flood. It reads two events: a transaction *arrives* when it
+//! reaches admission, and is *answered* when admission returns its result. A transaction is honest if and
+//! only if it belongs to the workload.
+//!
+//! `now` is the model of the run at the current event. Its slot model knows only a lower and an upper bound
+//! on the number of streams that are charged to each introducer.
 
 use super::*;
 use crate::figures::{Cell, add_row};
@@ -68,6 +72,7 @@ impl Monitor for Floods {
             }
             Event::Seen(Observed::Answered { node, message, answer, .. }) => {
                 if let Some(victim) = self.victims.get_mut(node) {
+                    // Only a transaction of the workload has a message id.
                     let is_honest = message.is_some();
                     victim.count_answer(is_honest, *answer, *node, now);
                 }
@@ -77,6 +82,7 @@ impl Monitor for Floods {
     }
 
     fn figures(&mut self, now: &Now<'_>) -> Figures {
+        // The table is limited both by the sum of all shares and by its configured capacity.
         let limit = now.limits.max_streams().min(now.plan.config.stream_capacity.into());
         let mut rows = BTreeMap::new();
         for victim in self.victims.values() {
@@ -124,6 +130,7 @@ impl Victim {
             let certainly_charged = now.slots.get(node).map_or(0, |slots| slots.surely().values().sum());
             self.peak_streams = self.peak_streams.max(certainly_charged);
             if let Some(since) = introducer.and_then(|introducer| self.refused_since.remove(&introducer)) {
+                // The introducer can open streams again, so its period of refusals ends.
                 self.longest_refusal_ns = self.longest_refusal_ns.max(now.at.0 - since.0);
             }
         }

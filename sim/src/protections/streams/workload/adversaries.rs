@@ -6,6 +6,11 @@
 //! Each occurrence of an attack samples from its own random stream, `dice`. If the scenario has steady
 //! traffic, `dice.aim` holds the time at which the occurrence must strike; otherwise the time is random. The
 //! *fault period* is the start of the run, up to `draft.chaos_us`.
+//!
+//! The `Draft` is the plan under construction. `faults_of` returns how often an attack occurs in this seed,
+//! and `roll` and `chance` sample a scenario key. The strings that are passed to `faults_of`,
+//! `occurrence_streams` and `each` name random streams. `report_unused` warns that a key has no effect, and
+//! gives a remedy.
 
 use super::draft::prelude::*;
 use crate::plan::MAX_NODES;
@@ -77,6 +82,7 @@ pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
         let uses_other_lane = draft.chance(&ADVERSARIES.other_lane_per_mille, &mut dice);
         let lane = uses_other_lane.then(|| any_class(&mut dice));
         let frame = recorded.pick_frame(&mut dice);
+        // The attacker is a neighbour of the destination, or any other node if it has none.
         let neighbour = dice.pick(&draft.neighbours(frame.destination)).copied();
         let attacker = neighbour.unwrap_or_else(|| draft.other_than(frame.destination, &mut dice));
         let at_us = match dice.aim {
@@ -150,6 +156,7 @@ pub(crate) fn generate_reconnects(draft: &mut Draft<'_>) {
 /// Closes a connection at `at_us`, and reopens it `closed_us` later or before the fault period ends.
 pub(crate) fn add_reconnect(draft: &mut Draft<'_>, at_us: u64, closed_us: u64, node: NodeId, peer: NodeId) {
     let at_us = at_us.min(draft.chaos_us - 1);
+    // This shortens the time if necessary, and then warns with the remedy `LONGER_CHAOS`.
     let after_us =
         draft.limit_and_report(&ADVERSARIES.away_us, closed_us, draft.chaos_us - 1 - at_us, LONGER_CHAOS);
     draft.add_action(at_us, node, Act::Reconnect { peer, after_us });
@@ -160,6 +167,7 @@ pub(crate) fn generate_backup_restores(draft: &mut Draft<'_>) {
     let count = draft.faults_of(&ADVERSARIES.put_backs, "put-backs");
     for mut dice in draft.occurrence_streams(&ADVERSARIES.put_backs, count, "put-back") {
         let node = draft.busy_node(&mut dice);
+        // This is the latest time that still lets the node restart within the fault period.
         let latest_us = draft.fault_horizon_us();
         let restore_us = match dice.aim {
             Some(aim) => aim.at_us,
@@ -252,6 +260,7 @@ fn add_second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
     for runtime in [first, second] {
         let count = dice.between(*COMPETING_MESSAGES.start(), *COMPETING_MESSAGES.end()) as u32;
         let every_us = dice.between(50, 1_000);
+        // A `cancel_reserve_every` of 0 means that the sender cancels no reservation.
         let burst = Burst { count, every_us, cancel_reserve_every: 0, ..shared_burst.clone() };
         draft.add_action(compete_us + dice.below(COMPETING_JITTER_US), runtime, Act::Send(burst));
     }

@@ -75,11 +75,13 @@ impl StreamsWorld<'_> {
             ScheduledEvent::Signal(signal, notice) => self.signal_arrives(signal, notice),
             ScheduledEvent::SendCopy { message, copy } => self.push_copy(message, copy),
             ScheduledEvent::CallerGivesUp { node, class, .. } => {
+                // `jobs` is the node's in-memory queue of messages to send, one for each class.
                 self.volatile(node).jobs[class.index()].wake()
             }
             ScheduledEvent::Maintain { node, life } => self.maintain(node, life),
             ScheduledEvent::FinishLeaving { node, .. } => {
                 self.lose_all_peers(node);
+                // A crash is how the simulator stops a node. One that has left the ring does not boot again.
                 self.crash_without_downtime(node);
             }
             ScheduledEvent::HandOff { from, to } => self.run_hand_off(from, to),

@@ -6,6 +6,9 @@
 //!
 //! A `Choice` is one unflushed change that can survive or be lost. A *record* is file content that reveals
 //! its version, or *generation*, and whether it is complete.
+//!
+//! `Disk::state` is a digest of what the next boot would find. Unlike an image, it can ignore the content of
+//! temporary files.
 
 use super::reference_model::{Image, Reference, format_runs, mask_contains, parent};
 use super::*;
@@ -25,7 +28,8 @@ const CHOICES_MAX: usize = 10;
 /// The number of distinct indices into the open files that actions use.
 const FILE_INDICES: usize = 4;
 
-/// The generations of the records that tests and actions write besides those of [`Action::Record`].
+/// Generations for records that are written outside [`Action::Record`], which uses 1 to 3. Each use has its
+/// own, so that the records cannot be confused.
 const UNTOUCHED_GEN: u8 = 5;
 const FLUSHED_GEN: u8 = 7;
 const FAULTY_GEN: u8 = 8;
@@ -82,6 +86,7 @@ fn any_action() -> impl Strategy<Value = Action> {
         Just(DiskFault::FailedFlush.into()),
         Just(DiskFault::FailedDirectoryFlush { read_only: false }.into()),
         Just(DiskFault::LyingFlush.into()),
+        // `sector` and `place` select the damaged sector and the flipped bit. The values are arbitrary.
         Just(OpFault { sector: 1, ..DiskFault::BadSector.into() }),
         Just(OpFault { place: 9, ..DiskFault::FlippedBit.into() }),
     ];
@@ -305,10 +310,12 @@ fn check_surviving_contents(disk: &Disk) -> Result<(), TestCaseError> {
     let crashed = crashed_disks(disk);
     for name in NAMES.into_iter().chain(["d/none"]) {
         let name = path(name);
+        // `possible_contents` classifies the file as a record.
         let actual: BTreeSet<RecordContent> =
             crashed.iter().map(|survivor| survivor.visible_record(&name)).collect();
         let reported: BTreeSet<RecordContent> = disk.possible_contents(name.as_str()).into_iter().collect();
         prop_assert_eq!(&reported, &actual, "{:?}", name);
+        // `surviving` returns the file's exact bytes.
         let contents: BTreeSet<_> = crashed.iter().map(|survivor| read_formatted(survivor, &name)).collect();
         let reported: BTreeSet<_> = disk.surviving(&name).iter().map(format_content).collect();
         prop_assert_eq!(&reported, &contents, "{:?}", name);
@@ -333,6 +340,7 @@ fn check_images(disk: &Disk, is_unread: IsDeletedUnread<'_>) -> Result<(), TestC
     prop_assert_eq!(enumerated.len(), images.len());
     prop_assert_eq!(enumerated, brute_force_states(disk, is_unread));
     for (state, survivors) in images {
+        // `kept` lists the indices of the choices that must survive to give this state.
         let Survivors { of: choice_count, kept } = &survivors;
         prop_assert_eq!(*choice_count as usize, choices.len());
         let mut survivor = disk.clone();
@@ -351,6 +359,7 @@ fn check_images(disk: &Disk, is_unread: IsDeletedUnread<'_>) -> Result<(), TestC
 /// The result of reading a file: `None` if it is missing, `Some(None)` if it is unreadable.
 fn read_formatted(disk: &Disk, name: &DiskPath) -> Option<Option<String>> {
     let mut disk = disk.clone();
+    // Return `None` if the file is missing.
     disk.visible(name)?;
     Some(disk.read(name.as_str()).ok().as_deref().map(format_runs))
 }
@@ -371,7 +380,8 @@ proptest! {
         let mut pair = DiskPair::new(profile, Renames::WithinDirectory);
         pair.apply_until_limit(&actions);
         prop_assert_eq!(visible_image(&pair.disk), pair.reference.visible());
-        // The last action may have passed the limit by a size and its sectors.
+        // The last action may have exceeded the limit, because one write adds a choice for the file's size
+        // and one for each sector. Brute force is still feasible slightly above the limit.
         if pair.disk.pending_choices().len() <= CHOICES_MAX + 3 {
             prop_assert_eq!(brute_force_images(&pair.disk), pair.reference.images());
         }
@@ -398,6 +408,7 @@ proptest! {
         let mut pair = DiskPair::new(profile, Renames::Anywhere);
         pair.apply_until_limit(&actions);
         let mut disk = pair.disk;
+        // `images` requires that no file is open.
         disk.process_crash();
         if disk.pending_choices().len() <= CHOICES_MAX {
             check_images(&disk, &|path| has_unread_names && UNREAD.contains(&path.as_str()))?;
@@ -439,6 +450,7 @@ proptest! {
                 break;
             }
             for pair in &mut pairs {
+                // The crash closed every file, so open one for the action to use.
                 pair.files.push((pair.disk.create(NAMES[0]), pair.reference.create(NAMES[0])));
                 pair.apply_any(action);
                 pair.apply_any(&Action::Remove { name: *name });
@@ -482,6 +494,7 @@ proptest! {
             prop_assert!(brute_force_images(&pair.disk).is_subset(&before), "{:?}", action);
             prop_assert_eq!(&visible_image(&pair.disk), &visible);
         }
+        // Once everything is written back, the only possible image is what a reader saw.
         pair.disk.write_back(&mut keep_all);
         prop_assert!(pair.disk.pending_choices().is_empty());
         prop_assert_eq!(visible_image(&crashed_disks(&pair.disk)[0]), visible);
@@ -516,6 +529,7 @@ proptest! {
         actions.iter().for_each(|action| pair.apply(action));
         let names: Vec<Choice> =
             pair.disk.pending_choices().into_iter().filter(|choice| is_name_change(*choice)).collect();
+        // On this profile, the first name change that is lost also loses all later ones.
         let kept = names.iter().take_while(|choice| coin(bits, **choice)).count();
         let report = pair.disk.power_failure(&mut |choice| coin(bits, choice));
         prop_assert_eq!((report.names_kept as usize, report.names_lost as usize), (kept, names.len() - kept));
@@ -530,10 +544,11 @@ proptest! {
         let mut pair = DiskPair::new(profile, Renames::Anywhere);
         actions.iter().for_each(|action| pair.apply_any(action));
         pair.disk.power_failure(&mut |choice| coin(bits, choice));
-        // The root and `d`, and what a reader sees.
+        // The only inodes are the root, `d`, and the files and directories that a reader sees in `d`.
         prop_assert_eq!(pair.disk.inode_count(), 2 + visible_image(&pair.disk).len());
         prop_assert_eq!(pair.disk.name_index.len(), pair.disk.inode_count());
         prop_assert_eq!(pair.disk.entries.iter().count(), pair.disk.inode_count());
+        // The used space is the files' content in whole sectors, plus a fixed amount for each inode.
         let contents = NAMES.iter().chain(&["d/fresh"]).filter_map(|name| pair.disk.visible(&path(name)));
         let bytes: u64 = contents.map(|bytes| bytes.len().next_multiple_of(SECTOR_BYTES) as u64).sum();
         prop_assert_eq!(pair.disk.used_bytes, bytes + INODE_BYTES * pair.disk.inode_count() as u64);

@@ -3,12 +3,17 @@
 //! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
 //! disk starts with the durable directory `d`. `possible_contents` lists what a power failure could leave of
 //! a file, so more than one result means that the file is not durable.
+//!
+//! `pending_choices` lists the unflushed changes. `after_power_failure` reads a file from a crashed copy of
+//! the disk, on which those changes were all lost (`lose_all`) or all kept (`keep_all`). `start_life` begins
+//! the next boot.
 
 use super::*;
 
 #[test]
 fn an_error_strikes_one_operation_and_has_no_effect() {
     let mut disk = new_disk(DiskProfile::Strict);
+    // The file has two handles: `written` for the write request, and `file` for the read request.
     let written = disk.create_durable("d/a", record(FIRST_GEN, SHORT_LEN));
     let file = disk.open("d/a");
     let requests = [
@@ -31,6 +36,7 @@ fn an_error_strikes_one_operation_and_has_no_effect() {
         assert!(disk.pending_choices().is_empty(), "{request:?} has no effect");
     }
     assert_eq!(disk.read("d/a"), Ok(record(FIRST_GEN, SHORT_LEN)));
+    // The error also names the operation and its path.
     let rename_index = 5;
     let rename = &requests[rename_index];
     let error = disk.apply(rename, Some(&DiskFault::Error.into())).expect_err("the fault applies");
@@ -53,6 +59,7 @@ fn no_space_strikes_create_write_flush_and_rename() {
         assert_eq!(disk.try_request(request, Some(DiskFault::NoSpace.into())), Err(DiskErrorKind::NoSpace));
         assert!(disk.pending_choices().is_empty());
     }
+    // A flush is tested separately, because it needs unflushed data.
     disk.write(file, record(SECOND_GEN, SHORT_LEN));
     let failed = disk.try_request(DiskRequest::Flush { file }, Some(DiskFault::NoSpace.into()));
     assert_eq!(failed, Err(DiskErrorKind::NoSpace));
@@ -139,6 +146,7 @@ fn later_flushes_do_not_persist_the_names_of_a_failed_directory_flush() {
         assert_eq!(possible_contents(&disk, "d/b"), [RecordContent::Torn]);
         assert!(possible_contents(&disk, "d/a").len() > 1, "{profile:?}");
         assert_eq!(after_power_failure(&disk, "d/a", lose_all), None);
+        // Writing the name `d/a` again, by a rename over it, lets a flush make it durable.
         disk.create("d/t");
         disk.rename("d/t", "d/a");
         disk.flush_directory("d");
@@ -221,6 +229,7 @@ fn healing_repairs_bad_sectors() {
     assert!(disk.break_sector(&path("d/a"), sector));
     assert!(!disk.break_sector(&path("d/b"), sector), "there is no such file");
     assert_eq!(disk.read("d/a"), Err(DiskErrorKind::Io));
+    // The simulator heals each disk when the period with faults ends.
     disk.heal();
     assert_eq!(disk.read("d/a"), Ok(record(FIRST_GEN, THREE_SECTOR_LEN)));
     assert_eq!(possible_contents(&disk, "d/a"), only_generation(FIRST_GEN));
@@ -232,7 +241,8 @@ fn a_flipped_bit_is_durable_and_ends_when_written_again() {
     let file = disk.create("d/a");
     let write =
         |generation| DiskRequest::Write { file, offset: 0, bytes: record(generation, TWO_SECTOR_LEN) };
-    // Flip the lowest bit of the last byte, which turns it from 1 into 0.
+    // `place` is the index of the flipped bit. The record is filled with `FIRST_GEN`, which is 1, so flipping
+    // the lowest bit of its last byte turns that byte into 0.
     let last_byte = TWO_SECTOR_LEN - 1;
     disk.try_request(
         write(FIRST_GEN),

@@ -18,6 +18,7 @@ use groundhog_engine::streams::verify::Verified;
 impl Oracle {
     /// Checks the evidence that this node returned when it refused `incoming`.
     pub fn check_evidence(&mut self, evidence: &ForkEvidence, incoming: &Verified, auditor: &Auditor) {
+        // `call` reports a panic of the engine as a violation, and then returns `None`.
         let Some(bytes) = auditor.call(|| evidence.encode()) else { return };
         let decoded = WireEvidence::decode(&bytes);
         auditor.compare("the decoding of fork evidence", decoded.is_some(), true);
@@ -25,6 +26,8 @@ impl Oracle {
         auditor.compare("the incoming digest in fork evidence", &wire.incoming_digest(), incoming.digest());
         auditor.compare("the accepted digest in fork evidence", &wire.accepted, evidence.accepted());
         auditor.compare("the time in fork evidence", wire.witnessed, incoming.at().0);
+        // `domain` holds the network and the signature scheme. `delegator` returns the account that signed a
+        // delegation, or `None` if the delegation is forged.
         let witness = &wire.witness;
         let is_signed = self.domain.verifies(
             &witness.delegation.delegatee,
@@ -48,7 +51,8 @@ impl Oracle {
             alter(&mut altered);
             self.check_third_party_verification(&altered, auditor);
         }
-        // `complete` adds the transaction that has the accepted digest, so it must reject the refused one.
+        // `complete` expects the transaction that was accepted first. It must fail if it is given the
+        // incoming one instead.
         let completed = evidence.complete(incoming.transaction(), self.domain.network_id, self.domain.crypto);
         auditor.compare("completion of fork evidence by the refused transaction", completed.is_ok(), false);
     }

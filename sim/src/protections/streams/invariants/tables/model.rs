@@ -8,6 +8,9 @@
 //! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. A
 //! batch *gathers* changes until it *closes*, and is then *in flight* until it is durable or fails. A record
 //! is *bad* if the node could not restore it at boot.
+//!
+//! A *take* hands mail from custody to the application. The model also notes which records each decision
+//! *depends on*. When the engine releases the result to its caller, it must list all of them.
 
 use super::contents::{Contents, HeldMail, Receiver, Write};
 use super::dependencies::Dependencies;
@@ -122,9 +125,11 @@ pub struct Model {
     transition: u64,
     /// The first transition that is not part of the batch in flight.
     first_unbatched_transition: u64,
-    /// The latest stream of each table, by `Table`. A refusal for lack of room holds only if that stream is
-    /// durable.
+    /// The record of the stream that was added last to each table, indexed by `Table`. A refusal for lack of
+    /// room depends on that record, because the table would have room again if its write were rolled back.
     newest_records: [Option<RecordName>; 2],
+    /// How full the table, its shares and custody should be. `reported_usage` is what the engine last
+    /// reported about the same.
     expected_usage: TableUse,
     /// The version of `contents` from which `expected_usage` was computed.
     usage_version: u64,
@@ -225,6 +230,7 @@ impl Model {
         decision: Decision,
         now: &Now<'_>,
     ) -> Result<(), String> {
+        // The sender table maps each record to the last sequence that was reserved in its stream.
         let expected = match self.contents.senders.get(&record) {
             Some(last) => last.checked_add(1).map_or(Ruling::Refused(EXHAUSTED), Ruling::Reserved),
             None if self.bad_records.contains(&record) => Ruling::Refused(UNAVAILABLE),
@@ -338,7 +344,8 @@ impl Model {
         if self.bad_records.contains(&record) {
             return Ruling::Refused(UNAVAILABLE);
         }
-        // The transaction's own stream is retired first, however many others are spent.
+        // If the transaction's own stream is spent, the engine retires it first, however many others are
+        // spent. Such a stream therefore counts as absent.
         let existing =
             self.contents.receivers.get(&record).copied().filter(|stream| call.wall <= stream.spent);
         if existing.is_some() {
@@ -354,6 +361,7 @@ impl Model {
         if let Some(reason) = call.quota_refusal {
             return Ruling::Refused(reason);
         }
+        // The window has its own model, so the engine's verdict decides whether the transaction is admitted.
         if matches!(decision, Decision::Verdict { verdict, .. } if verdict.admits()) {
             // Start the stream, or extend its spent time. An existing stream keeps its introducer.
             if existing.is_none_or(|stream| stream.spent < call.spent) {
@@ -378,12 +386,14 @@ impl Model {
         shares::exceeded(&self.contents, introducer, wall, &now.limits)
     }
 
-    /// Returns `None` if the mail is new and fits into custody.
+    /// The ruling if custody decides the admission of this mail. Returns `None` if the mail is new and fits
+    /// into custody.
     fn custody_ruling(&mut self, mail: HeldMail, now: &Now<'_>) -> Option<Ruling> {
         let custody = &self.contents.custody;
         if custody.contains(&mail) {
             return Some(Ruling::Redelivered);
         }
+        // Custody has two limits: one for the whole node, and one for each stream's record.
         let in_record = custody.iter().filter(|other| other.record == mail.record).count();
         if custody.len() < now.plan.tuning.custody_entries.get() && in_record < MAX_CUSTODY_ENTRIES {
             return None;

@@ -5,6 +5,9 @@
 //! from its last hop, and mail adds one from its holder. A [`Claim`] is the content that a signature covers,
 //! and a *marker* is the fixed prefix of an encoding. The tables in this file pair each choice with its
 //! weight.
+//!
+//! `self.dice` is the peer's seeded random stream. `per_mille(n)` is true with a probability of n in 1,000,
+//! and `below(n)` returns a number from 0 to n - 1.
 
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::verification::claims::{Claim, Domain};
@@ -54,6 +57,7 @@ enum PayloadDefect {
     LifetimeAtEdge,
     OriginDelegationAtEdge,
     HopDelegationAtEdge,
+    /// Either the payload is signed for another destination, or it has no defect.
     MisaddressedOrNone,
 }
 
@@ -195,6 +199,7 @@ impl HostilePeer {
         }
         let claim = Claim::of_holder(&mail);
         mail.holder.signature = self.domain().sign(self.signer.key(), &claim);
+        // The payload may already have a defect, so do not alter the mail as well.
         if is_payload_odd {
             return mail.encode().into();
         }
@@ -239,6 +244,7 @@ impl HostilePeer {
                 if self.dice.per_mille(400) && !LOOKUPS.contains(&kind) {
                     self.flip_a_bit(&mut payload.transaction.destination.0);
                 } else {
+                    // This payload has no defect. Keep it, so that `forged` can send an altered copy later.
                     self.latest_valid = Some(payload.clone());
                 }
             }
@@ -258,7 +264,7 @@ impl HostilePeer {
             LifetimeEdge::LongestLifetime => transaction.lifetime_ms = MAX_LIFETIME_MS + beyond_ms,
             LifetimeEdge::IntegerOverflow => {
                 let overflowing_offsets = [1 << 32, 1 << 63, u64::MAX];
-                // Here the random bit selects the field.
+                // `beyond_ms` is a random 0 or 1. This case reuses it to select the field.
                 let field =
                     if beyond_ms == 0 { &mut transaction.issued } else { &mut transaction.lifetime_ms };
                 *field = field.saturating_add(self.pick(&overflowing_offsets));
@@ -281,7 +287,8 @@ impl HostilePeer {
         self.delegation(self.signer.key(), issued_ms, expires_ms)
     }
 
-    /// Invalidates one signature. The original may be one that the victim has already verified.
+    /// Returns a signed payload with one invalid signature. It is based either on `fresh`, or on the latest
+    /// valid payload, which the victim may already have verified.
     fn forged(&mut self, fresh: WirePayload) -> WirePayload {
         let mut payload = match &self.latest_valid {
             Some(valid) if self.dice.per_mille(300) => valid.clone(),
@@ -316,6 +323,7 @@ impl HostilePeer {
             (Field::ReplyAccount | Field::ReplyPresence, via) => *via = via.xor(Some(self.victim)),
             (Field::IssueTime, _) => transaction.issued ^= 1,
             (Field::Lifetime, _) => transaction.lifetime_ms ^= 1,
+            // The first byte is the kind, which is a field of its own here.
             (Field::Data, _) if data.len() > 1 => self.flip_a_bit(&mut data[1..]),
             (Field::Data, _) => data.push(0),
             (Field::Kind, _) => data[0] = if data[0] == CUSTOM { 0 } else { CUSTOM },
@@ -360,7 +368,8 @@ impl HostilePeer {
 
     /// A correctly signed payload with a wrong marker, an unknown kind or no data.
     fn undecodable(&mut self, mut payload: WirePayload) -> Bytes {
-        // Only the first of these kinds exists. With that one, the defect is the marker instead.
+        // Kind 0 exists, and the other three do not. If 0 is picked, the payload gets a wrong marker instead
+        // of an unknown kind.
         let kind = self.pick(&[0, KIND_COUNT as u8, 0x80 | CUSTOM, u8::MAX]);
         let is_known_kind = class_of(kind).is_some();
         if is_known_kind {
