@@ -168,7 +168,8 @@ mod tests {
                 highest = Some(reserved.last);
                 handed_out += count;
             }
-            // Without a restart, any two consecutive leases hand out at least one block between them.
+            // Without a restart, any two consecutive leases hand out at least one block between them. That
+            // allows two writes per block, plus one for the first lease and one after each restart.
             prop_assert!(writes <= handed_out.div_ceil(BLOCK.get()) * 2 + restarts + 1);
         }
     }

@@ -1,5 +1,8 @@
 //! The terminal summary. Lines fit any width from [`MIN_WIDTH`] up, except for the fingerprint, which scripts
 //! parse.
+//!
+//! `Totals` holds the results of one scenario, added up over its seeds. An `Exit` is a verdict, and a greater
+//! one is worse. A setting is *adjusted* if the plan had to use another value than the scenario requested.
 
 use crate::failure::Exit;
 use crate::format::{count, counted, describe_swarm, duration, hex, real};
@@ -83,6 +86,7 @@ impl SummaryWriter {
         if self.options.verbose && totals.signatures == Crypto::KeyedHash {
             self.item("signatures", "replaced by a keyed hash");
         }
+        // An inline section is printed as one labelled line instead of a table.
         let (inline, mut tables): (Vec<_>, Vec<_>) =
             sections(totals).into_iter().partition(Section::is_inline);
         // The steady latency comes first, and verbose-only tables come last. The tables that are specific to
@@ -153,6 +157,7 @@ impl SummaryWriter {
 
     /// A verdict row for each group of checks other than seeds, such as the regression cases.
     fn part_rows(&mut self, report: &Report<'_>) {
+        // `what` is the name of the group, and `of` its total number of checks.
         for part in report.parts {
             self.verdict_row(
                 part.what,
@@ -340,6 +345,7 @@ pub(crate) fn describe_messages(totals: &Totals) -> String {
         text.push_str(&format!(", {} not delivered, each for a known cause", count(totals.lost)));
     }
     if totals.unexplained > 0 {
+        // `cuts` counts the runs that a limit stopped early.
         let ran_to_end = totals.cuts.is_empty();
         let why = if ran_to_end { "not delivered, cause unknown" } else { "in flight at the end" };
         text.push_str(&format!(", {} {why}", count(totals.unexplained)));

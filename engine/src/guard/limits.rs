@@ -132,6 +132,7 @@ mod tests {
         assert_eq!(check_peer_age(600_001), Ok(()));
         assert_eq!(check_peer_age(600_000), too_short(600_000));
         assert_eq!(check_peer_age(301_000), too_short(301_000), "exceeding the age alone is not enough");
+        // The sum of age and skew overflows. It must saturate instead of wrapping to a short horizon.
         let overflowing =
             Limits { max_age_ms: u64::MAX, max_skew_ms: 1, max_peer_age_ms: u64::MAX, max_peers: 1 };
         assert!(overflowing.check().is_err());

@@ -1,11 +1,15 @@
 //! The receiving side of the receipt protocol: a message is recorded, then acknowledged, then handled.
 //!
-//! To *answer* a message is to write its receipt. An *opening* is the first message of an introduction, and
-//! is answered with a notice instead. The sending side is in `sending.rs`.
+//! To *answer* a message is to write its receipt. An *introduction* is the exchange in which two devices
+//! first establish their identities. Its first message is the *opening*, which is answered with a notice
+//! instead of a receipt. The sending side is in `sending.rs`.
 //!
 //! A receipt waits only for the connection, never for a handler. Every copy that asks for one gets it,
 //! but only the first is handled while the seen table remembers it. The handler starts once the receipt is
 //! written or has failed. Its result is never sent; failures and abandoned messages are only counted.
+//!
+//! A handler can *defer* a message whose sender is still being introduced, and is then run again later. If
+//! the message is abandoned instead, the device is asked to write an *audit record* of that.
 
 use super::deferred::{Deferred, GaveUp, Held};
 use super::events::ReceiptEvent;
@@ -217,6 +221,7 @@ impl Receipts {
         // An introduction cannot prove its sender's identity, because its purpose is to establish it.
         let may_be_unauthenticated = is_introduction && !config.bugs.has(Bug::IntroductionNeedsTrust);
         let mut tables = self.0.locked();
+        // `passes` takes a token from the bucket, and returns false if there is none.
         let dropped = match from {
             Sender::Claimed(_) if !may_be_unauthenticated => Some(Dropped::NotBound),
             _ if is_introduction && !tables.introductions.passes(host.monotonic_now()) => {

@@ -226,13 +226,15 @@ impl Streams {
             // Remove what is spent first, so that it cannot cause a refusal.
             let custody_before = tables.custody().len();
             let expired = tables.expire_custody(arriving.now, staging);
+            // `sweep` retires spent streams.
             for retirement_event in &tables.sweep(&arriving, staging) {
                 self.host.report(retirement_event);
             }
 
             let outcome = tables.admit(&arriving, staging);
 
-            // Report the effects on custody, and then the transition itself.
+            // Report the effects on custody, and then the transition itself. The transaction has entered
+            // custody if there are more entries than the expiry alone would have left.
             let entered_custody = tables.custody().len() + expired.len() > custody_before;
             let change = match &outcome.result {
                 Ok(Verdict::Redelivered) => Some(CustodyChange::Redelivered),
@@ -283,8 +285,8 @@ impl Streams {
 
     /// Called after a pass over the relay inbox, with the previously admitted mail that the pass read.
     ///
-    /// It exists only for an injected bug. Mail that was not read must stay in custody, because the pass may
-    /// have asked a newly appointed carrier that does not have the mail yet.
+    /// A correct engine does nothing here. Mail that was not read must stay in custody, because the pass may
+    /// have asked a newly appointed carrier that does not have the mail yet. An injected bug drops it.
     #[doc(hidden)]
     pub fn drained(&self, read: &[(StreamKey, Sequence, Digest)]) {
         if self.config.bugs.has(Bug::CustodyDroppedOnAbsentCarrier) && read.is_empty() {
@@ -337,6 +339,7 @@ impl Streams {
                 self.host.report(&EngineEvent::LimitMet { transition, introducer, limit });
             }
             Some(&Refusal::StreamUnavailable { record, .. }) => {
+                // The total number of such refusals so far.
                 let refused = tables.counters().unavailable_stream;
                 self.host.report(&EngineEvent::UnavailableRefused { transition, record, refused });
             }

@@ -91,6 +91,7 @@ mod tests {
 
     #[test]
     fn a_word_that_fits_no_line_is_cut_and_control_characters_become_spaces() {
+        // The numbers are the width and the indent.
         assert_eq!(wrapped("a bcdefghijk l", 6, 1), "a\n bcdef\n ghijk\n l");
         assert_eq!(wrapped("\u{e9}\u{e9}\u{e9}", 2, 0), "\u{e9}\u{e9}\n\u{e9}");
         assert_eq!(wrapped("  ", 0, 9), "");

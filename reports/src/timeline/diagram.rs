@@ -81,7 +81,8 @@ pub struct Diagram {
 }
 
 impl Diagram {
-    /// Creates an empty diagram. If `requested_nodes` is not empty, only those nodes get columns.
+    /// Creates an empty diagram. If `requested_nodes` is not empty, only those nodes get columns. `describer`
+    /// writes the captions of the protection's own events.
     pub fn new(
         plan: &Plan,
         until: Until,
@@ -102,6 +103,7 @@ impl Diagram {
 
     /// Adds the next event. Unless `matches_filter` is set, it is only counted as omitted.
     pub fn take(&mut self, line: &Line<'_>, matches_filter: bool) {
+        // `broken` holds the violations that this event caused.
         let violations = line.broken;
         if let Some(end_time) = self.end_time {
             // The diagram has ended. Later events get no row, but may still give a name to a message.
@@ -148,6 +150,7 @@ impl Diagram {
         }
         let is_violation_in_whole_run = self.until == Until::End && !line.broken.is_empty();
         if ends_diagram || is_violation_in_whole_run {
+            // `subjects` is the traffic that the event concerns.
             for stream in line.subjects {
                 self.involved_nodes.extend([stream.origin, stream.destination]);
             }
@@ -216,6 +219,7 @@ impl Diagram {
                 message_names.len() - 1
             });
         }
+        // Split the rows into visible steps and folded groups of hidden rows.
         let parts = selection.parts(&rows, &message_indexes);
         let diagram =
             SequenceDiagram { planned: self.plan_sentences(), nodes: columns, ..SequenceDiagram::default() };
@@ -276,6 +280,7 @@ impl Diagram {
     /// Names, in parentheses, the messages that an action sent or replayed. Empty if there are none.
     fn message_names_suffix(&self, action: &Action) -> String {
         let names = &self.rows.names;
+        // The message that this action replayed, if any. Replays are looked up by their time and node.
         let replayed = self.rows.replays.get(&(action.at_us, action.node)).copied();
         let last_sent = names.last_of(action.id);
         match (last_sent, replayed) {
@@ -321,6 +326,7 @@ impl Diagram {
         let always_candidates = self.requested_nodes.iter().chain(&self.involved_nodes);
         let mut rows_per_node: BTreeMap<NodeId, u64> = always_candidates.map(|node| (*node, 0)).collect();
         for row in rows {
+            // Count crashes, faults and ordinary events, but not disk operations or internal details.
             if row.matches_filter && matches!(row.role, Role::Landmark | Role::Step) {
                 for node in row.nodes() {
                     *rows_per_node.entry(node).or_default() += 1;

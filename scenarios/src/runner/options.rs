@@ -107,6 +107,7 @@ impl PlanOptions {
             && let Some(bug) = bug_missing_from_first
         {
             let id = bug.id();
+            // Suggest the scenario that is meant to detect this bug.
             let scenario = scenario_of(bug)?;
             return Err(format!(
                 "--bug {id}: the protection of {name} does not have this bug; try {scenario}"
@@ -129,6 +130,7 @@ impl PlanOptions {
     /// Rejects an invalid plan, naming the responsible setting if there is one. For an unmodified catalogue
     /// scenario, the run reports an internal error instead.
     pub fn check(&self, target: &Target, seed: u64) -> Result<()> {
+        // A `pristine` target is a catalogue scenario without any changed setting.
         let is_unmodified = target.pristine && !target.swarm;
         if is_unmodified {
             return Ok(());
@@ -205,6 +207,7 @@ mod tests {
                 rejection(scenario, settings).unwrap_or_else(|| panic!("{scenario} {settings:?} can be run"));
             assert!(error.starts_with(&format!("--set {culprit}=")), "{error}");
         }
+        // Settings that leave the plan valid are accepted.
         assert_eq!(rejection("crash-mid-batch", &["nodes=8"]), None);
         assert_eq!(rejection("ring-churn", &["scenes.floods=1"]), None);
     }

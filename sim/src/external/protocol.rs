@@ -20,6 +20,7 @@ pub const NUMBER_LIMIT: u64 = 1 << NUMBER_BITS;
 #[derive(Serialize)]
 #[serde(tag = "do", rename_all = "lowercase")]
 pub enum Request<'a> {
+    /// The first request of each boot. `parameter` is the value of the scenario key `exec.parameter`.
     Open {
         protocol: u32,
         node: u16,
@@ -28,16 +29,20 @@ pub enum Request<'a> {
         seed: u64,
         parameter: u64,
     },
+    /// Asks a program that numbers its own packets for the next number.
     Send {
         at_ms: u64,
         to: u16,
         #[serde(skip_serializing_if = "Option::is_none")]
         message: Option<String>,
+        /// In a retry: what the receiver replied to an earlier packet of the message.
         #[serde(skip_serializing_if = "Option::is_none")]
         reply: Option<Value>,
+        /// The program must raise its counter to this number if it is lower.
         #[serde(skip_serializing_if = "Option::is_none")]
         skip_to: Option<u64>,
     },
+    /// Asks for the verdict on an arriving packet.
     Packet {
         at_ms: u64,
         #[serde(flatten)]
@@ -59,8 +64,10 @@ pub struct Header {
     pub number: u64,
     pub id: String,
     pub stamp_ms: u64,
+    /// The token of the receiver's challenge, if this packet is a retry that answers one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<u64>,
+    /// A field that no signature covers. It is 0 in the original, and some replays change it.
     pub unsigned: u64,
     /// Only for a receiver that authenticates packets.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -96,11 +103,14 @@ pub struct Opened {
     /// Whether the program numbers its own packets.
     #[serde(default)]
     pub sends: bool,
+    /// Whether the program refuses forged packets. If so, each packet has the field `authentic`.
     #[serde(default)]
     pub authenticates: bool,
+    /// Whether the program accepts a retried message only once. If so, each packet has the field `message`.
     #[serde(default)]
     pub retries: bool,
     pub number_bits: Option<NumberBits>,
+    /// The reasons for which refusing a new packet is only counted, and is no violation.
     pub expected_refusals: Option<Vec<String>>,
 }
 
@@ -137,6 +147,7 @@ impl TryFrom<u32> for NumberBits {
 #[serde(try_from = "NumberedFields")]
 pub enum Numbered {
     Number(u64),
+    /// The program declines to send the packet.
     Withheld,
 }
 
@@ -170,6 +181,7 @@ impl Answer for Numbered {
 pub struct Decision {
     #[serde(flatten)]
     pub verdict: Verdict,
+    /// Any value. It is passed to the sender when it retries the message.
     pub reply: Option<Value>,
 }
 
@@ -178,6 +190,7 @@ pub struct Decision {
 pub enum Verdict {
     Accept,
     Refuse { reason: Option<String> },
+    // The sender must retry with a new number and this token.
     Challenge { token: Number },
 }
 

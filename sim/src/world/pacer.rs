@@ -78,9 +78,11 @@ impl Pacer {
         self.flows.contains_key(&action_index)
     }
 
-    /// Schedules the next message of an open loop, or the first messages of a closed loop.
+    /// Schedules the next message of an open loop, or the first messages of a closed loop. It is called at
+    /// the start of the run, and again whenever one of the action's messages is due.
     pub fn schedule_next(&mut self, action_index: u32, timeline: &mut Timeline) {
         let Some(flow) = self.flows.get_mut(&action_index) else { return };
+        // An open loop has no message left. A closed loop has started, and `replace_settled` continues it.
         if flow.scheduled >= flow.count {
             return;
         }

@@ -30,6 +30,8 @@ impl World {
         }
         let nodes = self.plan.nodes.iter().map(|node| node.id);
         let mut idle: SortedSet<NodeId> = nodes.filter(|node| self.is_ready(*node)).collect();
+        // `open_slots` lists the calls or timers that are still pending. A timer that is not a sleep stands
+        // for work in progress, such as a computation.
         for (_, call) in self.disk_calls.open_slots() {
             idle.remove(&call.node);
         }
@@ -48,6 +50,7 @@ impl World {
 
     /// Checks every idle node for leaks now.
     pub(super) fn audit_resources(&mut self) {
+        // There is no audit if this run does not check the invariant.
         let Some(mut audit) = self.resource_audit.take() else { return };
         let idle = self.idle_nodes();
         // All timers of an idle node are sleeps.

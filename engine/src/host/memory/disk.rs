@@ -250,6 +250,7 @@ impl Disk {
             FileRequest::Append { file, bytes } => {
                 let end = self.with_content(file, |content| content.len())?;
                 self.write(file, end, bytes)?;
+                // The answer to an append is the file's new length.
                 self.execute(DiskRequest::Length { file })
             }
             FileRequest::ReadAt { file, offset, length } => {

@@ -7,6 +7,10 @@
 //!
 //! `write_batch` and `write_and_finish` take a batch number, the records to write and the records to remove.
 //! `machine.fail(operation, text, error)` fails the next such operation on a path that contains `text`.
+//!
+//! `write_batch` makes a batch durable. `finish_batch` then creates the markers of new records and unlinks
+//! the removed records, which the next directory flush makes durable. To *renew* a marker is to create it
+//! again under a temporary name and rename it into place, so that the next flush is certain to write it.
 
 use super::*;
 use crate::bugs::Bugs;
@@ -80,6 +84,7 @@ async fn a_batch_flushes_temporaries_then_renames_then_flushes_the_directory() {
 async fn an_open_flushes_first_and_reads_each_record_once() {
     let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
     write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
+    // Now `b` is from batch 1, `a` from batch 2 and `c` from batch 3. The open treats each age differently.
     write_and_finish(&mut store, BatchNumber(3), &[put("c", b"four")], &[]).await;
     store.close();
     // Leave the open something to repair: a missing marker and a stale temporary file.
@@ -99,7 +104,8 @@ async fn an_open_flushes_first_and_reads_each_record_once() {
         "flush directory data",
         "flush directory .",
         "remove c.9.tmp",
-        // No record shows that the last batch was durable, so it is rewritten.
+        // Each record names the last batch that was durable before it. None names batch 3, so its record is
+        // rewritten.
         "create c.4.tmp",
         "write c.4.tmp",
         "flush c.4.tmp",
@@ -177,12 +183,14 @@ async fn after_a_failed_directory_flush_new_markers_are_rewritten() {
 #[tokio::test]
 async fn a_marker_in_an_unknown_state_is_durably_removed_before_its_record() {
     let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    // Batch 2 makes the markers of batch 1 durable, so that the failure below affects only the removal.
     write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
     machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
     store.write_batch(BatchNumber(3), &[], &[removal("b")]).await.expect_err("it fails");
     machine.take_disk_log();
-    // The failed batch left the marker unknown. It is created and removed to force a change of the directory,
-    // and then the ordinary removal follows.
+    // The failed batch removed the marker, but the store cannot know whether that reached the disk. The
+    // marker is therefore created and removed to force a change of the directory. The ordinary removal
+    // follows.
     write_and_finish(&mut store, BatchNumber(4), &[], &[removal("b")]).await;
     assert_eq!(
         take_log_by_key(&machine, &["a", "b"]),
@@ -218,6 +226,7 @@ async fn a_failed_flush_gets_a_fresh_temporary() {
 async fn an_open_after_failed_flushes_rewrites_the_uncertain_records() {
     let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
     write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
+    // Batch 2 is the last durable one. Batches 3 and 4 rename their records into place, and then fail.
     for (batch, key) in [(BatchNumber(3), "a"), (BatchNumber(4), "c")] {
         machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
         store.write_batch(batch, &[put(key, b"failed")], &[]).await.expect_err("it fails");
@@ -313,6 +322,7 @@ async fn a_lack_of_resources_fails_the_open_and_leaves_the_records_intact() {
     let (machine, store) = store_with_a_and_b(Bugs::NONE).await;
     store.close();
     for operation in ["open", "read"] {
+        // `BadHandle` is also the error for a lack of resources, such as file descriptors.
         machine.fail(operation, &record_name("a").to_string(), DiskErrorKind::BadHandle);
         let failed =
             FileStore::open(&machine.host(), root(), StoreConfig::default()).await.expect_err("it fails");

@@ -4,6 +4,9 @@
 //! changes are rolled back in memory. `admit` and `reserve` only start a call. `verdict` and `reserve_range`
 //! also wait for its result. `state_digest` hashes the tables in memory, so it shows whether a rollback was
 //! complete.
+//!
+//! `transaction_from` takes an origin and a sequence, and `reserve` takes a number of sequences.
+//! `block_commits` holds each batch at its directory flush until `unblock_commits`.
 
 use super::*;
 use crate::streams::record;
@@ -23,6 +26,7 @@ async fn a_failed_batch_undoes_its_calls_and_those_of_the_gathering_batch() {
     // The first call's batch starts during the yield, so the others gather behind it.
     let mut waiting = vec![node.admit(transaction_from(ALICE, 2))];
     tokio::task::yield_now().await;
+    // The gathering batch gets a jump beyond the window, a sequence that is then stale, and a new stream.
     waiting.push(node.admit(transaction_from(ALICE, 40)));
     waiting.push(node.admit(transaction_from(ALICE, 1)));
     waiting.push(node.admit(transaction_from(BOB, 1)));
@@ -107,6 +111,7 @@ impl Model {
     }
 }
 
+/// A call to the engine. Transactions with the same sequence and different `content` are forks.
 #[derive(Clone, Debug)]
 enum Call {
     Admit { origin: u8, sequence: u64, content: u8 },
@@ -195,6 +200,7 @@ proptest! {
                         }
                     }
                 }
+                // A round that writes nothing leaves its failure unused. It must not strike the next round.
                 node.clear_disk_failures();
                 prop_assert_eq!(node.streams.state_digest(), model.digest());
             }

@@ -6,6 +6,9 @@
 //!
 //! `verdict` admits a transaction and returns the id of the result. `verdict_via` also names the introducer,
 //! such as a connection's slot, that a new stream is charged to. `unrestorable` lists the bad records.
+//!
+//! `short_lived(ALICE, 5)` is Alice's transaction with sequence 5. An origin is a number, from which its key
+//! is derived. `run_until_idle` lets the engine finish its background work, such as creating markers.
 
 use super::*;
 use crate::store::name::{marker_path, record_name, record_path};
@@ -106,6 +109,7 @@ async fn a_stream_is_retired_after_its_spent_instant_and_not_at_it() {
     node.retire_spent_streams().await;
     assert!(!node.is_retained(&short_lived(ALICE, 5)));
     assert_eq!(node.files_of(&short_lived(ALICE, 5)), NO_FILES);
+    // Alice's stream is retired, and only the trigger's stream remains.
     assert_eq!((node.streams.counters().retired, node.stream_count(Table::Receiver)), (1, 1));
     node.restart().await;
     assert!(!node.is_retained(&short_lived(ALICE, 5)), "the retirement is durable");
@@ -141,6 +145,7 @@ async fn a_transaction_that_is_spent_at_admission_is_refused() {
     assert_eq!(node.admit(replayed).await, Err(spent), "it was verified before its stream was retired");
     assert_eq!(node.verdict(of_new_stream).await, "spent", "a new stream is refused too");
     assert_eq!(node.stream_count(Table::Receiver), 0);
+    // Both transactions were refused as spent, and Alice's stream was retired.
     assert_eq!((node.streams.counters().spent, node.streams.counters().retired), (2, 1));
 }
 
@@ -160,6 +165,7 @@ async fn a_new_transaction_restarts_a_spent_stream() {
 async fn a_sender_stream_is_never_retired() {
     let node = TestNode::start().await;
     assert_eq!(node.reserve_range(1).await, 0..=0);
+    // Even a refused admission retires spent streams, and at this time it would retire any receiver stream.
     node.set_wall_clock(WallMs(u64::MAX - 1));
     assert_eq!(node.verdict(short_lived(ALICE, 5)).await, "spent");
     assert_eq!(node.reserve_range(1).await, 1..=1);
@@ -199,6 +205,7 @@ async fn an_admission_retires_at_most_64_streams_starting_with_those_of_its_intr
 #[tokio::test]
 async fn the_arriving_transactions_own_spent_stream_is_retired_first() {
     let node = TestNode::start().await;
+    // Grace's stream is spent last and belongs to another slot, so it would otherwise miss the limit of 64.
     assert_eq!(node.verdict_via(slot(2), with_lifetime(GRACE, 5, SHORT_MS + 10)).await, "first");
     for origin in 0..70 {
         assert_eq!(node.verdict_via(slot(1), short_lived(origin, 1)).await, "first");
@@ -213,7 +220,7 @@ async fn the_arriving_transactions_own_spent_stream_is_retired_first() {
 async fn a_refused_introducer_is_admitted_again_once_its_streams_are_spent() {
     let slots = SlotLimits { slots: 2, floor: 2, pool: 1, inbox: 2, self_share: 2 };
     let node = TestNode::start_with(StreamsConfig { slots, ..fixtures::config(Bugs::NONE) }).await;
-    // A slot's share is its floor plus the whole pool.
+    // `share` is how many streams the introducer may have. For a slot, it is its floor plus the whole pool.
     for (introducer, share) in [(slot(0), 3), (Introducer::Inbox, 2), (Introducer::Own, 2)] {
         node.set_wall_clock(WallMs(0));
         for origin in 1..=share {
@@ -323,6 +330,7 @@ async fn a_crash_at_any_point_of_a_retirement_causes_no_bad_record_or_duplicate(
         u32::try_from(node.take_disk_log().len()).unwrap()
     };
     assert!(operation_count >= 10, "it writes one record and removes two, each with its marker");
+    // The last crash point lies after the final operation.
     for crash_point in 1..=operation_count + 1 {
         let mut node = about_to_retire().await;
         // The disk stops after this many operations, and the restart then crashes the node.
@@ -337,6 +345,7 @@ async fn a_crash_at_any_point_of_a_retirement_causes_no_bad_record_or_duplicate(
             node.streams.unrestorable()
         );
         let after_restart = node.verdict(retirement_trigger()).await;
+        // If the trigger was admitted before the crash, it must not be admitted again.
         assert!(result_before_crash.is_none() || after_restart == "replay", "crash point {crash_point}");
         for origin in [ALICE, DAVE] {
             assert_eq!(node.verdict(short_lived(origin, 5)).await, "spent", "crash point {crash_point}");
@@ -347,6 +356,7 @@ async fn a_crash_at_any_point_of_a_retirement_causes_no_bad_record_or_duplicate(
         }
         run_until_idle().await;
         node.restart().await;
+        // Only the trigger's stream remains.
         assert_eq!(node.stream_count(Table::Receiver), 1, "crash point {crash_point}");
         assert!(node.streams.unrestorable().is_empty(), "crash point {crash_point}");
     }
@@ -360,6 +370,7 @@ async fn after_a_restart_only_spent_streams_are_retired() {
     node.restart().await;
     assert_eq!((node.streams_charged_to(slot(7)), node.streams_charged_to(Introducer::Inbox)), (1, 1));
     node.set_wall_clock(after_spent(1));
+    // This admission retires Alice's short-lived stream, and shows that Dave's window is still there.
     assert_eq!(node.verdict(long_lived(DAVE, 5)).await, "replay");
     assert_eq!((node.streams_charged_to(slot(7)), node.streams_charged_to(Introducer::Inbox)), (0, 1));
 }
@@ -379,6 +390,7 @@ async fn a_refusal_waits_for_the_batch_that_removes_what_it_retired() {
 mod injected_bugs {
     use super::*;
 
+    /// Whether a node with `bug` keeps a short-lived stream when it retires streams at `now`.
     async fn retained_at(bug: Bug, now: WallMs) -> bool {
         let node = TestNode::start_with(fixtures::config(Bugs::NONE.with(bug))).await;
         assert_eq!(node.verdict(short_lived(ALICE, 5)).await, "first");
@@ -394,6 +406,7 @@ mod injected_bugs {
 
     #[tokio::test]
     async fn streams_that_are_retired_too_early_go_when_their_transactions_expire() {
+        // The bug retires a stream at its expiry, without waiting for the clock tolerance.
         assert!(retained_at(Bug::RetiredTooEarly, NOW.plus_ms(SHORT_MS)).await);
         assert!(!retained_at(Bug::RetiredTooEarly, NOW.plus_ms(SHORT_MS + 1)).await);
     }

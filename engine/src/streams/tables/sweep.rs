@@ -52,8 +52,9 @@ impl Tables {
         if self.receivers.get(stream).is_some_and(|receiver| now > receiver.spent) {
             return Some(*stream);
         }
-        // The index is updated lazily, and may list a stream earlier than its spent time. It calls `reindex`
-        // to get the actual time, and then lists the stream under that time.
+        // `spent_index` orders the streams by spent time. It is updated lazily, so it may list a stream under
+        // an earlier time than its actual one. It calls `reindex` to get the actual time, and then lists the
+        // stream under that time.
         let receivers = &mut self.receivers;
         let mut reindex = |stream: &StreamKey| {
             let receiver = receivers.get_mut(stream).expect("an indexed stream is in the table");

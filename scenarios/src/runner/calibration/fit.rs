@@ -1,4 +1,4 @@
-//! Derives the keys of the disk model from the probe's samples.
+//! Derives the keys of the disk model from the samples of the *probe*, which times operations on a real disk.
 //!
 //! Most keys of `[machines]` are the median time of one operation. Those that cannot be timed directly are
 //! fitted: the probe runs again on a simulated disk, and the key is adjusted until the simulated time matches
@@ -26,6 +26,7 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     let create_ns = median(&samples.create_ns);
     let write_ns = median(&samples.write_ns);
     let rename_ns = median_of_batches(samples, |batch| batch.rename_ns);
+    // `set_us` takes nanoseconds and stores microseconds.
     let mut profile = MachineProfile::default();
     profile.set("disk_jitter_per_mille", 0);
     profile.set_us("metadata_us", median(&samples.open_ns));
@@ -67,11 +68,13 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
 /// time of a batch, so slow rounds count here, unlike in the medians.
 fn flush_name_us(profile: &MachineProfile, samples: &DiskSamples) -> Result<u64> {
     let machine = SimulatedMachine::new(&profile.settings())?;
-    let simulated = machine.run(SEED, &Arc::default(), |host, directory| async move {
+    let stop_flag = Arc::default();
+    let simulated = machine.run(SEED, &stop_flag, |host, directory| async move {
         Ok(DiskProbe::new(host, directory).batch().await?)
     })?;
     let measured_ns =
         samples.batches.iter().map(|batch| batch.total_ns).sum::<u64>() / samples.batches.len() as u64;
+    // The simulated batch has no cost per name yet, so the additional names must explain the difference.
     let extra_names = NAMES_PER_BATCH - NAMES_PER_COMMIT;
     let name_ns = measured_ns.saturating_sub(simulated.total_ns) / extra_names;
     // Round to the nearest microsecond.
@@ -80,8 +83,9 @@ fn flush_name_us(profile: &MachineProfile, samples: &DiskSamples) -> Result<u64>
 
 /// Adds the flush queue with which the probe takes as long on the simulated disk as it took on the real one.
 ///
-/// Queueing and merging cannot be observed directly. For each depth, the cost of a merged flush is bisected
-/// to match sustained writes; the depth with the least error over bursts and sustained writes is chosen.
+/// A disk runs up to `flush_depth` flushes at once, and can merge those that wait. Neither can be observed
+/// directly. For each depth, `merged_flush_us` is found by bisection, so that sustained writes take the
+/// measured time. The depth with the least error over bursts and sustained writes is then chosen.
 fn with_flush_queue(
     mut profile: MachineProfile,
     flush_ns: u64,

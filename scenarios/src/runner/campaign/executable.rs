@@ -61,6 +61,7 @@ impl InstalledFile {
         }
         // On Linux `current_exe` needs /proc too, so repeat the shell's lookup.
         let name = PathBuf::from(std::env::args_os().next()?);
+        // A name with a slash is a path. Any other name is searched for in `PATH`.
         if name.components().count() > 1 {
             return Self::inspect(name);
         }

@@ -3,6 +3,10 @@
 //!
 //! A malformed record gets the answer `malformed`, and judging usually continues. `line` is a record's
 //! position in the log.
+//!
+//! A `Mapping` is one `--field NAME=PATH` option, which specifies where a record keeps a field. The field
+//! `observed` is the verdict that the real node logged, with which the engine's answer is compared.
+//! `Diagnostics` collects what is reported about the log itself.
 
 use super::diagnostics::{Diagnostics, missing_field_hint};
 use super::fields::Fields;
@@ -29,6 +33,7 @@ pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn F
         mappings: &options.mappings,
         is_strict: options.strict,
     };
+    // Every path starts as unmatched, and is removed once a record has it.
     session.diagnostics.unmatched_paths =
         options.mappings.iter().map(|mapping| mapping.path.clone()).collect();
     if let Err(cause) = session.judge_all(&mut reader).and_then(|()| session.check_observed_path()) {
@@ -56,6 +61,7 @@ impl<J: Judge> Session<'_, J> {
                 Item::Record { record, logged_at } => {
                     self.judge_record(reader.position(), &record, logged_at)?
                 }
+                // A title is a line of other text before the first record.
                 Item::Title => self.diagnostics.title_lines += 1,
                 Item::Blank => {}
             }
@@ -92,6 +98,7 @@ impl<J: Judge> Session<'_, J> {
     /// judging must stop.
     fn judge_record(&mut self, line: u64, record: &Record, logged_at: Option<String>) -> Result<(), String> {
         self.diagnostics.records += 1;
+        // The node has a time only after it has applied a record.
         let has_started = self.node.at_ms().is_some();
         let fields = match record {
             Record::Json(text) => serde_json::from_slice(text).map_err(|error| syntax_error(text, &error)),
@@ -99,8 +106,8 @@ impl<J: Judge> Session<'_, J> {
             Record::Malformed(cause) => Err(cause.clone()),
         };
         let is_first_record = self.diagnostics.records == 1;
-        // A malformed `config` must stop judging. It is allowed only as the first action, and an unreadable
-        // first record may have been one.
+        // A `config` record sets the node's limits, so judging must stop if one is malformed. It is allowed
+        // only as the first action. If the first record is unreadable, it may have been a `config`.
         let (cause, may_be_config) = match fields {
             Ok(mut fields) => match self.apply(line, &mut fields, logged_at) {
                 Ok(()) => return Ok(()),
@@ -161,6 +168,7 @@ impl<J: Judge> Session<'_, J> {
         // Records that still have no answer are now written as `unanswered`.
         self.writer.drain(&mut self.diagnostics);
         if self.diagnostics.records > 0 {
+            // `ORIGIN` is the name of the field that identifies a sender.
             self.writer.finish(J::ORIGIN);
         }
         self.diagnostics

@@ -3,6 +3,8 @@
 //! The state is one MessagePack file in the output folder. Its field names are fixed, because later releases
 //! read it. Resuming and merging both add such a state to the current [`Results`]. A *part* is the result of
 //! a phase other than the seeds, and a *target* is the index of a scenario.
+//!
+//! `self.tally()` locks the results of the seeds, and `self.extra()` locks all other results.
 
 use super::failures::ShrinkResult;
 use super::run_identity::{SAME_RUN_WINDOW, ShardSet};
@@ -26,8 +28,8 @@ use std::time::Duration;
 /// The name of the state file in a nightly run's output folder.
 pub const FILE: &str = "night.msgpack";
 
-/// Minimal cases by cause. The key is the invariant that was violated first and the one that was shrunk for.
-/// The value is the target and seed of the original run, and the result of shrinking it.
+/// Minimal cases by cause. The key is two invariants: the one that the run violated first, and the one that
+/// shrinking preserved. The value is the target and seed of the original run, and the result of shrinking it.
 pub type MinimalCases = BTreeMap<(&'static str, &'static str), (usize, u64, ShrinkResult)>;
 
 /// The content of the state file.
@@ -116,7 +118,8 @@ impl Results<'_> {
         Ok(())
     }
 
-    /// Resumes from `folder`. Unless all phases passed, they are repeated, since time may have run out.
+    /// Resumes from the state that was saved in `folder`. Unless all parts passed fully, they are discarded
+    /// and run again, because the earlier run may have had no time to finish them.
     pub fn resume(&self, mut saved: Saved, folder: &Path) {
         // `of` is a part's total number of checks.
         let passed_fully = |part: &Part| part.passed >= part.of && part.verdict == Exit::Passed;
@@ -225,7 +228,8 @@ impl Results<'_> {
             }
             let (_, plan_json) = &files[0];
             let minimal_plan = Plan::from_json(plan_json)?;
-            // Read the files first: locking the folder archives its contents.
+            // `self.folder` locks the output folder and archives what is in it, so the files had to be read
+            // first. `write_files` returns their new paths, of which the plan's is the first.
             let plan_path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
             Ok((plan_path, Explanation::best_effort(&minimal_plan, invariant, &RunSettings::default())))
         };

@@ -71,6 +71,7 @@ impl PlannedFault {
     }
 }
 
+/// Tracks which of the plan's faults, bursts and attacks have met the steady traffic.
 pub(super) struct Exposure {
     /// The measured time.
     window: Range<SimTime>,
@@ -116,6 +117,7 @@ impl Exposure {
                 self.steady_actions.insert(action.id);
                 continue;
             }
+            // The protection defines its actions, so they are read as JSON. `do` is the kind of action.
             let kind = match action.act.fields().get("do").and_then(Value::as_str) {
                 Some("send") => BURST,
                 Some("replay") => REPLAY,
@@ -208,6 +210,7 @@ impl Exposure {
                 }
                 // The receiver's own frames, such as acknowledgements, are part of the traffic.
                 let is_traffic = message.is_some() || from == self.receiver;
+                // `REPLAYED` is the copy number of an attacker's frame.
                 if is_measured && copy == REPLAYED {
                     self.count_if_planned(REPLAY);
                 } else if is_measured && is_traffic {

@@ -37,11 +37,13 @@ const COVERED: u64 = 50;
 /// The timestamp of every message.
 const SIGNED_AT_MS: u64 = 1_000_000;
 
-/// A peer's record with this highest sequence.
+/// A peer's record with this highest sequence. `SEMANTICS` is the current version of the record format.
 fn record_up_to(highest: u64) -> FileVersion {
     let record =
         Record { storage_key: "peer".into(), value: encode(SEMANTICS, Regime::Unproven, Sequence(highest)) };
-    FileVersion::Content(frame::encode(BatchNumber(1), BatchNumber(0), &record))
+    let written_in_batch = BatchNumber(1);
+    let last_durable_batch = BatchNumber(0);
+    FileVersion::Content(frame::encode(written_in_batch, last_durable_batch, &record))
 }
 
 /// The effect of a fault that replaced the version `lost` of a record by the version `left`.
@@ -66,11 +68,12 @@ impl View for FakeDisks {
     }
     fn loaded_record(&self, _: NodeId, name: RecordName) -> LoadedRecord {
         let image = self.effect.as_ref().map_or(RecordImage::Absent, |effect| effect.left.record());
-        let is_misfiled = false;
-        LoadedRecord::new(name, image, is_misfiled)
+        let has_marker = false;
+        LoadedRecord::new(name, image, has_marker)
     }
     fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
     fn surviving_images(&self, _: NodeId, record: RecordName) -> Vec<RecordImage> {
+        // A node's own record holds its lease. Every other record belongs to a peer.
         let is_own = record == record_name(groundhog_engine::guard::record::OWN_KEY);
         let value = match is_own {
             true => encode_own(SEMANTICS, COVERED),
@@ -140,6 +143,7 @@ pub(super) fn plan() -> Plan {
         about: String::new(),
         protection: protected(Guard),
         nodes: 2,
+        // The scenario's counts are written for two nodes, so they are not scaled.
         counts_for: 2,
         crypto: vec![(Crypto::KeyedHash, 1)],
         disk: vec![(DiskProfile::Strict, 1)],
@@ -329,6 +333,7 @@ fn an_intact_message_is_no_reason_to_blame_a_peer() {
 #[test]
 fn a_quarantine_ends_after_ten_minutes() {
     let invariant = "guard/wait-ends";
+    // A quarantine starts at the boot that finds a damaged record, so its time counts from the restart.
     let quarantined_after = |seconds| [signs(10), Restarts, SecondsPass(seconds), refuses(10, "quarantined")];
     assert_violates(invariant, &quarantined_after(601));
     assert_satisfies(invariant, &quarantined_after(599));
@@ -363,7 +368,7 @@ fn a_refusal_needs_a_true_reason() {
     assert_violates(TRUE_REFUSAL, &stale_at(290));
     assert_satisfies(TRUE_REFUSAL, &stale_at(301));
 
-    // A quarantine needs a damaged record or an upgrade.
+    // A quarantine needs a damaged record, or a peer that changes to a durable counter.
     assert_violates(TRUE_REFUSAL, &[signs(10), refuses(10, "quarantined")]);
     assert_satisfies(TRUE_REFUSAL, &[signs(10)]);
 }

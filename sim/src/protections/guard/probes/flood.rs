@@ -1,6 +1,9 @@
 //! Probes that send just enough messages to exceed a guard's default capacities: its Bloom filters, its peer
 //! table and its reputation table. They run if `guard.probe_floods` is 1, and the invariants check every
 //! verdict.
+//!
+//! `numbered_id` builds a distinct id from each number. `shown: None` means that a sender does not declare
+//! its kind of counter.
 
 use crate::program::Peer;
 use crate::protections::guard::calls::{ObservedGuard, Provenance};
@@ -60,7 +63,8 @@ pub(super) async fn fill_reputations(node: &Peer, guard: &ObservedGuard) {
     let header = (Sequence(1), node.host().wall_now());
     let kind_and_payload = (0, Bytes::new());
     let mut forgery = Envelope::sign(&node.key_pair(), header, kind_and_payload, NETWORK, node.crypto());
-    // A name that does not match the key is refused without the cost of a real verification.
+    // Forge the envelope by changing its sender's name. A name that does not match the key is refused without
+    // the cost of a real verification. The penalty goes to the peer of the connection that delivers it.
     let signer = Did(numbered_id(OFFENDERS));
     forgery.from = signer.to_string().into();
     let repeat_offenders = [1, 1, 0, 0];

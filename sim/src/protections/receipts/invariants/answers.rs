@@ -2,6 +2,10 @@
 //! it needs no authentication on first contact, and it counts the messages that it abandons.
 //!
 //! A *copy* is one arrival of a message: an attempt, or a duplicate of one.
+//!
+//! To *answer* a copy is to send its receipt. On *first contact*, two devices have not been introduced yet,
+//! so the sender cannot prove its identity. A handler can *defer* a message until that introduction is
+//! complete. The node *abandons* a deferred message if it stops waiting for the introduction.
 
 use super::{ReceiverStep, SECOND_NS, Step, Timing, receiver_step};
 use crate::program::prelude::*;
@@ -68,6 +72,7 @@ impl Judge for AnsweredFirst {
                 copies.answered += 1;
                 copies.answered > copies.accepted
             }
+            // The scenario has configured the node to run the handler first, so the order is not checked.
             Step::HandlerStarted if self.timing.is_receipt_after_handler() => return found.skipped(),
             Step::HandlerStarted => {
                 copies.started += 1;
@@ -98,6 +103,7 @@ impl Judge for AnsweredFirst {
             let receipts_due = if self.timing.is_receipt_after_handler() { finished } else { accepted };
             // The receipt of a copy from the last second of the run may still be about to be written.
             let is_overdue = last_accepted_at.plus_ns(SECOND_NS) < found.at;
+            // `checked_if` returns its argument, and counts the case as skipped if that is false.
             if answered < receipts_due && found.checked_if(is_overdue) {
                 let description = format!(
                     "accepted {} of message {message} but sent {}",
@@ -127,6 +133,7 @@ impl Judge for FirstContact {
         {
             found.checked();
         }
+        // `not-bound` is the reason for dropping a message whose sender has not proved its identity.
         let Some(NodeEvent::Refused { message, node, copy, why: "not-bound", .. }) =
             event.seen::<NodeEvent>()
         else {

@@ -3,6 +3,9 @@
 //!
 //! The *wait table* holds a node's sends that are waiting for a receipt. Events identify an attempt by its
 //! message and its `copy`, which is the attempt number counted from 0.
+//!
+//! A *note* is an event in which a node records one step of a message. `what` names the step. `is_overdue`
+//! returns whether a wait has lasted too long, allowing for the errors of the node's clock.
 
 use super::{Timing, is_overdue, note};
 use crate::ledger::loss::LossCause;
@@ -28,7 +31,8 @@ pub struct SendsEnd {
     max_waits: usize,
     /// The start time of each send in progress.
     started_at: SortedMap<(NodeId, MessageId), SimTime>,
-    /// The nodes that have refused a send and have not had a prompt acknowledgement since.
+    /// The nodes that have refused a send and have not had a prompt acknowledgement since. Only needed for
+    /// the coverage point.
     refusing_nodes: SortedSet<NodeId>,
 }
 
@@ -75,6 +79,7 @@ impl Judge for SendsEnd {
                 format!("took {} s to complete the send of message {message}", took_ns / super::SECOND_NS);
             found.violation_about(ViolationSubject::message(node, message).with_clocks(began), description);
         }
+        // A send that is acknowledged within one window shows that the node works normally again.
         let is_prompt_success = what == note::ACKNOWLEDGED && took_ns < self.timing.longest_window_ns();
         if what == note::WAITS_FULL {
             self.refusing_nodes.insert(node);
@@ -94,6 +99,8 @@ impl Judge for SendsEnd {
 
     fn end(&mut self, found: &mut Found<'_>) {
         for (&(node, message), &began) in &self.started_at {
+            // A send that still has time cannot be judged, and counts as skipped. `checked_if` returns its
+            // argument.
             if found.checked_if(is_overdue(found, node, began, self.timing.longest_send_ns())) {
                 let description =
                     format!("never completed the send of message {message}, started at t={began}");
@@ -164,6 +171,7 @@ impl Judge for Proven {
                 self.handler_starts.insert((node, message, copy), now);
             }
             Some(NodeEvent::Noted { message, node, copy, what: note::DONE | note::FAILED, .. }) => {
+                // A handler that outlasts the window shows that the receipt did not wait for it.
                 let handler_ns =
                     self.handler_starts.remove(&(node, message, copy)).map_or(0, |began| now.0 - began.0);
                 if handler_ns > self.timing.longest_window_ns() && self.acknowledged.contains(&message) {

@@ -5,6 +5,11 @@
 //!
 //! Each [`Call`] that a node observes is passed to the [`RegistryModel`] of its registry, which repeats the
 //! registry's steps and compares the results.
+//!
+//! A *submission* passes one message to a registry, which authenticates it, *reserves* its id and runs its
+//! handler. A *probed* registry is a separate one with its own limits, which receives only direct test calls
+//! instead of the workload. A signer's *certificates* are numbered, and a message is refused if the registry
+//! remembers a newer certificate of its signer.
 
 use crate::invariants::InvariantKind;
 use crate::program::prelude::*;
@@ -137,6 +142,8 @@ impl RegistryModel {
                     compare_verdicts(message, returned, expected)?;
                 }
                 self.running.remove(&id);
+                // Such a registry frees the id of a message that its handler rejects, so that it can be
+                // submitted again.
                 if registry.releases_rejected && matches!(handler, Some(Err(_))) {
                     self.reserved.remove(&(message.expires_at_s, id));
                 }
@@ -194,6 +201,7 @@ impl RegistryModel {
         };
         compare_verdicts(message, verdict, &expected)?;
         Ok(match expected.map_err(|refusal| refusal.id()) {
+            // The message was valid on arrival, so it expired while it was being authenticated.
             Err("expired") if on_arrival.is_ok() => Some(EXPIRED_IN_AUTHENTICATION),
             Err("expired") => Some(EXPIRED_ON_ARRIVAL),
             Err("too-far") => Some(TOO_FAR_AHEAD),
@@ -264,6 +272,7 @@ impl RegistryModel {
     }
 }
 
+/// Refuses a message that has expired at `now_s`, or whose expiry is too far ahead.
 fn check_lifetime(
     config: &Config,
     Message { expires_at_s, .. }: Message,

@@ -73,6 +73,7 @@ impl PeerModel {
 /// Expiry is lazy. A peer's entries expire when it sends a chunk, and everyone's when a chunk does not fit. A
 /// new peer displaces those that have only expired tombstones.
 pub struct ReassemblyModel {
+    /// Reports each difference between the engine and the model as a violation.
     auditor: Auditor,
     limits: ReassemblyLimits,
     peers: SortedMap<Did, PeerModel>,
@@ -244,8 +245,12 @@ mod tests {
 
     #[test]
     fn an_ignored_or_missing_tombstone_is_a_violation() {
-        assert!(retransmit(1, "already-complete").is_empty());
-        assert_eq!(retransmit(1, "complete"), ["links/reassembly"]);
-        assert_eq!(retransmit(0, "already-complete"), ["links/reassembly"]);
+        let one_tombstone = 1;
+        let no_tombstones = 0;
+        assert!(retransmit(one_tombstone, "already-complete").is_empty());
+        // The engine has the tombstone, but completes the message again.
+        assert_eq!(retransmit(one_tombstone, "complete"), ["links/reassembly"]);
+        // The outcome is right, but the engine has kept no tombstone.
+        assert_eq!(retransmit(no_tombstones, "already-complete"), ["links/reassembly"]);
     }
 }

@@ -41,6 +41,7 @@ impl Monitor for Authentic {
                         forged.remove(&account);
                     }
                 }
+                // Signalling sends valid control messages from accounts of the party `keys`.
                 Act::Signalling { keys, .. } => forged.retain(|(party, _), _| party != keys),
                 _ => {}
             }
@@ -48,6 +49,7 @@ impl Monitor for Authentic {
         for ((_, number), (flood, forgery)) in forged {
             self.forgers.insert(flood.account(plan.seed, number).public().did(), forgery);
         }
+        // Returning false switches the invariant off for a run that has no forger.
         !self.forgers.is_empty()
     }
 

@@ -13,6 +13,9 @@
 //! It is *exposed* once it is signed and leaves its sender. An *image* is one version of a record's file.
 //!
 //! `now.numbers.stream()` and `now.record()` identify the current event's stream and record.
+//!
+//! `now.lifespans.latest(node)` is the node's highest wall clock reading at any admission. A `Subject` names
+//! the record that a violation is about, and the first boot whose faults may excuse it.
 
 use super::excuses;
 use super::prelude::*;
@@ -76,15 +79,18 @@ impl Acknowledged {
         Some(defect.to_owned())
     }
 
-    /// Whether a fault has destroyed a version of the record that held what `image` lacks.
+    /// Returns the id of a tolerated deviation if a fault has destroyed a version of the record that held
+    /// what `image` lacks.
     fn excuse(&self, subject: Subject, image: &RecordImage, now: &Now<'_>) -> excuses::Excuse {
         match self {
             Self::Sender { highest, reserved_in } => {
+                // The lease may have been lost in any boot since the one that reserved the sequence.
                 let subject = Subject { since: subject.since.min(*reserved_in), ..subject };
                 excuses::lost_evidence(subject, now, |version| lease_in(version) >= Some(*highest))
             }
             Self::Receiver { window, .. } => {
                 // Find the first acknowledged transaction that the record no longer refuses.
+                // A record is usable if it is valid and is stored under its own name.
                 let is_usable = is_in_place(subject.record, image);
                 let (sequence, digest_word) = window.taken().find(|(sequence, digest_word)| {
                     !is_usable || !record_refuses(image, *sequence, *digest_word)
@@ -112,8 +118,8 @@ impl OldOrNew {
     /// Notes that the receiver has acknowledged the transaction.
     fn note_received(&mut self, node: NodeId, transaction: &Transaction, now: &Now<'_>) {
         let empty = || Acknowledged::Receiver { window: Box::default(), spent: WallMs::default() };
-        let acknowledged = self.acknowledged.at(node).entry(now.record());
-        let (_, acknowledged) = acknowledged.or_insert_with(|| (now.numbers.stream(), empty()));
+        let entry = self.acknowledged.at(node).entry(now.record());
+        let (_, acknowledged) = entry.or_insert_with(|| (now.numbers.stream(), empty()));
         if let Acknowledged::Receiver { window, spent: acknowledged_until } = acknowledged {
             let highest_clock = now.lifespans.latest(node);
             if highest_clock > *acknowledged_until {
@@ -152,10 +158,10 @@ impl OldOrNew {
             let defect =
                 acknowledged.find_defect(image == RecordImage::Absent, decoded.as_ref(), highest_clock, now);
             if let Some(defect) = &defect {
-                let role =
+                let table =
                     if matches!(acknowledged, Acknowledged::Sender { .. }) { "sender" } else { "receiver" };
                 let stream = now.names.stream(now.numbers.key(*stream));
-                let description = format!("after a crash of {node} its {role} record of {stream} {defect}");
+                let description = format!("after a crash of {node} its {table} record of {stream} {defect}");
                 let subject = Subject::in_current_boot(node, name, now).since_previous_boot();
                 findings.violation_unless_excused(
                     acknowledged.excuse(subject, &image, now),
@@ -236,6 +242,8 @@ mod tests {
 
     #[test]
     fn a_window_must_hold_what_was_acknowledged_and_only_what_arrived() {
+        // Each pair is a sequence and the tag of its digest. `with_sequence` uses the sequence as the tag.
+        // The generations are arbitrary.
         let acknowledged = vec![(1, 1), (2, 2)];
         assert_eq!(
             after_power_failure(Image::Window {

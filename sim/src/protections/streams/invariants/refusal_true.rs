@@ -43,11 +43,13 @@ impl Monitor for RefusalTrue {
         // Prefer the record's spent time at the arrival. A slow handler can delay this answer until the
         // stream has started again, with a later spent time.
         let spent_at_arrival = now.lifespans.spent_at_arrival(now.transaction());
-        let current_spent = || now.lifespans.of(now.record());
-        let needed_until = spent_at_arrival.max(replay_spent).or_else(current_spent);
+        let current_record_spent = || now.lifespans.of(now.record());
+        let needed_until = spent_at_arrival.max(replay_spent).or_else(current_record_spent);
+        // `is_past` is true if the node's clock was past that time at any admission.
         let may_be_retired = needed_until.is_some_and(|spent| now.lifespans.is_past(*node, spent));
         // A retired record justifies nothing, so that case is skipped. `checked_if` returns its argument.
         if findings.checked_if(!may_be_retired) {
+            // The refusal is excused if a fault has destroyed a version of the record that justified it.
             let subject = Subject::in_current_boot(*node, *record, now);
             let excuse =
                 excuses::lost_evidence(subject, now, |image| justifies(image, transaction, *verdict));
@@ -88,7 +90,7 @@ mod tests {
         let sent = short_lived(SENDER, RECEIVER, 7);
         let fork = Transaction { digest: [8; 32], expires: WallMs(90_000), ..sent };
         // The record is gone. That is legal only if the clock has passed a spent time that is known.
-        for (clock_ms, was_admitted, is_violation) in [
+        for (clock_ms, was_admitted, is_fork_a_violation) in [
             (SHORT_LIVED_SPENT_MS, true, true),
             (SHORT_LIVED_SPENT_MS + 1, true, false),
             (SHORT_LIVED_SPENT_MS + 1, false, true),
@@ -102,7 +104,7 @@ mod tests {
                 ledger.receiver_reads_clock_ms(clock_ms);
                 ledger.answered(RECEIVER, &refused, RETRANSMITTED, Answer::Verdict(verdict));
                 // Even without an earlier admission, a replay shows the spent time of its record.
-                let is_violation = is_violation && (was_admitted || verdict == VerdictKind::Fork);
+                let is_violation = is_fork_a_violation && (was_admitted || verdict == VerdictKind::Fork);
                 assert_eq!(ledger.finish().len(), usize::from(is_violation), "{verdict:?} at {clock_ms}");
             }
         }
@@ -110,6 +112,7 @@ mod tests {
 
     #[test]
     fn every_surviving_version_must_justify_a_refusal() {
+        // Each pair is a sequence and the tag of its digest. The refused transaction is `(7, 7)`.
         let before_admission =
             Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(6, 6)] };
         let with_same_digest = Image::Window {

@@ -7,6 +7,8 @@
 //! | Stream key | Network, origin, destination, class. An account is its length, `0x` and 40 hex digits |
 //! | Sender record | 0, stream key, last leased sequence |
 //! | Receiver record | 1, stream key, highest sequence, 32 optional digests, custody list, introducer, spent time |
+//!
+//! `Stored` is a decoded record of either kind.
 
 use super::prelude::*;
 use super::stored_records::WINDOW_SLOTS;
@@ -200,6 +202,8 @@ mod tests {
 
     #[test]
     fn the_engine_agrees_on_every_prefix_and_flipped_bit_of_a_record() {
+        // The stream from node 1 to node 3. All values are arbitrary, but large enough for several to need
+        // more than one byte.
         let stream = stream(1, 3);
         let window = Window::first(Sequence(300), [7; 32]);
         let custody = [CustodyEntry { sequence: Sequence(300), digest: [7; 32], spent: WallMs(u64::MAX) }];

@@ -90,6 +90,8 @@ impl ReferenceWindow {
             VerdictKind::First => self.high = Some(sequence),
             VerdictKind::Advance => {
                 let high = self.high.expect("an advance has a window");
+                // Empty the slots of the skipped sequences, which still hold digests that now leave the
+                // window.
                 if sequence - high >= WINDOW_SLOTS {
                     self.slots = [0; WINDOW_SLOTS as usize];
                 } else {
@@ -162,6 +164,7 @@ mod tests {
         let mut window = Window::first(Sequence(40), [1; 32]);
         let mut reference = ReferenceWindow::default();
         reference.observe(40, DigestKey::word(&[1; 32]));
+        // These are one late transaction, one advance, and two that are then stale.
         for (sequence, digest_byte) in [(20, 2), (50, 3), (9, 4), (18, 5)] {
             let verdict = window.observe(Sequence(sequence), &[digest_byte; 32]).0.kind();
             assert_eq!(verdict, reference.observe(sequence, DigestKey::word(&[digest_byte; 32])));
@@ -215,6 +218,7 @@ mod tests {
             observed.observe(sequence, word);
         }
         assert_eq!(observed, ReferenceWindow::of(40, &accepted));
+        // With a highest sequence of 1, only the indices 31 and 30 are sequences.
         assert_eq!(ReferenceWindow::of(1, &accepted).taken().count(), 2, "there is no slot below sequence 0");
     }
 }

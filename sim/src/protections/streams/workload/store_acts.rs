@@ -5,6 +5,8 @@
 //! traffic before and after the act, and one of its earlier frames is then replayed, to reveal lost replay
 //! state. The *fault period* is the start of the run, up to `draft.chaos_us`. Each act has its own random
 //! stream, `dice`, from which `draft.roll` samples a scenario key.
+//!
+//! The `Draft` is the plan under construction. A burst is *direct* if it uses no fixed relay.
 
 use super::draft::prelude::*;
 use super::rewrites::Rewrite;
@@ -347,11 +349,13 @@ fn add_acts(draft: &mut Draft<'_>, kind: &ActKind, targeted_nodes: &mut Vec<Node
         let at_us = dice.between(sent_us + MARGIN_US, sent_us + 4 * MARGIN_US).min(draft.chaos_us * 3 / 4);
         let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
         let max_stopped_us = draft.chaos_us / 20;
+        // If the downtime has to be shortened, the user is told to lengthen the fault period.
         let stopped_us = draft.limit_and_report(&STORE.stopped_us, stopped_us, max_stopped_us, LONGER_CHAOS);
         // A lowered budget stays in force for ten times the downtime. The other acts are instantaneous.
         let has_duration = matches!(act, StoreAct::LowerBudget { .. });
         let until_us = has_duration.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
         let fault = OwnFault::Store { node: record.holder(), act, stopped_us };
+        // `pick` returns `None` for the kinds that have no rewrites.
         let fault = match dice.pick(kind.rewrites) {
             Some(rewrite) => rewrite.attach_to(&fault),
             None => fault.into(),
@@ -365,7 +369,7 @@ fn add_acts(draft: &mut Draft<'_>, kind: &ActKind, targeted_nodes: &mut Vec<Node
     report_shortfall(draft, kind.key, kind.purpose, targeted_nodes.len() - targeted_before);
 }
 
-/// Reports if some of the seed's faults of one kind found no suitable store.
+/// Reports if some of the seed's faults of one kind found no suitable store. `placed` is how many found one.
 fn report_shortfall(draft: &Draft<'_>, key: &Key, purpose: &str, placed: usize) {
     let remedy = "each needs its own node with two streams in use; raise nodes and load.bursts";
     let requested = draft.faults_of(key, purpose);
@@ -420,6 +424,7 @@ fn resume_and_replay(draft: &mut Draft<'_>, earlier: &PlannedBurst, after_us: u6
     };
     let replay = Act::Replay(Replay { frame, to: burst.to, lane: None, readdressed: false });
     draft.add_action_in_fault_period(dice.between(after_us, after_us + MARGIN_US), *from, replay);
+    // Repeat the burst without its cancellations and retransmissions.
     let next_burst = Burst { cancel_reserve_every: 0, cancel_admit_every: 0, copies: 1, ..burst.clone() };
     draft.add_action_in_fault_period(
         dice.between(after_us, after_us + 2 * MARGIN_US),
@@ -462,6 +467,8 @@ fn add_listing_failures(draft: &mut Draft<'_>, targeted_nodes: &mut Vec<NodeId>)
         let fault = DiskFault::Error;
         let operations = vec![DiskOperation::List];
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count });
+        // A store lists its directory only when it opens, so crash the node as soon as the fault is in
+        // effect.
         draft.add_crash(When::Time { us: from_us + 1 }, node, Death::Process, &mut dice);
         resume_and_replay(draft, &target, from_us + 8 * MARGIN_US, &mut dice);
     }

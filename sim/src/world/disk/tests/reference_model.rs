@@ -3,6 +3,9 @@
 //! It keeps a list of unflushed changes, and a power failure applies a subset of them in order to the durable
 //! state. An *image* is one resulting state of the disk. The model tries every subset that the profile
 //! allows.
+//!
+//! The *profile* is the file system's ordering guarantee. On `strict`, a flush covers only its own file or
+//! directory. On `ordered`, every flush also commits a journal of all name changes.
 
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The content of each visible path, formatted by [`format_runs`]. Directories map to `None`.
 pub(super) type Image = BTreeMap<String, Option<String>>;
 
-/// Formats bytes in run-length encoding, such as `2x512 0x88`.
+/// Formats bytes in run-length encoding. For example, `2x512 0x88` is 512 twos followed by 88 zeros.
 pub(super) fn format_runs(bytes: &[u8]) -> String {
     let runs: Vec<String> =
         bytes.chunk_by(|a, b| a == b).map(|run| format!("{}x{}", run[0], run.len())).collect();
@@ -39,7 +42,7 @@ struct FileTree {
     sizes: BTreeMap<u64, usize>,
 }
 
-/// A change that survives or is lost as a unit.
+/// A change that survives or is lost as a unit. A rename `replaces` if its destination already existed.
 #[derive(Clone, Debug)]
 enum Change {
     Create { entry: EntryKey, inode: u64 },

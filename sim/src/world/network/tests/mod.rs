@@ -15,6 +15,7 @@ use crate::units::{ActionId, Lane, MessageId};
 use bytes::Bytes;
 use std::sync::Arc;
 
+/// One millisecond, in nanoseconds.
 const MS: u64 = 1_000_000;
 
 /// The seed of every test network.
@@ -52,7 +53,7 @@ const FORWARD: Route = Route::new(0, 1);
 const BACKWARD: Route = Route::new(1, 0);
 
 impl Network {
-    /// Ends all faults, as quiescence does.
+    /// Ends all faults, as a run does when its period with faults is over.
     fn heal_all(&mut self, now: SimTime) -> Vec<Scheduled> {
         let active: Vec<FaultId> = self.faults.keys().copied().collect();
         let scheduled = active.into_iter().flat_map(|id| self.end_fault(now, id)).collect();
@@ -171,6 +172,7 @@ impl Run {
             }
             let handle = entry.remove();
             match self.network.deliver(at, handle) {
+                // `again` is the second delivery of a frame that the network duplicates.
                 Delivery::Delivered { frame, duplicate, again } => {
                     self.arrivals.push(Arrival { at, frame, duplicate });
                     self.schedule(again);
@@ -210,6 +212,7 @@ impl Run {
         self.schedule(scheduled);
     }
 
+    /// Closes the connections of a node that has crashed, and records the frames that this loses.
     fn disconnect_crashed(&mut self, id: u16) -> Closed {
         let closed = self.network.disconnect_crashed(node(id));
         self.lost.extend(closed.lost.iter().map(|(frame, cause)| (frame.number, *cause)));
@@ -242,6 +245,7 @@ fn outgoing(Route { from, to, lane }: Route, generation: LinkGeneration, sequenc
         generation,
         message: Some(message),
         copy: 0,
+        // This selects the frame's random values, such as its jitter.
         identity: [from.into(), to.into(), lane.into(), sequence],
         carried: Arc::new(sequence),
         bytes: Bytes::from_static(&[7; 1_000]),

@@ -82,6 +82,7 @@ pub struct Arguments {
 
 /// Parses a real duration from 0.01 to 600 seconds.
 fn parse_row_duration(text: &str) -> Result<Duration, String> {
+    // This is real time, but it is written in the same way as simulated time.
     let time = Duration::from_micros(parse_simulated_us(text)?);
     let allowed = Duration::from_millis(10)..=Duration::from_secs(600);
     if allowed.contains(&time) { Ok(time) } else { Err("expected from 0.01 to 600 seconds".to_owned()) }
@@ -92,6 +93,7 @@ fn engine_failure(error: CallError) -> Result<Failure> {
     match error.downcast_ref::<AdmitError>() {
         // `Refused` covers disk errors, which are a problem of the environment.
         None | Some(AdmitError::Refused(_)) => Err(error),
+        // The benchmark sends only honest transactions, so any other admission error is a bug.
         Some(refusal) => {
             let message = format!("an honest transaction was refused: {refusal}");
             Ok(Failure::new(Exit::Broken, Honest::ID, message))
@@ -102,8 +104,10 @@ fn engine_failure(error: CallError) -> Result<Failure> {
 /// Runs the selected mode in a scratch directory.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let directory = scratch_directory::create(arguments.dir.as_deref())?;
+    // The benchmark has no limits, so the monitor only watches for signals such as Ctrl-C.
     let monitor = Monitor::listen(Limits::NONE)?;
     let interrupted = || interrupted("the benchmark was stopped");
+    // If the benchmark ignores a request to stop, the monitor calls this and then exits the process.
     let on_forced_exit = || print_failures(&[interrupted()], arguments.json);
     let bench = if arguments.kill {
         kill::main

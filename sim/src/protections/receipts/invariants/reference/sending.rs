@@ -81,6 +81,7 @@ impl ActiveSend {
     }
 }
 
+/// The expected state of one device's sends.
 #[derive(Default)]
 pub struct SenderModel {
     /// False for a device that cannot read receipts, and so never waits for one.
@@ -108,6 +109,7 @@ impl SenderModel {
         now: Duration,
     ) -> Result<(), String> {
         self.check_no_refusal_pending()?;
+        // The message that opens an introduction is confirmed by a separate notice, not by a receipt.
         let is_waiting = self.reads_receipts && message.kind != Kind::Opening;
         let next_step = SendStep::Write { attempt: 1 };
         let send =
@@ -126,6 +128,7 @@ impl SenderModel {
         Ok(())
     }
 
+    /// Starts a send that asks for no receipt. Its only write has the special attempt number `NO_RECEIPT`.
     pub fn begin_without_receipt(&mut self, to: Did, message: &Message, now: Duration) -> Result<(), String> {
         self.check_no_refusal_pending()?;
         let send = ActiveSend {
@@ -231,6 +234,7 @@ impl SenderModel {
         })
     }
 
+    /// Fails if a send that had to be refused at once has not returned yet.
     fn check_no_refusal_pending(&self) -> Result<(), String> {
         self.pending_refusal.as_ref().map_or(Ok(()), |send| Err(send.describe_missing_step()))
     }

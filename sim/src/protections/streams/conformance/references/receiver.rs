@@ -27,6 +27,7 @@ struct ResolutionSummary {
     references: u8,
     /// The size of the table afterwards, or `None` if the frame did not reach a table.
     entries: Option<usize>,
+    /// The receiver's answer to each inline delegation.
     answers: SmallVec<[Answer; 2]>,
 }
 
@@ -51,11 +52,13 @@ impl ResolutionSummary {
 struct Connection {
     /// Increases with each connection to the same peer.
     generation: u64,
+    /// The digests of the kept delegations, each with the time of its last use.
     uses: RecentUses,
 }
 
 /// The receiving tables of one incarnation.
 pub struct ResolverModel {
+    /// Reports each difference between the engine and the model as a violation.
     auditor: Auditor,
     capacity: usize,
     /// Each peer's newest connection.
@@ -132,6 +135,7 @@ impl ResolverModel {
                 (None, false) => summary.is_dropped = true,
             }
         }
+        // A dropped frame counts no reference as resolved, even if only one of its two was unknown.
         if summary.is_dropped {
             summary.references = 0;
         }

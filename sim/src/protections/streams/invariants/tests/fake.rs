@@ -42,9 +42,9 @@ pub const RECEIVER: u16 = 3;
 /// The tag for transactions whose digest does not matter.
 pub const DIGEST_TAG: u8 = 1;
 
-/// The original copy, delivered directly and in order.
+/// The `Passage` (how a frame reached admission) of the original copy, delivered directly and in order.
 pub const HONEST: Passage = Passage { honest: true, copy: 0, link: None };
-/// A retransmission.
+/// The `Passage` of a retransmission. Invariants about new, in-order traffic do not apply to it.
 pub const RETRANSMITTED: Passage = Passage { honest: false, copy: 1, link: None };
 
 /// The account of a node.
@@ -69,6 +69,7 @@ pub fn transaction(origin: u16, destination: u16, sequence: u64, tag: u8) -> Tra
     let stream = stream(origin, destination);
     let sequence = Sequence(sequence);
     let mut digest = [tag; 32];
+    // The first 64 bits, which are all that a reference window compares, depend only on the tag.
     digest[8..10].copy_from_slice(&origin.to_le_bytes());
     digest[10..12].copy_from_slice(&destination.to_le_bytes());
     Transaction { stream, sequence, digest, expires: WallMs(u64::MAX) }
@@ -96,7 +97,8 @@ pub fn message(ordinal: u32) -> MessageId {
     MessageId { action: ActionId(0), ordinal }
 }
 
-/// [`Ledger::plan`] with four nodes and one burst of application messages, action 0.
+/// [`Ledger::plan`] with four nodes and one action, number 0: a burst of `count` application messages from
+/// `node` to `to`.
 pub fn plan_of_a_burst(node: u16, to: u16, count: u32) -> Plan {
     let burst = Burst { count, bytes: 1, ..Burst::one(NodeId(to), Class::Application) };
     let clock = ClockPlan::default();
@@ -197,13 +199,16 @@ impl Reservation {
     }
 }
 
+/// The application stream from [`SENDER`] to [`RECEIVER`].
 static STREAM: std::sync::LazyLock<StreamKey> = std::sync::LazyLock::new(|| stream(SENDER, RECEIVER));
 
 /// Feeds scripted events to one invariant and collects its violations.
 pub struct Ledger {
     monitor: StreamsMonitor,
     now: SimTime,
+    /// How far each event advances `now`.
     ns_per_event: u64,
+    /// The current boot of each node that has restarted.
     incarnations: BTreeMap<u16, u32>,
     violations: Vec<Violation>,
     /// The disks.
@@ -330,6 +335,7 @@ impl Ledger {
         let life = Life(self.life(node).0 + 1);
         self.incarnations.insert(node, life.0);
         self.event(&Event::World(World::Booted { node: node_id, life, wall: WallMs(0) }));
+        // The new boot reads its store.
         self.view.open(node_id);
         self.event(&Event::World(World::Ready { node: node_id, life }));
     }

@@ -75,13 +75,15 @@ impl Image {
     }
 }
 
+/// Converts an image to the form in which an effect stores a version of a file.
 fn file_version(image: RecordImage) -> FileVersion {
     match image {
         RecordImage::Absent => FileVersion::Absent,
         RecordImage::Torn => FileVersion::Content(Bytes::new()),
         RecordImage::Whole { generation, value } => {
             let record = Record { storage_key: "key".into(), value };
-            FileVersion::Content(frame::encode(BatchNumber(generation), BatchNumber(0), &record))
+            let last_durable_batch = BatchNumber(0);
+            FileVersion::Content(frame::encode(BatchNumber(generation), last_durable_batch, &record))
         }
     }
 }
@@ -181,6 +183,8 @@ impl FakeView {
     pub(super) fn open(&mut self, node: NodeId) {
         let mut loaded = load_visible_records(self, node);
         for record in &mut loaded {
+            // A record's `damage` lists only the effects that even a correct engine cannot avoid. That
+            // excludes power failures and failed writes or flushes.
             record.damage = self.effects_on(node, FileId::Record(record.name), Life(0));
             record.damage.retain(|effect| effect.cause.is_unavoidable());
         }
@@ -236,6 +240,7 @@ impl View for FakeView {
     }
 
     fn loaded_record(&self, node: NodeId, name: RecordName) -> LoadedRecord {
+        // If the test has not restarted the node, treat the visible version as the one that it loaded.
         let Some(loaded) = self.loaded.get(&node) else { return load_visible_record(self, node, name) };
         let record = loaded.iter().find(|record| record.name == name).cloned();
         let has_marker = false;
