@@ -3,6 +3,9 @@
 //! A child process re-runs the test that started it, and `run_if_child(start)` turns it into the example.
 //! `run_client` and `kill` return the lines that the process has printed. A command without a protection,
 //! such as `serve`, uses streams.
+//!
+//! A client's `send` records its frames in the client's directory, replacing the previous recording, and
+//! `replay` sends that recording again. `ERRORS` is the file that gets a process's standard error.
 
 use super::process::{ERRORS, Process, run_client, run_if_child, start_server};
 use super::start;
@@ -26,7 +29,8 @@ fn a_killed_server_does_not_dispatch_replayed_frames() {
     assert_eq!(run_client("send", &client, &port, &["three"]), ["dispatched: echo three"]);
     assert_eq!(server.kill(), ["refused (replay): one", "refused (replay): two", "dispatched: three"]);
 
-    // As a control: without its store, the server does dispatch a recording again.
+    // As a control: without its store, the server does dispatch a recording again. The latest recording holds
+    // only "three".
     let empty_store = tempdir().unwrap();
     let (server, port) = start_server("serve", &empty_store);
     run_client("replay", &client, &port, &[]);

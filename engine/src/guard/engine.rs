@@ -6,6 +6,8 @@
 //! The decisions are made by `Peers`, inside a group commit. `commit.transact` runs a closure on `Peers`
 //! under a lock. The closure lists its changes in `staging`, and the returned *ticket* is a future that
 //! yields the closure's result once those changes are durable.
+//!
+//! Branches that test `bugs.has(..)` implement injected bugs, and never run in production.
 
 use super::conduct::{Conduct, Standing};
 use super::counters::Counters;
@@ -204,7 +206,8 @@ impl Guard {
         let from = envelope
             .verify(self.config.network_id, self.config.crypto)
             .map_err(|invalid| self.report_and_refuse(over.peer, sequence, invalid.into()))?;
-        // A relay's connection declares the relay's counter, so the sender's counter counts as undeclared.
+        // If the message was relayed, the connection declares the relay's counter and not the sender's. The
+        // sender's counter then counts as unproven.
         let shown = over.shown.map(|shown| if over.peer == from { shown } else { Shown::Unproven });
         let message = Message { from, sequence, stamped, shown };
         let is_keyed_by_spelling = self.config.bugs.has(Bug::KeyedBySpelling);
@@ -313,7 +316,8 @@ impl Guard {
         *peer == self.config.account && !self.config.bugs.has(Bug::OwnNameAdmitted)
     }
 
-    /// Like [`Self::refuse`], and also reports the refusal. `Peers` reports only its own verdicts.
+    /// Like [`Self::refuse`], and also reports the refusal as an event. Use it for refusals that `Peers` has
+    /// not decided, because `Peers` reports its own.
     fn report_and_refuse(&self, peer: Did, sequence: Sequence, reason: Refusal) -> Refused {
         self.host.report(&GuardEvent::Dropped { peer, sequence, reason: reason.id() });
         self.refuse(peer, sequence, reason)

@@ -56,7 +56,7 @@ impl MessageKind {
         kind.ok_or(InvalidMessage { first })
     }
 
-    /// A representative kind of the class.
+    /// A kind that belongs to `class`, for a caller that needs any message of that class.
     pub const fn plain(class: Class) -> Self {
         match class {
             Class::Control => MessageKind::ProbeRequest,

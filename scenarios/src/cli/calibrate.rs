@@ -30,6 +30,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         scratch_directory::describe_location(&scratch),
         folder_timestamp()
     );
+    // The monitor sets its `stop` flag on a signal. If the calibration does not stop, the monitor calls
+    // `on_forced_exit` and ends the process.
     let monitor = Monitor::listen(Limits::NONE)?;
     let on_forced_exit =
         || print_failures(&[interrupted("the calibration was stopped")], /* json */ false);
@@ -37,6 +39,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let profile = monitor
         .enforce_limits(&on_forced_exit, || calibrate(scratch.path(), arguments.rounds, &monitor.stop));
     scratch_directory::remove(scratch);
+    // A calibration that did stop is reported in the same way.
     if monitor.is_stopped() {
         return Ok(on_forced_exit());
     }

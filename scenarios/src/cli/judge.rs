@@ -65,6 +65,7 @@ fn judge<J: Judge>(arguments: &Arguments) -> Result<Exit> {
 /// Opens the file, or standard input if there is none or it is `-`. A log is streamed, so unlike other input
 /// it can be a pipe and has no size limit.
 fn open_log(file: Option<&Path>) -> Result<Box<dyn Read>> {
+    // `input::decode` returns a reader of the decoded text, and the input's format, which is not needed.
     let (name, decoded) = match file {
         Some(path) if path != "-" => (path.display().to_string(), File::open(path).and_then(input::decode)),
         None if stdin().is_terminal() => {

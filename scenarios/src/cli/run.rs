@@ -88,7 +88,7 @@ pub struct Arguments {
     pub plant: Option<Nondeterminism>,
 }
 
-/// The options that a repeat command must include.
+/// The options that a repeat command copies from this command line, if they were passed.
 const REPEATED_OPTIONS: &str = "set bug swarm invariants check no-shrink max-polls max-memory watchdog plant";
 
 impl Arguments {
@@ -137,6 +137,7 @@ impl Arguments {
 
     /// The command that repeats one seed of one target, with every option that affects the result.
     pub fn repeat_command(&self, target: &Target, seed: u64) -> String {
+        // A minimal case is repeated with `replay`, unless `--bug` has changed it.
         if self.plan_options.bug.is_empty() && is_minimal_case(target) {
             return with_program(command(["replay", &target.argument]));
         }
@@ -180,6 +181,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         summary_options,
         ..Results::new(&campaign.targets, &campaign.bugs, &repeat, is_single_run)
     };
+    // Write an interim summary now. It is updated as runs finish.
     results.write_so_far();
     let progress = if is_single_run {
         let end_us = campaign.targets[0].plan(seeds.first, &campaign.bugs).end_us;
@@ -192,6 +194,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         results.finish_early(&monitor)
     };
 
+    // Without `--for`, the deadline is too far away to matter.
     let deadline = results.started + arguments.for_time.unwrap_or(YEAR);
     let stop = &campaign.run_settings.stop;
     // Returns the reason if the monitor cut the runs short.
@@ -201,6 +204,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             let run_settings = RunSettings::stopped_by(stop);
             results.add_corpus(corpus::check_all(corpus, campaign.jobs, &run_settings, || {}));
         }
+        // A target's share is how many of every 1,000 seeds it runs.
         let runs = seeds.runs(campaign.shares());
         let cut_short = campaign.run(runs, &results.tally, &monitor, || {
             progress.step(|| results.tally().failed_runs());
@@ -209,6 +213,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         progress.finish();
         if cut_short { monitor.reason() } else { None }
     };
+    // `run_until` sets `stop` at the deadline. `enforce_limits` watches for signals and the other limits.
     let stop_reason = monitor
         .enforce_limits(&on_forced_exit, || monitor.run_until(deadline, stop, &on_forced_exit, run_all));
     // The reported duration ends here, before shrinking.

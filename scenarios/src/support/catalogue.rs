@@ -36,7 +36,8 @@ impl Entry {
         self.header().about.unwrap_or_else(|| self.about.to_owned())
     }
 
-    /// Empty for a plan, and for an invalid scenario, whose errors are reported when it is loaded.
+    /// Parses the header. It is empty for a plan, which is JSON, and for an invalid scenario, whose errors
+    /// are reported when it is loaded.
     fn header(&self) -> Header {
         toml::from_str(self.text).unwrap_or_default()
     }

@@ -55,8 +55,8 @@ impl Violation {
     }
 }
 
-/// Runs the steps until an answer is wrong, skipping items that the promise excludes. Returns the steps that
-/// ran.
+/// Runs the steps until an answer is wrong, and returns the steps that ran. The `promise` states the filter's
+/// guarantees. An item is skipped if the promise does not allow it to arrive at that point.
 pub(crate) fn run(
     promise: &Promise,
     make: &MakeFilter<'_, '_>,

@@ -3,6 +3,9 @@
 //!
 //! A [`ReplaySelection`] chooses among the packets that a node has accepted: the `latest` N of each sender,
 //! optionally also `older` ones, and optionally `altered` in a field that no signature covers.
+//!
+//! The *horizon* is `guarantee.horizon_ms`, the time for which a program promises to refuse replays. A
+//! horizon of 0 means for ever.
 
 use super::settings::{EXEC, sample};
 use crate::plan::check::MAX_RUN_US;
@@ -15,7 +18,8 @@ use crate::program::{Act, Burst, add_action};
 /// The number of each sender's latest packets that are replayed with an unsigned field changed, in every run.
 const ALTERED_REPLAYS: u32 = 2;
 
-/// The number of messages that follow the workload, each a little less than one horizon after the last.
+/// The number of messages that are sent and replayed after the workload, at intervals of a little less than
+/// one horizon.
 const HORIZON_ROUNDS: u64 = 4;
 
 /// Such a message is replayed just before its horizon ends. The margin is the horizon divided by this.
@@ -61,6 +65,7 @@ fn add_horizon_replays(draft: &mut Draft) {
     let Some((from, burst)) = first_burst else { return };
     let horizon_us = horizon_ms * 1_000;
     let interval_us = horizon_us - horizon_us / HORIZON_MARGIN_DIVISOR;
+    // The extra round replays the last of those messages.
     for round in 0..=HORIZON_ROUNDS {
         let at_us = draft.end_us + round * interval_us;
         if at_us >= MAX_RUN_US {

@@ -38,6 +38,7 @@ impl StderrExcerpt {
                 self.end_line();
             }
         }
+        // Discard the bytes that were just read.
         input.keep_last(0);
     }
 

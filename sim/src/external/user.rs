@@ -55,8 +55,8 @@ impl User {
         ))
     }
 
-    /// Makes the user own a directory and everything in it. The directory comes last, so the user cannot
-    /// change it meanwhile.
+    /// Makes the user own a directory and everything in it. A directory changes owner after its contents, so
+    /// that the user cannot modify it while it is being walked.
     pub fn chown_recursively(&self, path: &Path) -> io::Result<()> {
         if path.symlink_metadata()?.is_dir() {
             fs::read_dir(path)?.try_for_each(|entry| self.chown_recursively(&entry?.path()))?;

@@ -109,7 +109,9 @@ impl Plan {
             matches!(fault.kind, FaultKind::Clock { fault: ClockFault::BehindAtBoot { .. }, .. });
         match fault.at {
             When::Time { us } if has_duration => format!("from {}", time(us)),
+            // This fault takes effect at the node's next boot, so `us` is only its earliest time.
             When::Time { us } if waits_for_boot => format!("after {}", time(us)),
+            // A crash may wait from `us` for a trigger. Its `until_us` is then the deadline.
             When::Time { us } => match (self.trigger(fault), fault.until_us) {
                 (Some(trigger), Some(deadline_us)) => describe_trigger(trigger, us, deadline_us),
                 _ => format!("at {}", time(us)),

@@ -13,7 +13,8 @@ const FIELDS: [(&str, &str); 2] = [("seed", "seed_exact"), ("schedule_seed", "sc
 /// A double holds every integer up to this one exactly.
 const MAX_SAFE_INTEGER: u64 = (1 << f64::MANTISSA_DIGITS) - 1;
 
-/// Adds the strings to a serialized plan. `seed` is normally small, and gets one only if it needs it.
+/// Adds the strings to a serialized plan. `schedule_seed` always gets one. `seed` is normally small, and gets
+/// one only if a double could round it.
 pub(super) fn add(plan: &mut Map<String, Value>) {
     for (field, exact_field) in FIELDS {
         if field == "seed" && plan[field].as_u64().is_none_or(|seed| seed <= MAX_SAFE_INTEGER) {
@@ -70,6 +71,7 @@ mod tests {
 
     /// A valid plan with both seeds set to `seed`.
     fn plan(seed: u64) -> Plan {
+        // The fewest nodes that this benchmark plan allows.
         let nodes = 9;
         let messages_per_stream = 1;
         Plan {
@@ -108,6 +110,7 @@ mod tests {
 
     #[test]
     fn a_malformed_string_is_an_error() {
+        // A small `seed` has no string, so this replaces only the string of `schedule_seed`.
         let error =
             Plan::from_json(&plan(5).to_json().replace("\"5\"", "\"five\"")).expect_err("not a number");
         assert!(error.to_string().starts_with("schedule_seed_exact: expected"), "{error}");

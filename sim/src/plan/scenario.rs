@@ -23,7 +23,8 @@ pub struct Key {
     pub kind: Option<Kind>,
 }
 
-/// A kind of fault that swarm switches off or makes heavy.
+/// A kind of fault that swarm testing switches off in some seeds, and multiplies in others (the *heavy*
+/// seeds).
 #[derive(Debug)]
 pub struct Kind {
     /// Its id.
@@ -72,8 +73,8 @@ pub struct Scenario {
     pub protection: Protected,
     /// The number of nodes.
     pub nodes: u32,
-    /// The number of nodes that the counts of bursts, hubs, chords and faults are written for; another number
-    /// of nodes scales them in proportion.
+    /// The number of nodes for which the scenario's counts of bursts, hubs, chords and faults were written.
+    /// If `nodes` differs from it, those counts are scaled in proportion.
     pub counts_for: u32,
     /// Signature schemes, with weights.
     pub crypto: Vec<(Crypto, u32)>,

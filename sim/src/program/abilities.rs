@@ -67,7 +67,8 @@ impl Abilities {
         self.expected_refusals.contains(&reason) || (reason == WITHHELD && self.number_bits.is_some())
     }
 
-    /// The attacks that need a declaration which the program has not made.
+    /// The kinds of attack (topics) that cannot be tested, because the program has not made the declaration
+    /// that they need.
     pub(super) fn undeclared_topics(&self) -> impl Iterator<Item = Topic> {
         let topics = [
             (Topic::Forgeries, self.forge.is_some()),

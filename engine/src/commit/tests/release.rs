@@ -5,6 +5,10 @@
 //! one *transition* (an atomic step on the map) immediately, and return a *ticket*: a future that yields the
 //! result once it is durable. While one batch is *in flight* to the disk, the next one is *gathering*.
 //! Batches are numbered from 1 and transitions from 0. `take_commit_events` drains the commit events so far.
+//!
+//! `block_directory_flush` keeps a batch in flight until `unblock`. `on_disk` returns the value in a key's
+//! file and the batch that wrote it, even if the file is not durable yet. `VALUE_BYTES` is the length of any
+//! value.
 
 use super::*;
 
@@ -58,6 +62,7 @@ async fn a_read_only_result_waits_for_the_latest_pending_batch() {
     let mut read_behind_second = node.read_key(KEY_A);
     run_until_idle().await;
     assert!(is_pending(&mut read_behind_first) && is_pending(&mut read_behind_second));
+    // Discard the events so far.
     node.machine.take_commit_events();
     node.machine.unblock();
     assert_eq!(read_behind_first.await, Ok(Some(10)));
@@ -103,6 +108,7 @@ async fn at_most_one_batch_is_written_and_one_gathers() {
     // All 99 transitions that arrive while batch 1 is in flight join batch 2.
     let others: Vec<_> = (2..=100).map(|key| node.set(key, 20)).collect();
     run_until_idle().await;
+    // `KEY_B` is 2, so it is one of those keys.
     assert_eq!(node.on_disk(KEY_B), None, "the second batch is not begun");
     node.machine.unblock();
     assert_eq!(first.await, Ok(BatchNumber(1)));
@@ -187,6 +193,7 @@ async fn batch_numbers_increase_across_restarts() {
     let machine = TestMachine::new();
     for number in 1..=5 {
         let node = Node::boot(&machine, Bugs::NONE).await;
+        // The keys alternate, so the highest batch number is not always stored in the same record.
         let alternating_key = number as u8 % 2;
         assert_eq!(node.set(alternating_key, number).await, Ok(BatchNumber(number)));
         run_until_idle().await;

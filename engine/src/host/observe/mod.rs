@@ -28,8 +28,8 @@ use std::fmt;
 /// A type-erased event of a protection, which can be compared, hashed and displayed. Code that knows the
 /// protection can downcast it.
 pub trait Reported: Event + Any + fmt::Debug {
-    /// Writes the rest of the event's timeline line, after its first word. `node_of` maps a DID to the
-    /// number of its node, if that is known.
+    /// Writes the rest of the event's timeline line, after the word that names its kind. `node_of` maps a
+    /// DID (the identifier of an account) to the number of its node, if that is known.
     ///
     /// # Errors
     /// If writing to `out` fails.

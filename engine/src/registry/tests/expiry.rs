@@ -3,6 +3,9 @@
 //! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
 //! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
 //! finish.
+//!
+//! Each test starts at the second `START_S`. After `PAST_EXPIRY_MS`, which is 61 s, a `message` has expired.
+//! `submit_as` gives a submission a name, under which `take_answers` and `handled` list it.
 
 use super::*;
 
@@ -14,6 +17,7 @@ fn set_clock_after_start(server: &Server, ms: u64) {
 fn a_message_is_valid_through_its_last_second_and_no_further_ahead_than_allowed() {
     let server = Server::start(RegistryConfig::default());
     let expiring_at = |id, expires_at_s| Submission { expires_at_s, ..message(id) };
+    // The last millisecond of the second `START_S`.
     set_clock_after_start(&server, 999);
     for (id, expires_at_s, answer) in [
         (1, START_S - 1, "expired"),
@@ -35,6 +39,7 @@ fn an_id_is_known_for_as_long_as_its_message_is_valid_and_no_second_longer() {
     let server = Server::start(RegistryConfig { max_entries: 1, ..Default::default() });
     let short_lived = Submission { expires_at_s: START_S + 10, ..message(1) };
     assert_eq!(server.submit_and_answer(short_lived), "accept");
+    // The message is valid through the whole of second 10, and its id takes the only entry until then.
     for ms in [9_999, 10_000, 10_500, 10_999] {
         set_clock_after_start(&server, ms);
         assert_eq!(server.submit_and_answer(short_lived), "already-received", "after {ms} ms");

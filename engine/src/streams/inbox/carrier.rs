@@ -121,7 +121,7 @@ impl Carrier {
         };
         let budget_bytes = self.config.budget_bytes;
         let required_bytes = mail.len() as u64;
-        // Eviction succeeds only with an injected bug.
+        // Without an injected bug, `evict_silently` does nothing and returns `false`, so the mail is refused.
         if self.used_bytes - freed_bytes + required_bytes > budget_bytes
             && !self.evict_silently(required_bytes)
         {

@@ -130,6 +130,7 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
         };
         // A temporary table without a limit, which knows only the resent delegations.
         let mut table = ReceivedReferences::new(usize::MAX, Bugs::NONE);
+        // Resolving an inline delegation stores it in the table.
         for &delegation in resent {
             table.resolve(&Slot::Inline { delegation, stamp: now }, now).expect("only a reference can miss");
         }
@@ -165,6 +166,7 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
             Err(FrameError::Undecodable(_)) => resolution.payload = Some(frame.clone()),
             Err(FrameError::ReferenceMiss { miss, .. }) => {
                 if self.bugs.has(Bug::MissedFrameHeld) {
+                    // Disclaiming a digest tells the peer that this node does not have that delegation.
                     resolution.request = Some(Answer::Disclaimed { digest: miss.digest });
                 }
             }

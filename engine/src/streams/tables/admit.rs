@@ -124,8 +124,8 @@ impl Tables {
             return TransitionOutcome { charge, ..refusal_outcome(Some(key.name), error.into()) };
         }
         staging.stage(key, Undo::Admitted { stream: key.stream, window_undo, spent_before: spent });
-        // The stream is spent only when all its transactions are. The index of spent times needs no update
-        // here, because it corrects an entry when that reaches its front.
+        // The stream is spent only when all its transactions are. The index of spent times may keep the
+        // earlier time, because it corrects an entry when that entry becomes its earliest.
         receiver.spent = spent.max(arriving.spent);
         // Without this bug, a stream stays charged to the introducer of its first transaction.
         if self.config.bugs.has(Bug::ExistingStreamRecharged)
@@ -133,6 +133,7 @@ impl Tables {
         {
             self.insert_receiver(Box::new(ReceiverStream { introducer: arriving.introducer, ..*receiver }));
         }
+        // This does nothing unless the transaction is mail.
         self.take_into_custody(key, arriving, staging);
         TransitionOutcome {
             charge,
@@ -153,6 +154,8 @@ impl Tables {
         if let Err(limit) = self.check_room_for_new_stream(introducer, arriving.now) {
             // `at` selects the counter of the limit that was reached.
             self.increment_counter(move |counters| counters.stream_capacity_exceeded.at(limit), staging);
+            // The refusal waits until the streams that fill the table are durable, because a failed batch
+            // could remove them.
             self.depend_on_stream_count(Table::Receiver, staging);
             let refusal = Refusal::StreamCapacityExceeded { stream: *stream, introducer, limit };
             return refusal_outcome(Some(key.name), refusal);
@@ -234,9 +237,10 @@ impl Tables {
         if !self.has_room(Table::Receiver) {
             return Err(CapacityLimit::Table { capacity: self.config.capacity });
         }
-        // Spent streams must not cause a refusal, but one admission retires only a limited number of them.
-        // So if the share is full, check it again without them. This is safe: later admissions retire the
-        // rest, and this one has already removed more streams than it adds.
+        // Spent streams must not cause a refusal, but one admission retires only a limited number of them, so
+        // some may remain. If the share is full, it is therefore checked again without them. This is safe,
+        // because later admissions retire the rest, and this admission has already retired more streams than
+        // it adds.
         if self.check_share(introducer, &self.charges).is_ok() {
             return Ok(());
         }
@@ -267,6 +271,7 @@ impl Tables {
         let limits = self.config.slots;
         let correct_result = charges.room_for(introducer);
         let has_no_slot = !matches!(introducer, Introducer::Slot(_));
+        // `of` returns the number of streams that are charged to an introducer.
         let inbox_and_own = charges.of(Introducer::Inbox) + charges.of(Introducer::Own);
         match correct_result {
             _ if self.config.bugs.has(Bug::LimitPerTableOnly) => Ok(()),

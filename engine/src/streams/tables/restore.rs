@@ -125,6 +125,7 @@ impl Tables {
                     custody,
                     introducer,
                     spent,
+                    // The time under which the index of spent times lists the stream.
                     indexed_time: spent,
                 }));
             }

@@ -3,6 +3,8 @@
 //! A [`Question`] holds `--vary`, `--by`, `--require` and the related options, from the command line or from
 //! the scenario's `[question]` section. An [`Axis`] is one key with its range or list of values. Scenarios
 //! store every value as an integer, also decimals and keywords; [`VariedKey`] converts those to text.
+//!
+//! A [`Draw`] is a key's value in a scenario, which is either fixed or sampled for each seed.
 
 use super::Arguments;
 use super::sampling::Sampling;
@@ -237,6 +239,7 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
     let overridden: Vec<&String> =
         settings.iter().map(|setting| &setting.key).chain(given.vary.iter().map(|vary| &vary.key)).collect();
     defaults.by.retain(|by| !overridden.contains(&&by.key));
+    // Each option that the command line omits is taken from the file.
     Ok(given.or(defaults))
 }
 
@@ -277,7 +280,7 @@ fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) ->
     let Some(key) = key_of(scenario, REFUSAL_BOUND) else { return Ok(None) };
     let is_varied = settings.iter().any(|setting| setting.key == REFUSAL_BOUND);
     match scenario.draw(key) {
-        // A `Draw` is a key's value, which is either fixed or sampled for each seed.
+        // A bound at its default value adds no requirement.
         Draw::Fixed(bound) if !is_varied && bound == key.default => Ok(None),
         Draw::Fixed(bound) if !is_varied => {
             Ok(Some(Requirement::parse(&format!("{REFUSED_NEW}<={}%", key.format(bound)))?))

@@ -25,7 +25,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-/// Gives 1,024 samples of each kind of flush, which is enough for a p99.
+/// The default number of measurement rounds. It gives 1,024 samples of each kind of flush, which is enough
+/// for a p99.
 pub const DEFAULT_ROUNDS: u32 = 32;
 
 /// Values of keys in `[machines]`.
@@ -68,7 +69,8 @@ pub fn calibrate(directory: &Path, rounds: u32, stop: &Arc<AtomicBool>) -> Resul
     let host = runtime.block_on(async { NativeMachine::new(directory) })?.host();
     let progress = Progress::new(Some(rounds.into()), "rounds");
     let stop = Arc::clone(stop);
-    // An engine runs on a worker thread, which is woken differently from the thread that calls `block_on`.
+    // Measure on a worker thread, as an engine would run. The thread that calls `block_on` is woken
+    // differently, so its times would not be representative.
     let measuring = runtime.spawn(async move {
         let mut probe = probe::DiskProbe::new(host, DiskPath::root());
         let mut samples = probe::DiskSamples::default();
@@ -77,10 +79,12 @@ pub fn calibrate(directory: &Path, rounds: u32, stop: &Arc<AtomicBool>) -> Resul
                 return Result::Err("the calibration was interrupted".into());
             }
             probe.round(&mut samples).await?;
+            // The progress display can show a number of failures, but a calibration has none.
             let count_failures = || 0;
             progress.step(count_failures);
         }
-        // Last, because freeing inodes and blocks slows later operations on some file systems.
+        // Replacing files is timed last, because it frees inodes and blocks, which slows later operations on
+        // some file systems.
         samples.replace_ns = probe.replace().await?;
         Ok(samples)
     });

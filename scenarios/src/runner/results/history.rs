@@ -46,7 +46,8 @@ pub fn check(file: Option<&Path>, out: &Path) -> Result<()> {
 
 impl Results<'_> {
     /// Writes the HTML report of all nightly runs, then appends this run to the history. The entry comes last
-    /// because it cannot be corrected afterwards, and any other failed write changes its verdict.
+    /// because it cannot be corrected afterwards, and any other failed write changes its verdict. `state` is
+    /// how far the command has got. `write_errors.record` saves a result's error and then returns `None`.
     pub(super) fn append_to_history(
         &self,
         target: &HistoryTarget,
@@ -81,8 +82,10 @@ impl Results<'_> {
         // A later run on the same day starts after the highest seed that this one used.
         let mut next_seed =
             self.tally().by_target.iter().map(|target_results| target_results.next_seed).max().unwrap_or(0);
+        // `extra` locks the results other than those of the seeds.
         let extra = self.extra();
-        // Random settings take one seed per run, so they get further than any single scenario.
+        // `shard_set` is the nightly run that these results belong to. Each of its runs with random settings
+        // takes a new seed, so those runs can use higher seeds than any single scenario.
         if let Some(shard_set) = &self.shard_set
             && extra.random.runs > 0
         {

@@ -17,7 +17,8 @@ const VALUES: &str = "0 1 2 -1 255 256 1000 65535 65536 1000000 2147483647 42949
 /// Characters and escapes that are special to some parser, separated by spaces.
 const TOKENS: &str = "{ } [ ] \" ' \\ , : = . .. - / # % < > \n \r \0 é 𝄞 \u{feff} \\ud800";
 
-/// Applies a few edits to `sample`. Some of them copy material from `donors`.
+/// Applies a few edits to `sample`. Some of them copy bytes from `donors`, which are other inputs. There must
+/// be at least one donor.
 pub fn mutate(sample: &[u8], donors: &[&[u8]], rng: &mut ChaCha8Rng) -> Vec<u8> {
     let mut input = sample.to_vec();
     for _ in 0..rng.random_range(1..=MAX_EDITS) {
@@ -26,7 +27,8 @@ pub fn mutate(sample: &[u8], donors: &[&[u8]], rng: &mut ChaCha8Rng) -> Vec<u8> 
         let one_byte = position..input.len().min(position + 1);
         let is_word = |byte: &u8| byte.is_ascii_alphabetic() || b"_-".contains(byte);
         let is_in_line = |byte: &u8| *byte != b'\n';
-        // Half of the edits replace a number, which keeps the syntax valid and so reaches the later checks.
+        // Half of the edits (the values 8 to 15) replace a number. That keeps the syntax valid, so the input
+        // reaches the parser's later checks.
         let (range, replacement) = match rng.random_range(0..16) {
             // Overwrite a byte.
             0 => (one_byte, vec![rng.random()]),

@@ -41,7 +41,8 @@ pub trait Oracle {
     /// Whether a value fails by more than noise can explain. It may run a trial.
     fn fails_clearly(&mut self, value: i64, phase: Phase) -> Result<bool, Self::Error>;
 
-    /// The number of seeds in which the good side passed, if the bad side failed a worst-case requirement.
+    /// If the boundary's bad value failed a worst-case requirement, returns the number of seeds in which its
+    /// good value passed. Otherwise returns `None`, and no safety margin is needed.
     fn worst_case_seeds(&self, boundary: Boundary) -> Option<u64>;
 
     /// Whether the passing trial of a value has faults.
@@ -111,7 +112,8 @@ impl Verdicts {
 pub struct Finding {
     /// The verdicts before the confirmation.
     pub searched: Verdicts,
-    /// The verdicts after the confirmation and the safety margin. Empty if there was nothing to confirm.
+    /// The verdicts after the confirmation, if it is enabled, and the safety margin. Empty if the
+    /// confirmation had nothing to confirm.
     pub confirmed: Verdicts,
     /// The value nearest to the boundary that fails beyond doubt, if the range has one.
     pub clearly_bad: Option<i64>,
@@ -286,8 +288,8 @@ impl<O: Oracle> Search<'_, O> {
         let uncertain_width = u128::from(clearly_bad.unwrap_or(end).abs_diff(boundary.bad));
         let mut margin = (uncertain_width * MARGIN_FACTOR).div_ceil(seeds.into());
         if self.oracle.has_faults(boundary.good) {
-            // Even at a sharp boundary, a fault can catch one more message in flight, too rarely for the
-            // seeds to show it.
+            // With faults, keep a margin even at a sharp boundary. A fault can strike while one more message
+            // is in flight than in any tested seed.
             margin = margin.max(self.tolerance(boundary.good));
         }
         let good = self.step_from(boundary.good, -boundary.direction(), margin);
@@ -395,6 +397,7 @@ mod tests {
         for threshold in [0, 120, 499, 501, 900, 1_000] {
             // The search passes up to 500, and the confirmation up to `threshold`.
             let passes = |value, phase| value <= if phase == Phase::Search { 500 } else { threshold };
+            // With a threshold of 0, every value fails the confirmation, so there is no boundary.
             let expected =
                 (threshold > 0).then_some(Boundary { good: threshold.min(500), bad: threshold.min(500) + 1 });
             assert_eq!(find(1..=1_000, EXACT, passes).decisive().boundary(), expected);
@@ -421,12 +424,15 @@ mod tests {
         let Ok(finding) =
             search(&mut oracle, 1_000_000, 10_000_000, Options { precision_percent: 2, confirm: true });
         let good = finding.decisive().boundary().expect("it is bracketed").good;
+        // The margin moves the answer well below 4,900,000. The precision is just under 100,000 there, so
+        // values are rounded to multiples of 10,000.
         assert!(good < 4_700_000 && good % 10_000 == 0, "{finding:?}");
         assert_eq!(finding.clearly_bad.map(|value| value % 10_000), Some(0));
     }
 
     #[test]
     fn noise_in_the_confirmation_does_not_reverse_the_direction() {
+        // The confirmation fails 50 but would pass 51, which could suggest that larger values are safe.
         let passes =
             |value, phase| if phase == Phase::Search { value <= 50 } else { value < 50 || value == 51 };
         assert_eq!(find(1..=100, EXACT, passes).decisive().boundary(), Some(Boundary { good: 49, bad: 50 }));
@@ -435,6 +441,7 @@ mod tests {
     #[test]
     fn a_failure_on_the_passing_side_is_noticed_and_becomes_the_answer() {
         let finding = find(0..=1_000, EXACT, |value, _| value < 900 && !(200..350).contains(&value));
+        // The verdict changes at 200, 350 and 900.
         assert_eq!(finding.searched.boundaries().len(), 3);
         assert_eq!(finding.decisive().boundary(), Some(Boundary { good: 199, bad: 200 }));
     }

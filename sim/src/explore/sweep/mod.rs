@@ -91,7 +91,7 @@ pub struct JobResult {
     pub violations: Vec<Violation>,
     /// Why it ended early, if it did.
     pub cut: Option<Cut>,
-    /// The results of the probe.
+    /// What the run found at the crash points that the job's `probe` selects.
     pub probed: Probed,
 }
 

@@ -1,5 +1,8 @@
-//! The gate's end of a real TCP connection. It never blocks, because the other end runs only while its trace
-//! is read.
+//! The gate's end of a real TCP connection. The *gate* carries the connections between replicas and their
+//! shared server.
+//!
+//! The socket never blocks. The process at the other end runs only while Groundhog reads its trace, so it
+//! could not end the wait.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -73,8 +76,8 @@ impl Socket {
 }
 
 impl Drop for Socket {
-    /// Closing is not enough, because a process that another thread is starting holds a copy of every
-    /// descriptor for a moment.
+    /// Shuts the connection down. Closing the descriptor is not enough, because a process that another thread
+    /// is starting holds a copy of every descriptor for a moment.
     fn drop(&mut self) {
         let _ = self.stream.shutdown(Shutdown::Both);
     }

@@ -3,6 +3,9 @@
 //! Each record is an [`Adjustment`] with a *remedy*: advice on which key to change so that the requested
 //! value applies. Generators call these methods of [`Draft`], the plan under construction, wherever they
 //! limit a value.
+//!
+//! A [`Draw`] is the value that a scenario gives to a key: a fixed number, or a distribution that each seed
+//! samples. `scenario.draws` holds those of the keys that the scenario sets.
 
 use super::{Draft, Span};
 use crate::plan::{Adjustment, Dice, Draw, Key, Scenario};
@@ -83,7 +86,8 @@ impl Draft {
         scaled
     }
 
-    /// A span whose duration in milliseconds is sampled from `key`.
+    /// A span of the period with faults, whose duration in milliseconds is sampled from `key`. Reports if the
+    /// span had to be shortened to fit.
     pub(crate) fn sample_span(&self, key: &Key, dice: &mut Dice) -> Span {
         let duration_ms = self.roll(key, dice);
         self.report_if_shortened(key, duration_ms, self.span(dice, duration_ms))

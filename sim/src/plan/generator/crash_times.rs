@@ -11,8 +11,8 @@ use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use serde::Deserialize;
 
-/// The fields of a send action that the honest traffic of all protections shares. Floods are ignored, because
-/// the amount of one kind of fault must not move the faults of another.
+/// The fields that a send action has in every protection. Floods are not read, because changing the amount of
+/// flooding must not move the crashes.
 #[derive(Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case")]
 enum HonestAction {
@@ -33,8 +33,8 @@ struct NodeBursts {
     received: Vec<Burst>,
 }
 
-/// Sets the start and the deadline of each crash that has a trigger. Fault ids are still indices into the
-/// draft's faults.
+/// Sets the start and the deadline of each crash that has a trigger. At this stage of generation, a fault's
+/// id is still its index in `draft.faults`.
 pub(super) fn sample(draft: &mut Draft) {
     if draft.triggers.is_empty() {
         return;

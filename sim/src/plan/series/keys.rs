@@ -31,7 +31,8 @@ impl Target {
     pub const ALL: [Self; 5] = [Self::Auto, Self::Receiver, Self::Senders, Self::AllSenders, Self::Any];
 }
 
-/// The keys of one section. A section whose faults choose their own place and time has only a period.
+/// The series keys of one section. A section whose faults choose their own place and time has only
+/// `period_ms`.
 pub(crate) struct SeriesKeys {
     /// A section that lists only these keys, under the name of the section that they extend.
     pub section: Section,
@@ -84,6 +85,7 @@ macro_rules! series_keys {
     };
 }
 
+// These are the names of sections in a scenario file, such as `[crashes]`.
 series_keys! {
     aimed: crashes disks network clocks load stores handlers scenes peers adversaries;
     unaimed: store mail ring;

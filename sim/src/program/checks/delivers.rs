@@ -135,8 +135,8 @@ impl Delivers {
             NodeEvent::Refused { message, node, in_order: true, why, .. } => {
                 Some((message, self.fate_of_refusal(node, why, found)))
             }
-            // An overtaken message may be refused, but refusing a duplicate does not excuse refusing the
-            // original.
+            // This copy did not arrive in order, so it may be refused. But if the original has already been
+            // refused, this is a duplicate, whose refusal does not excuse that of the original.
             NodeEvent::Refused { message, .. } => match self.messages.get(&message)?.fate {
                 Fate::Refused { .. } => None,
                 _ => Some((message, Fate::Excused)),
@@ -150,8 +150,8 @@ impl NewMessage {
         self.fate == Fate::Refused { reason: WITHHELD }
     }
 
-    /// Whether the sender's or the receiver's clock had been so far ahead that, when the message was sent,
-    /// that clock or a timestamp taken from it may still have been ahead of true time.
+    /// Whether a clock fault may still have affected this message. That is so if the sender's or the
+    /// receiver's clock was once ahead, and too little time has passed since quiescence to correct it.
     fn may_be_skewed(&self, view: &dyn View, quiesced_at: SimTime) -> bool {
         let elapsed_ms = (self.sent_at.0 - quiesced_at.0) / 1_000_000;
         let ahead_ms = |node| view.clock_span(node, SimTime(0), self.sent_at).ahead_ms;
@@ -162,7 +162,8 @@ impl NewMessage {
 /// Whether the record is intact, and only a transient read error kept this boot from loading it.
 fn is_readable_again(view: &dyn View, node: NodeId, record: &LoadedRecord) -> bool {
     let effects = view.effects_on(node, FileId::Record(record.name), Life(0));
-    // A correct program withstands an avoidable cause, such as a power failure, so that is no lasting damage.
+    // A correct program survives some causes, such as a power failure, without damage. Those are *avoidable*,
+    // and do not count as lasting damage.
     let is_harmless = |cause: EffectCause| cause == EffectCause::ReadError || !cause.is_unavoidable();
     record.damage.iter().chain(&effects).all(|effect| is_harmless(effect.cause))
         && matches!(view.visible_image(node, record.name), RecordImage::Whole { .. })
@@ -183,11 +184,12 @@ impl Judge for Delivers {
         self.recovery.event(found.at, event);
         self.forgeries.track(found.at, event);
         // The fate depends on the server request that this event ends, so it is computed first.
-        let fate =
+        let decided_fate =
             if self.recovery.quiesced_at.is_some() { self.fate_decided_by(event, found) } else { None };
         self.server_requests.end_request(event);
         let Some(quiesced_at) = self.recovery.quiesced_at else { return };
-        // The retry decides the fate of a challenged message.
+        // A *challenge* refuses a packet and asks its sender to retry. The retry decides the message's fate,
+        // so that refusal is forgotten.
         if let Some(NodeEvent::Noted { message, what: RETRY_REQUESTED, .. }) = event.seen::<NodeEvent>()
             && let Some(challenged) = self.messages.get_mut(&message)
             && matches!(challenged.fate, Fate::Refused { .. })
@@ -213,7 +215,7 @@ impl Judge for Delivers {
                 }
             }
             _ => {
-                if let Some((id, fate)) = fate
+                if let Some((id, fate)) = decided_fate
                     && let Some(message) = self.messages.get_mut(&id)
                 {
                     message.fate = message.fate.max(fate);
@@ -295,6 +297,8 @@ impl Delivers {
         let text =
             format!("acted on none of {sent} from {from} after all faults had ended: the last was {cause}");
         found.did_wrong(to, text);
+        // Select what the report shows as causes: the faults on the node's files, its latest crash, and any
+        // forgeries that were sent to a receiver.
         let subject = recovery::stored_state_subject(found.view, if is_withheld { from } else { to });
         found.explain(if is_withheld { subject } else { self.forgeries.add_as_causes(subject) });
     }

@@ -15,7 +15,7 @@ use groundhog_engine::host::observe::Table;
 use groundhog_engine::store::name::record_name;
 use groundhog_engine::store::{FileStore, Put, Record, StoreConfig};
 
-/// The highest sequence in an inherited record. It is encoded as one byte.
+/// The upper bound on the sequence in an inherited record. It is small enough to be encoded as one byte.
 pub(super) const MAX_SEQUENCE: u64 = 20;
 
 /// Generates a record's version, regime and highest sequence, or no record.
@@ -53,11 +53,13 @@ pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'
     // One key for each spelling of each peer's name.
     let keys = peers.flat_map(|peer| storage_keys(node.account_of(peer)));
     let mut records = Vec::new();
+    // `random` returns the same number for the same argument, so each key passes its own index.
     for (index, storage_key) in (0..).zip(keys) {
         if let Some(value) = generate_value(node.random(index)) {
             records.push(Record { storage_key, value });
         }
     }
+    // The node that sends probes to its own guard also starts with the records that the probes need.
     if config.is_probed(node.id()) {
         records.extend(probes::inherited_records(node));
     }
@@ -73,6 +75,7 @@ pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'
     let (mut store, _) = opened.map_err(|error| error.id())?;
     let removals = &[];
     store.write_batch(store.next_batch(), &puts, removals).await.map_err(|_| "not-durable")?;
+    // This creates the marker file beside each new record.
     store.finish_batch().await;
     store.close();
     Ok(())

@@ -22,7 +22,8 @@ pub(super) struct RegistryId {
     pub probed: Option<ProbedRegistry>,
 }
 
-/// A registry that only gets probes. Its limits have the same meaning as the scenario keys of the same names.
+/// A registry that only gets probes, which are direct calls with unusual input. Its limits have the same
+/// meaning as the scenario keys of the same names.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ProbedRegistry {
     /// Distinguishes the probed registries of one boot.
@@ -105,10 +106,12 @@ pub(super) async fn submit(
     };
     let (cancellation, abort_registration) = AbortHandle::new_pair();
     let handle = async {
+        // The registry polls this future only if it has admitted the message.
         observe_decision(Ok(()));
         let began_ns = now_ns();
         let result = handle.await;
         in_callbacks_ns.fetch_add(now_ns() - began_ns, Ordering::Relaxed);
+        // Save the result, and act it out. `Panicked` asks for a real panic, and `None` for a cancellation.
         match handler_result.get_or_init(|| result) {
             Some(Ok(())) => Ok(()),
             Some(Err(Rejection::Panicked)) => std::panic::resume_unwind(Box::new("the application panics")),

@@ -110,6 +110,7 @@ impl ContentChange {
     pub fn covers(&self, sector: u32) -> bool {
         let offset = sector as usize * SECTOR_BYTES;
         let cached = self.data_offset()..self.data_offset() + self.data.len();
+        // A truncation covers every sector beyond the new end.
         cached.contains(&offset) || self.truncation().is_some_and(|length| offset >= length)
     }
 
@@ -137,8 +138,8 @@ impl ContentChange {
         }
     }
 
-    /// Fills the appended bytes of a lost sector with garbage, except for the first `intact_bytes` bytes of
-    /// the file.
+    /// Fills a lost sector with garbage where the write had extended the file. The first `intact_bytes` bytes
+    /// of the file are left alone.
     pub fn write_garbage(
         &self,
         sector: u32,
@@ -159,6 +160,7 @@ impl ContentChange {
     /// Drops the parts that are obsolete now that the `settled` parts, of this change or a later one, are
     /// durable: the same sectors, any size if a size was settled, and sectors beyond a settled truncation.
     pub fn supersede(&mut self, settled: &[Part]) {
+        // `settled` is sorted like `Parts`, so a size can only be its first element.
         let size_is_settled = settled.first().is_some_and(|part| part.size().is_some());
         let mut truncated_at = usize::MAX;
         if let Some(&Part::Truncate(length)) = settled.first() {

@@ -2,6 +2,9 @@
 //!
 //! Readers see the damage unless the page cache has newer data. Rewriting the sector repairs it. Each damage
 //! is recorded for the invariants, with the version of the file that a reader would have seen before.
+//!
+//! Damage that a plan orders directly is recorded with the cause `Operator`, which stands for any change from
+//! outside the node's program.
 
 use super::content::with_flipped_bit;
 use super::{Disk, InodeId, SECTOR_BYTES};
@@ -21,6 +24,7 @@ impl Disk {
         let bit = bit % (content.durable.blocks.len() as u64 * 8);
         content.durable.blocks = with_flipped_bit(&content.durable.blocks, bit);
         let sector = (bit / 8) as u32 / SECTOR_BYTES as u32;
+        // Let readers see the damaged sector, unless the page cache has newer data for it.
         content.expose_sector(sector);
         self.record_media_damage(inode, sector, EffectCause::Operator, EffectKind::Corrupted, before);
         true
@@ -40,6 +44,7 @@ impl Disk {
         if let Err(index) = content.durable.bad_sectors.binary_search(&sector) {
             content.durable.bad_sectors.insert(index, sector);
         }
+        // The file caches its durable content parsed as a record, and that is now out of date.
         content.refresh_durable_record();
         self.record_media_damage(inode, sector, EffectCause::Operator, EffectKind::Unreadable, before);
         true
@@ -74,7 +79,8 @@ impl Disk {
         let content = self.content_mut(inode);
         let before = content.version();
         content.durable.write_sector(sector, bytes);
-        // The sector may reach beyond the end of the file, which shows if the file grows.
+        // The medium may now differ from the page cache. The sector can reach beyond the end of the file, and
+        // those bytes become visible if the file grows.
         content.may_diverge = true;
         content.expose_sector(sector);
         self.record_media_damage(inode, sector, EffectCause::MisdirectedWrite, EffectKind::Corrupted, before);

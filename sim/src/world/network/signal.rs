@@ -97,9 +97,9 @@ impl Network {
         link.is_open(path.generation).then_some(link)
     }
 
-    /// When to check again whether a node has noticed that its peer closed a connection, or `None` if it has.
-    /// It notices when the peer's notification arrives. If the link is partitioned or the peer is silent, it
-    /// notices after [`IDLE_TIMEOUT_NS`].
+    /// Returns `None` if the node has now noticed that its peer closed the connection, and otherwise the time
+    /// at which to ask again. It notices when the peer's notification arrives. If the link is partitioned or
+    /// the peer is silent, it notices after [`IDLE_TIMEOUT_NS`].
     pub fn notices_later(
         &self,
         now: SimTime,
@@ -109,6 +109,7 @@ impl Network {
         let UnnoticedClose { node, connection, closed_at, .. } = *unnoticed;
         let mut links = self.links_between(node, connection.peer);
         let (_, link) = links.find(|(_, link)| link.plan.number == connection.number)?;
+        // A link has the directions 0 and 1, and `side` returns the one in which `node` sends.
         let inbound_side = 1 - link.side(node, connection.generation);
         let inbound = &link.directions[inbound_side].conditions;
         // Check at least once per retry interval, because a fault can end at any time.

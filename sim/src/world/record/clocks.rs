@@ -6,7 +6,8 @@ use crate::world::clock::Clock;
 
 const NS_PER_MS: u128 = 1_000_000;
 
-/// The state of the clocks after each change. Between two changes, their error is monotonic in time.
+/// The state of the clocks after each change. Between two changes, the wall clock's *error* (how far it is
+/// ahead of true time) moves in only one direction.
 #[derive(Debug, Default)]
 pub(in crate::world) struct ClockHistory {
     /// The time of each change and the clocks after it, oldest first.

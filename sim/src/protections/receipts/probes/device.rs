@@ -1,5 +1,6 @@
-//! The device of the probed engine. Its writes and its audit log are slow or fail at random, and its handler
-//! follows the [`Script`] in each message.
+//! The [`Device`] of the receipts engine that gets probes: the callbacks through which that engine writes
+//! frames, handles messages and logs abandoned ones. Writes and the audit log are slow or fail at random, and
+//! the handler follows the [`Script`] in each message.
 
 use crate::plan::Dice;
 use crate::program::Peer;
@@ -17,7 +18,7 @@ use groundhog_engine::units::MonotonicNs;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Longer than any default window.
+/// Longer than both default receipt windows, which are 5 s and 10 s.
 const SLOW_MS: u64 = 15_000;
 
 /// The equally likely durations of a write. 7 s is between the two default windows, and `None` never
@@ -31,7 +32,9 @@ pub(super) enum Script {
     Fail,
     /// It succeeds after [`SLOW_MS`].
     Slow,
+    /// It usually defers the message, and otherwise returns a random result.
     DeferAtRandom,
+    /// It asks to be run again later, every time.
     DeferAlways,
     /// It reports that the sender's introduction has failed.
     Abandon,
@@ -108,8 +111,9 @@ impl ProbeDevice {
     }
 }
 
-/// Panics without running the panic hook. The engine must treat that as a failure, so the model is notified
-/// of one first: the handler never returns a result that could be observed.
+/// Panics without running the panic hook. The engine must treat a panic as a failure of the handler. A
+/// handler that panics returns no result that could be observed, so the failure is reported to the reference
+/// model first.
 fn panic_in_handler(observer: &Observer, copy: CopyTag) -> ! {
     observer.observe(Call::HandlerEnded { copy, result: Handled::Failed });
     std::panic::resume_unwind(Box::new("the application panics"))

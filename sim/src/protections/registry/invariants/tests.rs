@@ -21,18 +21,23 @@ use std::collections::BTreeMap;
 enum Step {
     /// A submission is handled or refused.
     Submits(Submission),
-    /// A submission of this message is answered.
+    /// A submission of the message with this ordinal gets this answer.
     Answers(u32, &'static str),
 }
 use Step::{Answers, Submits};
 
 #[derive(Clone, Copy)]
 struct Submission {
+    /// The message's ordinal.
     message: u32,
+    /// The server's boot, counted from 0.
     life: u32,
+    /// The server's wall clock.
     now_s: u64,
+    /// The number of the author's certificate. Once a higher number has been seen, a lower one is invalid.
     certificate: u64,
     authentic: bool,
+    /// The reason for its refusal, or `None` if it reaches the handler.
     refused: Option<&'static str>,
 }
 
@@ -47,6 +52,7 @@ const SERVER: NodeId = NodeId(1);
 
 /// Message 0 reaches the handler.
 const FIRST: Step = Submits(handled(0));
+/// Message 1 reaches the handler.
 const SECOND: Step = Submits(handled(1));
 const FIRST_ACCEPTED: Step = Answers(0, "accept");
 const FIRST_REJECTED: Step = Answers(0, "rejected");
@@ -68,6 +74,7 @@ fn plan() -> Plan {
             about: String::new(),
             protection: protected(Registry),
             nodes: 2,
+            // Equal to `nodes`, so that the scenario's counts are not scaled.
             counts_for: 2,
             crypto: vec![(Crypto::KeyedHash, 1)],
             disk: vec![(DiskProfile::Strict, 1)],
@@ -91,6 +98,7 @@ struct Findings {
 fn check_history(policy: WhenRejected, steps: &[Step]) -> Findings {
     let plan = plan();
     let releases = matches!(policy, Release);
+    // A registry stores nothing, so the invariants get a view without disks.
     let disks = Vec::<Disk>::new();
     let root = DiskPath::root();
     let view = DiskView::new(&disks, &[], &root);
@@ -108,6 +116,7 @@ fn check_history(policy: WhenRejected, steps: &[Step]) -> Findings {
         };
         let id = |ordinal| MessageId { action: ActionId(0), ordinal };
         let node = SERVER;
+        // Every submission counts as the original copy.
         let copy = 0;
         for (step, at_us) in steps.iter().zip(1..) {
             match *step {
@@ -119,6 +128,7 @@ fn check_history(policy: WhenRejected, steps: &[Step]) -> Findings {
                         &Observed::Checked {
                             node,
                             life,
+                            // Messages are told apart by `message`, so this id is only a placeholder.
                             id: groundhog_engine::registry::MessageId([0; 32]),
                             releases,
                             expires_at_s: EXPIRES_AT_S,

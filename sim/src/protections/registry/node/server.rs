@@ -88,7 +88,7 @@ pub(crate) struct Server {
     application: Application,
     /// The registries, by whether they release the ids of rejected messages.
     registries: SortedMap<bool, Registry>,
-    /// Each connection has a clone of its registry.
+    /// Each connection has a clone of its registry. The clones share their ids.
     connections: SortedMap<ConnectionId, Arc<Registry>>,
 }
 
@@ -136,7 +136,8 @@ impl Application {
     async fn answer(self, submission: Submission, registry: Arc<Registry>, packet: Packet) {
         let from = packet.from;
         let workload_id = packet.id();
-        // The handler takes the packet to act on it. If it is still here afterwards, it was refused.
+        // The handler takes the packet to act on it. If the packet is still here afterwards, the registry has
+        // refused it.
         let packet = Mutex::new(Some(packet));
         let take_packet = || packet.lock().expect("no task panics while holding the lock").take();
         let message = submission.message();
@@ -171,6 +172,7 @@ impl Application {
         self.peer.tell(from, encoded_answer.into());
     }
 
+    /// Whether this submission is one of the pseudo-random share that are cancelled while their handler runs.
     fn should_cancel(&self, submission: &Submission) -> bool {
         let per_mille = self.config.cancelled_per_mille;
         per_mille > 0 && self.peer.random(submission.number) % 1_000 < per_mille
@@ -196,6 +198,7 @@ impl Application {
     async fn authenticate(&self, submission: &Submission) -> Result<Certificate, ()> {
         let host = self.peer.host();
         host.charge(Work { verifications: 1, ..Work::default() }).await;
+        // `id_word` reads a part of the message's id as a number, which serves as a random value.
         let delay_ms = submission.id_word(IdWord::AuthenticationTime) % (self.config.authentication_ms + 1);
         host.sleep(Duration::from_millis(delay_ms)).await;
         let certificate = Certificate { signer: submission.key.0, number: submission.certificate };

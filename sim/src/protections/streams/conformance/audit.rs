@@ -52,6 +52,7 @@ struct Tally {
     /// Whether the run checks this invariant.
     is_selected: bool,
     comparisons: AtomicU64,
+    /// Whether a mismatch has been queued. Only the first one is.
     has_diverged: AtomicBool,
 }
 
@@ -152,7 +153,7 @@ impl Auditor {
     }
 
     /// Calls engine code from the simulated world, where a panic would otherwise be blamed on the simulator.
-    /// Returns `None` if it panicked.
+    /// If the code panics, this reports a mismatch and returns `None`.
     #[inline]
     pub fn call<T>(&self, engine_code: impl FnOnce() -> T) -> Option<T> {
         match catch_unwind(AssertUnwindSafe(engine_code)) {

@@ -26,9 +26,10 @@ impl Monitor for LinkLocal {
     reads!(Seen { Arrived Answered Dispatched });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
-        // `link` is set only for link-local traffic.
+        // `link` is the number of the connection, and is set only for link-local traffic.
         let Some(connection) = now.link else { return };
         match event {
+            // `passage` describes how this copy of the transaction has reached admission.
             Event::Seen(Observed::Arrived { life, transaction, passage, .. }) => {
                 let window = self.windows.entry((now.record(), connection));
                 let window = window.or_insert_with(|| WindowModel::in_memory(*life));
@@ -74,7 +75,8 @@ mod tests {
     use VerdictKind::{First, Replay};
 
     /// Delivers one transaction once per element, over the connection with the given number and with the
-    /// given verdict. Returns the violations.
+    /// given verdict. Returns the violations. A `Passage` is `HONEST` for the original copy, or
+    /// `RETRANSMITTED`.
     fn violations(passages: &[(Passage, u32, VerdictKind)]) -> Vec<String> {
         let mut ledger = Ledger::checking(LinkLocal::ID, Ledger::plan());
         for (passage, link, verdict) in passages {
@@ -93,6 +95,7 @@ mod tests {
             violations(&[(HONEST, 1, First), (RETRANSMITTED, 1, Replay), (RETRANSMITTED, 2, First)]),
             Vec::<String>::new()
         );
+        // A replay verdict on a new connection shows that the window has outlived the old one.
         let outlived = violations(&[(HONEST, 1, First), (RETRANSMITTED, 2, Replay)]);
         assert!(outlived[0].contains("as replay on connection 2"), "{outlived:?}");
     }
@@ -108,6 +111,7 @@ mod tests {
 
     #[test]
     fn traffic_of_durable_windows_is_ignored() {
+        // Neither passage names a connection, so the second `First` is not this invariant's concern.
         let mut ledger = Ledger::checking(LinkLocal::ID, Ledger::plan());
         ledger.arrived_and_judged(RECEIVER, &sample_transaction(), HONEST, First);
         ledger.arrived_and_judged(RECEIVER, &sample_transaction(), RETRANSMITTED, First);

@@ -22,7 +22,7 @@ struct OriginUsage {
     dispatched: u64,
 }
 
-/// The traffic that one incarnation has received.
+/// The traffic that one node has received in its current incarnation.
 #[derive(Default)]
 pub struct Node {
     /// An origin has one allowance per class at a node, whichever destination it signs for.
@@ -58,6 +58,7 @@ impl OriginRate {
     }
 
     /// Describes the violation if the observed traffic cannot have exhausted the limit that `reason` names.
+    /// `Quota::records` is the number of origins for which the quota's table has room.
     fn check_refusal(
         &mut self,
         node: NodeId,
@@ -194,12 +195,15 @@ mod tests {
     const LIMITS: Quota =
         Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
 
+    /// A fake ledger that feeds scripted events to this invariant. Its `finish` returns the violations.
     fn ledger(quota: Option<Quota>) -> Ledger {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| config.quota = quota);
         Ledger::checking(OriginRate::ID, plan)
     }
 
+    /// A transaction arrives, is admitted and is dispatched. This invariant ignores how a transaction has
+    /// travelled, so all tests pass `RETRANSMITTED`.
     fn dispatch(ledger: &mut Ledger, sequence: u64) {
         let transaction = transaction(SENDER, RECEIVER, sequence, DIGEST_TAG);
         ledger.arrived_and_judged(RECEIVER, &transaction, RETRANSMITTED, VerdictKind::Advance);
@@ -223,6 +227,7 @@ mod tests {
     fn a_restart_resets_the_allowance_and_no_quota_means_no_limit() {
         let mut restarted = ledger(Some(LIMITS));
         let mut without_quota = ledger(None);
+        // Each boot dispatches two messages, which is the whole burst.
         for life in 0..2 {
             (1..3).for_each(|sequence| dispatch(&mut restarted, 2 * life + sequence));
             restarted.restarted(RECEIVER);
@@ -256,7 +261,9 @@ mod tests {
             0
         );
         assert_eq!(violations_after_refusal(limits, &[SENDER], 9, "quota-clock-regressed"), 1);
+        // This plan has no messages from which to bound the bytes, so a byte refusal cannot be judged.
         assert_eq!(violations_after_refusal(limits, &[SENDER], 1, "byte-rate-exhausted"), 0);
+        // Without a quota, a refusal for the quota is wrong, and other refusals are ignored.
         assert_eq!(violations_after_refusal(None, &[SENDER], 9, "byte-rate-exhausted"), 1);
         assert_eq!(violations_after_refusal(None, &[SENDER], 9, "stream-capacity-exceeded"), 0);
     }
@@ -264,7 +271,8 @@ mod tests {
     #[test]
     fn a_byte_refusal_within_the_burst_is_a_violation() {
         for (arrivals, expected_violations) in [(LIMITS.byte_burst, 1), (LIMITS.byte_burst + 1, 0)] {
-            let mut one_byte_messages = plan_of_a_burst(SENDER, RECEIVER, 1);
+            let message_count = 1;
+            let mut one_byte_messages = plan_of_a_burst(SENDER, RECEIVER, message_count);
             one_byte_messages.config.change(|config: &mut Config| config.quota = Some(LIMITS));
             let mut ledger = Ledger::checking(OriginRate::ID, one_byte_messages);
             for sequence in 1..=arrivals {

@@ -1,6 +1,6 @@
 //! `commit/release`: a result is returned only after every record version that it depends on is durable.
 //!
-//! A record need not exist if the engine has reported that a later batch removes it.
+//! There is one exception: a record may be absent if the engine has reported that a later batch removes it.
 //!
 //! With each result, the engine reports the records that it depends on and the batch that wrote each. A
 //! file's *generation* is the number of the batch that wrote it, so every version that a power failure could
@@ -75,6 +75,7 @@ impl Monitor for Release {
                         batch.0,
                         now.record_title(node, *record)
                     );
+                    // The subject selects the record and the boot whose faults may excuse the violation.
                     let subject = Subject::in_current_boot(node, *record, now);
                     let is_removed = self.is_removed(node, *record, batch.0);
                     // A fault excuses this if it destroyed a version that was recent enough.
@@ -91,6 +92,7 @@ impl Monitor for Release {
                     );
                 }
             }
+            // `staged` is the batch that removes the retired stream's record.
             Report::Own(EngineEvent::Retired { record, staged, .. }) => {
                 self.retired.at(node).insert(*record, *staged);
             }
@@ -111,7 +113,8 @@ mod tests {
     };
 
     /// The violations if a result that depends on batch 5 is returned while a power failure could leave any
-    /// of `images`.
+    /// of `images`. The fake `Ledger` feeds scripted events to the invariant, and `record(1)` is an arbitrary
+    /// record.
     fn violations_of_release(images: &[Image]) -> Vec<String> {
         let mut ledger = Ledger::checking(Release::ID, Ledger::plan());
         ledger.view.set_surviving(RECEIVER, record(1), images);
@@ -155,6 +158,7 @@ mod tests {
         assert_eq!(violations_of_release(&[Image::Generation(4), Image::Generation(5)]).len(), 1);
         assert_eq!(violations_of_release(&[Image::Absent, Image::Generation(5)]).len(), 1);
         assert_eq!(violations_of_release(&[Image::Torn]).len(), 1);
+        // A view that lists no state at all counts as a loss.
         assert_eq!(violations_of_release(&[]).len(), 1);
     }
 }

@@ -4,6 +4,9 @@
 //!
 //! Each test feeds scripted events to the invariant through a fake `Ledger`, whose `finish` returns the
 //! violations.
+//!
+//! A slot is guaranteed its *floor* of streams, and its further streams come from a *pool* that all slots
+//! share. Its *fair claim* is the pool divided by the number of slots that are above their floor.
 
 use super::*;
 use crate::protections::streams::Config;
@@ -36,7 +39,8 @@ fn ledger_with(floor: u32, pool: u32) -> Ledger {
     Ledger::checking(Slots::ID, plan)
 }
 
-/// The first transaction from `origin` arrives through `introducer` and gets `answer`.
+/// The first transaction from `origin` arrives through `introducer` and gets `answer`. It has sequence 1, and
+/// arrives at 1 ms on the receiver's clock, long before it is spent.
 fn request(ledger: &mut Ledger, origin: u16, introducer: Introducer, answer: Answer) {
     let first = short_lived(origin, RECEIVER, 1);
     ledger.arrived_through(RECEIVER, WallMs(1), &first, RETRANSMITTED, introducer);
@@ -53,7 +57,7 @@ fn refused(ledger: &mut Ledger, origin: u16, introducer: Introducer) {
 
 #[test]
 fn a_slot_is_not_refused_while_its_floor_or_the_pool_has_room() {
-    // With four streams, the slot has used the whole pool.
+    // With four streams, slot 0 has used its floor of two and the whole pool, so only then may it be refused.
     for (own_streams, expected_violations) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 0)] {
         let mut ledger = ledger();
         (0..own_streams).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(0))));
@@ -104,6 +108,7 @@ fn a_connection_gets_the_least_used_free_slot() {
         (2, slot_1_below_floor, &[1], 1),
         (2, slot_1_below_floor, &[0, 1], 2),
         (2, slot_1_at_floor, &[2, 0], 0),
+        // With a floor of 0 no stream counts, so slot 0 is as good as any although it has one.
         (0, &slot_1_below_floor[..1], &[0], 0),
     ] {
         let pool = 2;
@@ -120,7 +125,8 @@ fn a_connection_gets_the_least_used_free_slot() {
                 peer: NodeId(SENDER),
                 slot: slot(*index),
             }));
-            // The model judges a new connection at the next arrival.
+            // The invariant judges a new connection only at the next arrival, so an unrelated origin sends
+            // one.
             ledger.arrived_through(
                 RECEIVER,
                 WallMs(1),
@@ -134,9 +140,9 @@ fn a_connection_gets_the_least_used_free_slot() {
     }
 }
 
-/// Gives two slots `streams` streams, with floors of two and a pool of four, and leaves `pending` arrivals
-/// unanswered at the second. A new stream through the first then gets `answer`. Returns the number of
-/// violations.
+/// Gives slots 0 and 1 the numbers of streams in `streams`, with floors of two and a pool of four. Then
+/// `pending` more streams arrive through slot 1 and stay unanswered. Finally, a new stream through slot 0
+/// gets `answer`. Returns the number of violations.
 fn violations_of_next_stream(streams: [u16; 2], pending: u16, answer: Answer) -> usize {
     let mut ledger = ledger_with_pool(4);
     let mut origins = 10..;
@@ -161,6 +167,8 @@ fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
     for (streams, has_share_left) in
         [([2, 2], true), ([5, 2], true), ([3, 3], true), ([4, 3], false), ([5, 3], false), ([2, 5], true)]
     {
+        // If slot 0 has some of its share left, only a refusal is a violation. Otherwise only an admission
+        // is.
         let if_admitted = violations_of_next_stream(streams, none_pending, admission);
         let if_refused = violations_of_next_stream(streams, none_pending, Answer::Refused(CAPACITY));
         assert_eq!(

@@ -89,7 +89,8 @@ impl Deliveries {
             Event::World(World::Booted { node, life, .. }) => *self.incarnations.at(node) = Some(life),
             Event::World(World::Died { node, .. }) => *self.incarnations.at(node) = None,
             Event::World(World::Intended { message, node, .. }) => {
-                // A closed loop sends more messages than its action's `count`.
+                // The workload requests a message. Its entry may not exist yet, because traffic in a closed
+                // loop sends more messages than its action's `count`.
                 self.messages.entry(message);
                 self.advance(Some(message), Stage::Sender, node, self.life(node));
             }
@@ -209,6 +210,7 @@ impl Deliveries {
             // `lose` keeps the stronger of the two causes.
             status.lose(cause);
         }
+        // The dispatch after a replayed chunk names no message, so the stage does not show it.
         if status == DeliveryStatus::Unexplained && state.completed_by_replay {
             DeliveryStatus::Dispatched
         } else {
@@ -240,7 +242,8 @@ impl Deliveries {
     }
 
     /// Records the outcome of one of the message's own chunks. If an attacker's copy of a chunk completes the
-    /// message first, reassembly rejects the original as a replay.
+    /// message first, reassembly rejects the original as a replay. The message then counts as lost to a
+    /// verdict, unless its own chunks had already completed it.
     fn note_chunk(&mut self, message: Option<MessageId>, outcome: &str) {
         let Some(state) = self.state_mut(message) else { return };
         state.reassembled |= outcome == CHUNK_COMPLETES;
@@ -261,6 +264,7 @@ impl Deliveries {
             MailStep::Gone { why } => {
                 state.is_stored_as_mail = false;
                 let cause = match why {
+                    // The destination has the mail, so it is not lost.
                     MailGone::Fetched => return,
                     MailGone::PushedOut => LossCause::PUSHED_OUT,
                     MailGone::Expired => LossCause::MAIL_EXPIRED,

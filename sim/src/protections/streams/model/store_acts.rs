@@ -58,11 +58,13 @@ pub type StoreActs = BTreeMap<FaultId, StoreChange>;
 /// Collects the store acts of `plan`, none of which has begun.
 pub fn of_run(plan: &Plan, names: &Names) -> StoreActs {
     let accounts = plan.accounts();
+    // A plan identifies a record by its nodes, class and table. This finds its file name and stream.
     let resolve = |record: &RecordOf| -> Option<(RecordName, StreamKey, Table)> {
         let endpoints = (accounts.of(record.origin), accounts.of(record.destination), record.class);
         let stream = names.key(plan, endpoints)?;
         Some((record_name_of(record.table, &stream), stream, record.table))
     };
+    // `stopped_us` is how long the node is stopped for the act.
     let changes = plan.store_acts().map(|(fault, node, act, stopped_us)| {
         let records = act.records().iter().filter_map(resolve).collect();
         (fault, StoreChange { node, act: *act, while_it_runs: stopped_us == 0, records, has_begun: false })

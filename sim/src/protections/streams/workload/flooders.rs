@@ -6,7 +6,8 @@
 //! its predecessor.
 //!
 //! `draft.roll` samples a scenario key, and `draft.intensity` scales the sample by the seed's swarm level.
-//! The *fault period* is the start of the run, up to `draft.chaos_us`.
+//! The *fault period* is the start of the run, up to `draft.chaos_us`. The `draft` is the plan under
+//! construction, and `dice` is a seeded random stream.
 
 use super::adversaries::{ADVERSARIES, add_reconnect, generate_backup_restores, generate_reconnects};
 use super::draft::prelude::*;
@@ -91,6 +92,7 @@ fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
         }
     }
     let remedy = "each party needs its own victim and nodes; raise links.hubs and nodes";
+    // Warn if there are fewer parties than requested.
     draft.adjusted(&ADVERSARIES.parties, count as usize, parties.len(), remedy);
     parties
 }
@@ -112,6 +114,7 @@ fn add_flood_waves(draft: &mut Draft<'_>, party: &Party) {
             let account_block = node_index * waves + wave;
             add_flood(draft, party, *node, account_block, at_us, dice);
         }
+        // Add honest traffic and faults at the victim while this wave lasts.
         flood_episodes::generate(draft, party.victim, &party.relays, at_us, wave);
     }
 }
@@ -126,13 +129,15 @@ fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     let mut first_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
     let scenario_sets = |key: &Key| draft.scenario.draws.contains_key(key.path);
     if let Some(steady) = &draft.steady {
-        // A scenario that delays its traffic measures what an earlier flood leaves for later senders.
-        // Otherwise the waves move into `window_us`, the time in which the steady traffic is measured.
+        // If the scenario delays its traffic until after the first wave, the waves keep their times. Such a
+        // scenario measures how much room a flood leaves for later senders. Otherwise the waves move into
+        // `window_us`, the time in which the steady traffic is measured.
         let precedes_traffic = scenario_sets(&TRAFFIC.start_ms) && first_us < steady.start_us;
         if !precedes_traffic {
             if !scenario_sets(&ADVERSARIES.flood_wave_ms) {
                 // Without a given interval, the waves are spread over the measured time like other faults.
                 let occurrences = draft.occurrence_streams(key, waves, "flood-wave");
+                // `aim` holds the time that was chosen for each occurrence.
                 return occurrences.iter().filter_map(|dice| Some(dice.aim?.at_us)).collect();
             }
             first_us = steady.window_us.start;
@@ -151,6 +156,7 @@ fn add_flood(
     at_us: u64,
     mut dice: Dice,
 ) {
+    // `swarm_intensity.count` scales a number by the seed's swarm level.
     let swarm_intensity = draft.intensity(&ADVERSARIES.flood_keys);
     let sampled_accounts: u32 = draft.roll(&ADVERSARIES.flood_keys, &mut dice);
     let every_us: u64 = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
@@ -182,12 +188,14 @@ fn add_flood(
         to: party.victim,
         via: if is_relayed { relay } else { None },
         class,
+        // `keys` selects the party's accounts, and `first_key` the first of them to use.
         keys: party.number,
         first_key: account_block.saturating_mul(saturating_u32(block_size)),
         sequence: 0,
         count: saturating_u32(swarm_intensity.count(sampled_accounts.into())),
         every_us,
         bytes: FLOOD_BYTES,
+        // How far each timestamp is ahead of the attacker's clock.
         stamp_ms,
         forgery: is_forged.then_some(forgery),
     };

@@ -144,7 +144,8 @@ pub(crate) fn sample_settings(draft: &plan::Draft) -> LinksPlan {
 
 /// Generates bursts of namespace payloads, direct or relayed, and bursts of chunked messages.
 pub(crate) fn generate_bursts(draft: &mut Draft<'_>) {
-    // Bursts start in the first three quarters of the fault period.
+    // Bursts start in the first three quarters of the fault period. Only their start has to be within it, so
+    // they pass `NO_DURATION` to `start_us`.
     let latest_us = draft.chaos_us * 3 / 4;
     add_namespace_bursts(draft, latest_us);
     add_chunked_bursts(draft, latest_us);
@@ -152,6 +153,7 @@ pub(crate) fn generate_bursts(draft: &mut Draft<'_>) {
 
 fn add_namespace_bursts(draft: &mut Draft<'_>, latest_us: u64) {
     let count = draft.count(&PEERS.namespace_bursts, "namespace");
+    // Each burst uses a random link, which `busy_link` usually picks at a node with many neighbours.
     for mut dice in draft.occurrence_streams(&PEERS.namespace_bursts, count, "namespace") {
         let (from, to) = draft.busy_link(&mut dice);
         let relayed_per_mille = draft.roll(&PEERS.namespace_relayed_per_mille, &mut dice);

@@ -35,7 +35,8 @@ pub(crate) struct LostMail {
     until_us: u64,
 }
 
-/// The time between two mails, or `None` at a rate of zero. `Notation::ONE` is one million.
+/// The time between two mails, or `None` at a rate of zero. `Notation::ONE` is the stored form of a rate of
+/// 1, which is one million.
 fn interval_us(millionths_per_day: i64) -> Option<u64> {
     (DAY_US * Notation::ONE.unsigned_abs()).checked_div(millionths_per_day.unsigned_abs())
 }
@@ -61,6 +62,7 @@ impl LostMail {
             Some(_) => ((1..draft.scenario.nodes as u16).map(NodeId).collect(), Route::Ring),
             None => (draft.neighbours(hub), Route::Links),
         };
+        // `after_us` is the delay before the application takes a mail. With `None`, it takes none.
         let stop_taking = MailAct::Taking { after_us: None };
         draft.add_action(0, hub, Act::Mail(stop_taking));
         let mail_count = self.until_us.div_ceil(self.interval_us);
@@ -71,6 +73,7 @@ impl LostMail {
             let crash =
                 FaultKind::Crash { node: hub, death: Death::Process, down_us: AWAY_US, survivors: None };
             draft.fault(When::Time { us: at_us }, None, crash);
+            // The message is sent halfway through the hub's absence, so it becomes mail.
             let message = Burst { route, ..Burst::one(hub, Class::Application) };
             draft.add_action(at_us + AWAY_US / 2, *origin, Act::Send(message));
         }
@@ -87,6 +90,7 @@ pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     // The hub must fetch the mail between its return and its next crash, with a margin of one absence.
     let max_drain_ms = (interval_us - 2 * AWAY_US) / 1_000;
     let (shortest_lifetime_ms, _) = scenario.draw(&MAIL.lifetime_ms).bounds();
+    // A drain is one pass in which a node fetches the mail in its relay inbox.
     let (_, longest_drain_ms) = scenario.draw(&MAIL.drain_every_ms).bounds();
     let reason = if shortest_lifetime_ms == 0 {
         "needs carriers that hold mail: set mail.lifetime_ms, which is 604800000 in production".to_owned()

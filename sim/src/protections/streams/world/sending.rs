@@ -129,6 +129,7 @@ impl StreamsWorld<'_> {
             }),
         };
         sending.insert(Direction { from: node, to: peer }, lanes);
+        // `volatile` is the state that the node loses when it crashes.
         self.volatile(node).connection_changes.push(ConnectionChange {
             peer,
             generation,
@@ -153,6 +154,7 @@ impl StreamsWorld<'_> {
     pub(super) fn retire_connection(&mut self, node: NodeId, peer: NodeId) {
         match self.connection(node, peer) {
             Some(connection) => self.close(node, connection),
+            // There is nothing to close, so only record that the two members are not connected.
             None => self.members_disconnected(node, peer),
         }
     }
@@ -229,9 +231,10 @@ impl StreamsWorld<'_> {
         self.send_ready_frames(direction);
     }
 
-    /// Queues all frames before sending any, so that their lanes compete.
+    /// Sends a hostile peer's batch. All frames are queued before any is sent, so that their lanes compete.
     pub(super) fn push_batch(&mut self, direction: Direction, batch: Vec<QueuedFrame>) {
         if !self.streams().sending.contains_key(&direction) {
+            // There is no connection. `ReplayMissed` records any attack that could not be sent.
             return self.record(&Event::ReplayMissed { node: direction.from });
         }
         for frame in batch {
@@ -256,7 +259,8 @@ impl StreamsWorld<'_> {
             .extend(std::iter::repeat_n(MessageCopy { message, copy: name.copy }, frame_count));
     }
 
-    /// Handles a message without a route. Mail goes to a carrier, unless it is chunked or out of hops.
+    /// Handles a message without a route. If it can become mail, it goes to a carrier, unless it is chunked
+    /// or has used up its hops. Otherwise it is recorded as not sent.
     fn handle_unroutable(&mut self, node: NodeId, queued: &QueuedFrame, cause: LossCause) {
         let QueuedFrame { message, tag: FrameTag { name, chunk_index, .. }, .. } = *queued;
         let may_be_held = chunk_index.is_none() && cause != LossCause::HOP_BUDGET;
@@ -265,7 +269,7 @@ impl StreamsWorld<'_> {
             _ => return self.record_not_sent(message, name.copy, node, cause),
         };
         if node == name.origin {
-            // The message leaves its origin here instead of in `send_frame`.
+            // Record that the message has left its origin, as `send_frame` does for other messages.
             self.mark_exposed(mail);
         }
         if !self.give_to_holder(node, queued) {
@@ -297,6 +301,7 @@ impl StreamsWorld<'_> {
             sending.waiting[next.transfer.class.index()].pop_front();
             let QueuedFrame { message, bytes, tag } = next.frame;
             let generation = sending.generation;
+            // This replaces the delegations that the receiver already knows with references.
             let bytes = self.encode_frame(direction, message, bytes);
             let tag =
                 FrameTag { transfer: Some(next.transfer), sent_at: now, ends_transfer: next.is_last, ..tag };
@@ -354,7 +359,8 @@ impl StreamsWorld<'_> {
     /// Finds the first hop of an adversary's frame from `node` to `to`.
     ///
     /// An adversary has only its node's connections. Without a direct one, it can reach only the
-    /// transaction's `destination`, through the ring. The victim then charges the last relay's connection.
+    /// transaction's `destination`, through the ring. The victim then charges the stream to the slot of the
+    /// last relay's connection.
     fn first_hop(&mut self, node: NodeId, to: NodeId, destination: NodeId) -> Option<FirstHop> {
         if let Some(connection) = self.connection(node, to) {
             return Some(FirstHop { connection, ring_hops: 0 });

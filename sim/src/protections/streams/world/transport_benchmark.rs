@@ -55,12 +55,14 @@ impl Protection for TransportAlone {
         let plan = Arc::clone(&world.streams().plan);
         let action = &plan.actions[index as usize];
         let Act::Send(burst) = &action.act else { return };
+        // Schedule the next message of the burst, unless this is its last.
         world.schedule_repetition(index, ordinal, burst.count, burst.every_us);
         let from = action.node;
         let Burst { to, class, .. } = *burst;
         let Some(connection) = world.connection(from, to) else { return };
         let name = FrameName { origin: from, destination: to, class, sequence: ordinal.into(), copy: 0 };
         let length = usize::try_from(burst.bytes).map_or(ZEROS.len(), |bytes| bytes.min(ZEROS.len()));
+        // The tag is the simulator's metadata for the frame. An unscheduled frame bypasses the lanes.
         let tag = FrameTag::new(name, world.now());
         world.send(tag.into_unscheduled_frame(
             &connection,
@@ -70,5 +72,6 @@ impl Protection for TransportAlone {
         ));
     }
 
+    /// Discards a delivered frame.
     fn received(&self, _: &mut World, _: Frame, _: bool) {}
 }

@@ -29,7 +29,8 @@ const HEADINGS: [&str; 7] = ["in flight", "metric", "simulated", "measured", "mi
 const LEGEND: &str = "Simulated and measured values are medians over the runs; min and max are the spread of the real runs. \
                       Error is simulated / measured - 1. -: a run had too few samples; increase --seconds.";
 
-/// Measures, simulates, and prints the comparison.
+/// Measures, simulates, and prints the comparison. The returned list of failures is always empty, because the
+/// comparison has no verdict.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     warn_of_debug_build();
     // Without `--profile`, measure this machine to get one.
@@ -76,7 +77,9 @@ fn compare(
 ) -> Result<Vec<Row>> {
     let runs = 2 * u64::from(arguments.repeats) * arguments.in_flight.len() as u64;
     let progress = Progress::new(Some(runs), "runs");
+    // The progress display asks for the number of failed runs, and a benchmark has none.
     let no_failures = || 0;
+    // A closed loop keeps `in_flight` admissions running, and starts another whenever one ends.
     let new_load = |transactions: &Arc<_>, in_flight| ClosedLoop {
         transactions: Arc::clone(transactions),
         in_flight,
@@ -191,8 +194,8 @@ struct Spread {
 }
 
 impl Spread {
-    /// `None` if any run lacks the metric: those are the slowest runs, so omitting them would bias the
-    /// result.
+    /// Returns `None` if any run lacks the metric. Such a run had too few samples, so it is among the
+    /// slowest, and omitting it would bias the result.
     fn from_runs(runs: impl Iterator<Item = Option<u64>>) -> Option<Self> {
         let values: Vec<u64> = runs.collect::<Option<_>>()?;
         Some(Self {

@@ -60,8 +60,9 @@ impl PeerModel {
         self.accepted.last().copied().unwrap_or(self.restored_floor)
     }
 
-    /// The highest sequence at the second-last rotation. Only two filters are kept, so the floor must exclude
-    /// the sequences of all earlier ones.
+    /// The sequence at or below which everything is refused. The engine keeps only two filters, so the floor
+    /// must cover the sequences of all earlier ones. It is therefore the highest sequence at the second-last
+    /// rotation, or the restored floor until there have been two.
     pub fn floor(&self) -> u64 {
         self.highest_at_rotations.iter().nth_back(1).copied().unwrap_or(self.restored_floor)
     }
@@ -69,6 +70,8 @@ impl PeerModel {
     /// The ruling on a sequence. `advertised` is the kind of counter that the peer declares on its
     /// connection, or `None` if the guard does not check it. The first rule that applies wins.
     pub fn expected_ruling(&self, sequence: u64, advertised: Option<Shown>, now_ns: u64) -> Ruling {
+        // A peer is proven once it has declared a durable counter. Declaring another kind is then a
+        // downgrade.
         let is_proven = self.status.regime != Regime::Unproven;
         match advertised {
             _ if self.status.is_unsupported => Ruling::Refuse("unsupported"),
@@ -121,6 +124,7 @@ impl PeerModel {
     pub fn undo_insert(&mut self, sequence: u64) {
         self.acceptance_order.pop();
         self.accepted.remove(self.index_of(sequence));
+        // If the filter is full without this sequence, its insertion had caused a rotation.
         if self.is_filter_full() {
             self.highest_at_rotations.pop();
         }

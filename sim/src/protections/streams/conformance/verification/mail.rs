@@ -51,6 +51,7 @@ impl Oracle {
         };
         auditor.compare("the verdict on a mail", actual, expected);
         if let (Ok(facts), Ok(verified)) = (prediction, verdict) {
+            // Both accept the mail, so compare what the engine passes to admission with the prediction.
             facts.check(verified, auditor);
         }
     }
@@ -62,10 +63,12 @@ impl Oracle {
         let transaction = &payload.transaction;
         // Each pair is a requirement, and the defect if it is not met.
         let mut defects = unmet_requirements([
+            // Only application messages, whose kind is `CUSTOM`, can be mail.
             (transaction.kind() == CUSTOM, "not-mail"),
             (transaction.destination == self.account, "not-destination"),
         ]);
-        // The engine has separate error ids for the holder's signature and delegation.
+        // A seal is a signature with its delegation, and a `Claim` is the content that it signs. The engine
+        // has separate error ids for the holder's signature and delegation.
         for defect in self.seal_defects(&mail.holder, &Claim::of_holder(&mail), mail.held_at_ms) {
             defects.push(if defect == "bad-signature" { "holder-signature" } else { "holder-delegation" });
         }

@@ -55,7 +55,8 @@ impl HostilePeer {
         if self.dice.per_mille(500) {
             self.flip_a_bit(&mut second.transaction.id);
         } else {
-            // The delegation determines the origin. This one is valid at all times.
+            // The origin is the account of the delegation in the transaction's seal. This delegation is valid
+            // from time 0 for ever.
             let other_account = self.new_key();
             second.transaction.seal.delegation = self.delegation(&other_account, 0, u64::MAX);
         }
@@ -75,8 +76,8 @@ impl HostilePeer {
 
     /// Signs a message, which may get one defect, and queues its chunks in validly signed envelopes.
     fn queue_chunks(&mut self, mut message: WirePayload) {
-        // The envelope keeps the original header. A field is altered before signing, and a signature after
-        // it.
+        // The envelope keeps the original header. A defect in a header field is applied before the message is
+        // signed, so that the signatures stay valid. A defect in a signature is applied afterwards.
         let mut envelope = message.clone();
         let transaction = &mut message.transaction;
         let defect = self.dice.weighted(MESSAGE_DEFECTS);

@@ -1,4 +1,4 @@
-//! A simulated node's account and the delegatee that signs for it.
+//! A simulated node's account and its *delegatee*, the key that signs on the account's behalf.
 
 use crate::accounts::key_pair;
 use crate::protections::streams::world::prelude::*;
@@ -13,7 +13,7 @@ pub const SET_UP_BEFORE_MS: u64 = 60_000;
 /// The number of a node's account key, among the keys derived for it from the seed.
 const ACCOUNT_KEY: u64 = 0;
 
-/// Each rotation uses the next number after this one.
+/// The number of a node's first delegatee key. Each rotation uses the next number.
 const FIRST_DELEGATEE_KEY: u64 = 1;
 
 /// A node's account and its current delegatee.
