@@ -46,7 +46,7 @@ pub(super) async fn run<S: State>(mut writer: Writer<S>) {
 impl<S: State> Writer<S> {
     /// Writes one batch, and then releases or undoes it.
     async fn write(&mut self, closed: ClosedBatch) {
-        // Only injected bugs buffer a batch.
+        // Only injected bugs mark a batch as buffered, which delays its write.
         if closed.is_buffered {
             self.shared.host.sleep(WRITE_BEHIND_DELAY).await;
         }
@@ -102,6 +102,7 @@ impl<S: State> Writer<S> {
     /// Rolls back the failed batch and the one gathering behind it, and fails the callers of both.
     fn undo(&self, error: BatchError) {
         let Ok(mut core) = self.shared.lock() else { return };
+        // This injected bug fails to roll back the gathering batch.
         let keep_gathering = self.shared.bugs.has(Bug::PartialUndo);
         let may_be_on_disk = error.landed;
         let Rollback { batches, transition_count: undone, state_digest } =

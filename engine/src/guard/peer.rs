@@ -2,6 +2,7 @@
 //!
 //! A peer's *regime* is the kind of counter that it is known to have: `Unproven` (it may reset), `Durable`,
 //! or `Migrates` (changing to a durable one). A message's `shown` is the kind that its connection declares.
+//! It is `None` if peers are not asked for their kind of counter.
 //!
 //! A quarantine ends strictly after every message previously accepted from the peer is stale, measured on
 //! this node's monotonic clock. A peer with an unsupported record stays blocked. Only an accepted message
@@ -26,12 +27,13 @@ use std::sync::Arc;
 pub(super) struct Peer {
     /// The key of the peer's record. Empty while the peer is known only from a damaged record.
     pub(super) storage_key: Arc<str>,
-    /// Records under other spellings of the DID. They are removed when the canonical record is written.
+    /// Records under other spellings of the peer's name. They are removed when the canonical record is
+    /// written.
     pub(super) aliases: Vec<RecordName>,
     pub(super) window: Window,
     pub(super) regime: Regime,
     quarantined_since: Option<MonotonicNs>,
-    /// Whether another release wrote one of its records, so that all its messages are refused.
+    /// Whether one of its records has an unknown version, so that all its messages are refused.
     pub(super) is_unsupported: bool,
     pub(super) is_dormant: bool,
     /// When a message was last accepted. Initially, when the peer was first seen or restored.
@@ -185,7 +187,7 @@ impl Peer {
         if let Some(left_ms) = self.quarantine_left_ms(arriving.now, config) {
             return Err(Refusal::Quarantined { left_ms });
         }
-        // Only injected bugs skip the regime checks below.
+        // Without an injected bug, this is always false.
         let skips_regime_check = match self.regime {
             Regime::Unproven => self.window.highest() == Sequence(0) && config.bugs.has(Bug::NewPeerProven),
             Regime::Durable => false,
@@ -193,6 +195,7 @@ impl Peer {
         };
         match (self.regime, arriving.message.shown) {
             (Regime::Unproven, Some(Shown::Durable)) if !skips_regime_check => Ok(Admission::Migrate),
+            // A downgrade: the peer had declared a durable counter, and now declares one that may reset.
             (Regime::Durable | Regime::Migrates, Some(Shown::Unproven)) if !skips_regime_check => {
                 Err(Refusal::Unproven)
             }

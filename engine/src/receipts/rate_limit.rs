@@ -1,4 +1,5 @@
-//! The rate limit that all introductions share, regardless of their claimed sender.
+//! The rate limit that all introductions share, regardless of their claimed sender. An *introduction* is a
+//! message from a peer that cannot prove its identity yet.
 //!
 //! In any interval, at most `burst + rate * interval` introductions pass. A refusal uses no tokens. One
 //! attacker can use the whole limit: it cannot be per sender, because introductions are not authenticated.
@@ -51,11 +52,12 @@ mod tests {
     fn after_the_burst_one_passes_at_a_time() {
         let mut limit = LIMIT;
         let at = |ns| MonotonicNs(1_000_000_000 + ns);
+        // Of four introductions at one instant, the burst of three passes.
         assert_eq!([0, 0, 0, 0].map(|ns| limit.passes(at(ns))), [true, true, true, false]);
         assert!(!limit.passes(at(REFILL_INTERVAL_NS - 1)));
         assert!(limit.passes(at(REFILL_INTERVAL_NS)));
         assert!(!limit.passes(at(REFILL_INTERVAL_NS)));
-        // A long pause refills no more than the burst.
+        // A long pause, here until second 9, refills no more than the burst.
         assert_eq!([9, 9, 9, 9].map(|s| limit.passes(at(s * 1_000_000_000))), [true, true, true, false]);
     }
 

@@ -2,6 +2,9 @@
 //!
 //! A submission calls `forget_expired`, `check` and `insert` under one lock, runs its handler, and then calls
 //! `end_handler`. An id stays reserved until its message expires, unless it is released after a rejection.
+//!
+//! A message may come with its signer's numbered *certificate*. It is refused if a newer certificate of that
+//! signer has been recorded.
 
 use super::certificates::Certificates;
 use super::{Certificate, Counters, Message, MessageId, NotReserved, RegistryConfig};
@@ -80,9 +83,11 @@ impl Reservations {
         now: WallMs,
     ) -> Result<(), NotReserved> {
         let bugs = self.config.bugs;
+        // Check the lifetime again, because the message may have expired while it was being authenticated.
         if !bugs.has(Bug::LifetimeCheckedOnce) {
             self.config.check_lifetime(message, now)?;
         }
+        // These two injected bugs run a check too early. The correct order is that of the last three lines.
         if bugs.has(Bug::FullBeforeDuplicate) {
             self.check_capacity()?;
         }
@@ -95,6 +100,7 @@ impl Reservations {
     }
 
     fn check_not_reserved(&self, id: MessageId) -> Result<(), NotReserved> {
+        // Without an injected bug, every id in the table is refused.
         match self.ids.get(&id) {
             Some(HandlerState::Running) if self.config.bugs.has(Bug::ReservedAfterHandler) => Ok(()),
             Some(_) if !self.config.bugs.has(Bug::NoRegistry) => Err(NotReserved::AlreadyReceived { id }),
@@ -164,7 +170,9 @@ mod tests {
     fn an_id_is_reserved_once_while_its_message_is_valid_and_up_to_the_limit() {
         let lifetime_s = 60;
         for entries in [1, 2, 64, 1_000] {
-            // `check` generates ids and times, and verifies a set that refuses new ids when it is full.
+            // `groundhog_filter::check` generates items with ids and times, and checks the verdicts against a
+            // promise. This one describes a set that refuses expired items, and new ids when it is full. The
+            // outer closure creates an empty set, and the inner one returns whether it accepts an item.
             let granularity_ms = 1_000;
             let promise = Promise::capacity(entries, Refuses).lifetime(lifetime_s * 1_000, granularity_ms);
             check(promise.refuses_expired(), || {

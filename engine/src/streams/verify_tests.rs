@@ -1,7 +1,9 @@
 //! Tests of verification: signatures, validity times, networks and cost.
 //!
 //! `signer(account, key)` derives an account and its delegated key from two seeds. The *origin* signs a
-//! transaction, and the *hop* signs the payload that carries it.
+//! transaction, and the *hop* signs the payload that carries it. Each of the two has a *proof*: a signature,
+//! and the delegation of the key that made it. `Proof::Transaction` is the origin's, and `Proof::Payload` is
+//! the hop's.
 
 use super::*;
 use crate::identity::delegation::Signer;
@@ -165,6 +167,7 @@ fn another_delegatee_keeps_the_stream() {
 fn a_known_delegation_saves_its_verification() {
     let mut verifier = Verifier::new(NETWORK, CRYPTO, Bugs::NONE);
     let payload = signed_payload(&draft(), &origin_signer(), &hop_signer(), NETWORK, CRYPTO);
+    // Each verification hashes the data and the encoded transaction, whether or not anything is cached.
     let hashed_bytes = count(payload.transaction.data().len() + payload.transaction.encoded().len());
     // The first time, two signatures and two delegations are verified. Then the delegations are cached.
     verifier.verify(payload.clone(), NOW).unwrap();
@@ -186,6 +189,7 @@ fn the_injected_key_bugs_have_their_described_effects() {
     let delegatee = KeyPair::from_seed(&[2; 32]).public().did();
     let by_delegatee = stream_with(Bugs::NONE.with(Bug::KeyedByDelegatee));
     assert_eq!(by_delegatee, StreamKey { origin: delegatee, ..plain_key });
+    // This bug puts the application message, like every other, into the stream of the control class.
     let shared = stream_with(Bugs::NONE.with(Bug::OneStreamForAllClasses));
     assert_eq!(shared, StreamKey { class: Class::Control, ..plain_key });
 }

@@ -32,6 +32,7 @@ impl Comparison<'_> {
     /// Names the invariants that only the second side violated.
     fn new_violations_sentence(&self) -> Option<String> {
         let differences = self.scenarios.iter().flat_map(ScenarioPair::differences);
+        // A metric that the first side lacks is null there. Each violated invariant has such a metric.
         let added = differences.filter(|pair| pair.before.is_null());
         let invariants: BTreeSet<String> = added.filter_map(|pair| pair.key().violated_invariant()).collect();
         let names = Vec::from_iter(invariants).join(", ");
@@ -59,6 +60,8 @@ impl Comparison<'_> {
             .iter()
             .flat_map(|pair| pair.highest_percentiles().map(move |latency| (pair.scenario, latency)));
         match latencies.max_by_key(|(_, latency)| ratio_in_millionths(latency)) {
+            // No percentile can be compared. That is still enough if every scenario is identical on both
+            // sides.
             None if self.has_enough_data() => "Not slower.".to_owned(),
             None => "Latency cannot be compared: both sides must run the same seeds, and enough of them."
                 .to_owned(),
@@ -137,8 +140,8 @@ impl ScenarioPair<'_> {
         let divergent_events = self.divergent_events.as_ref().map_or_else(String::new, |events| {
             format!(", among events {} to {}", count(events.start), count(events.end - 1))
         });
-        // `first_seed` is the first seed whose events differ. Only the lowest seeds record a fingerprint, so
-        // a later difference cannot be located.
+        // `first_seed` is the first seed whose events differ. Only the seeds up to `last_fingerprinted_seed`
+        // record a fingerprint, so a difference in a later seed cannot be located.
         let divergence = match (self.first_seed, self.last_fingerprinted_seed) {
             (Some(seed), _) if self.has_different_plans => {
                 format!("seed {seed} has a different plan: the scenario or the plan generator changed")

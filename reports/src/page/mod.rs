@@ -52,6 +52,7 @@ pub(crate) fn report_page(
 ) -> String {
     let scenarios = report.scenarios;
     let title = report_title(report);
+    // `report.run` holds the plan and outcome if the report is of a single run, and so of one scenario.
     let explanation = match report.run {
         Some((_, outcome)) => explain_run_verdict(outcome, &scenarios[0].totals),
         None => {
@@ -115,6 +116,7 @@ fn folded_scenarios(all: &[ScenarioFacts], taken_ids: &mut BTreeSet<String>, cha
     let mut sorted = Vec::from_iter(all);
     sorted.sort_by_key(|scenario| Reverse(scenario.exit()));
     let mut fold = |scenario: &ScenarioFacts| {
+        // The file names of this scenario's charts start with its name.
         charts.prefix.clone_from(&scenario.totals.scenario);
         let id = reserve_unique_name(taken_ids, file_stem(&scenario.totals.scenario).to_lowercase());
         scenarios::folded(&id, scenario, &scenario_chapters(scenario, None, charts))
@@ -269,7 +271,8 @@ fn violations_table(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
     }
 }
 
-/// Renders the HTML report of a sizing experiment. `repeat` is the command that reproduces it.
+/// Renders the HTML report of a sizing experiment, which compares simulated results with a formula. `repeat`
+/// is the command that reproduces it.
 pub fn sizing_page(sizing: &Sizing<'_>, repeat: &str) -> String {
     curves_page(sizing, repeat, &mut Charts::default())
 }

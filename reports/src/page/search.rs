@@ -36,6 +36,7 @@ pub(crate) fn search_page(report: &SearchReport, charts: &mut Charts) -> String 
             h2 { "Trials" }
             @for search in &report.searches {
                 @if report.by.is_some() { h3 { (report.name_of(search)) } }
+                // Without metrics, the loop below adds no table, but the trials must still be listed.
                 @if metrics.is_empty() { (trials_table(&report.varied_key, search, &[])) }
                 @for metrics in metrics.chunks(METRICS_PER_TABLE) {
                     (trials_table(&report.varied_key, search, metrics))

@@ -16,6 +16,7 @@ fn x_end(categories: usize) -> f64 {
 }
 
 /// A chart of values up to `max_value` over the categories `names`. It labels as many categories as fit.
+/// `x_until` is the end of the horizontal axis.
 fn category_chart(title: &str, names: Vec<String>, x_until: f64, max_value: u64, lines: Vec<Line>) -> Plot {
     let build_x_axis = move |max_ticks: usize| {
         let stride = names.len().div_ceil(max_ticks).max(1);
@@ -56,6 +57,7 @@ pub(crate) fn sizing(sizing: &Sizing<'_>) -> Plot {
     // Each distinct load is a category, in ascending order.
     let loads: BTreeSet<u64> = all_points().map(|(load, _, _)| *load).collect();
     let x_of = |load: u64| to_f64(loads.range(..load).count() as u64);
+    // The axis is always wide enough for two categories.
     let x_until = x_end(loads.len().max(2));
 
     let mut lines = Vec::new();
@@ -69,6 +71,7 @@ pub(crate) fn sizing(sizing: &Sizing<'_>) -> Plot {
         });
     }
     if let Some((name, limit)) = sizing.limit {
+        // The limit is a horizontal line in the colour of a failure.
         lines.push(Line::new(name, FAILED, vec![(X_START, to_f64(limit)), (x_until, to_f64(limit))]));
     }
     let title = sizing.plotted;

@@ -12,14 +12,16 @@ pub(crate) fn covers_metric(id: &str) -> bool {
     id == CHECKED || id == SKIPPED
 }
 
+/// The id and the case counts of each invariant that counts its cases.
 fn by_invariant(totals: &Totals) -> Vec<(&'static str, CaseCounts)> {
+    // A metric's `shape` holds its data. These two metrics each map an invariant's id to a count.
     let shape = |id| totals.figures.get(id).map(|total| &total.figure.shape);
     let (Some(Shape::Counts(checked)), Some(Shape::Counts(skipped))) = (shape(CHECKED), shape(SKIPPED))
     else {
         return Vec::new();
     };
-    let skipped = |id| skipped.get(id).copied().unwrap_or(0);
-    checked.iter().map(|(id, checked)| (*id, CaseCounts::new(*checked, skipped(id)))).collect()
+    let skipped_by = |id| skipped.get(id).copied().unwrap_or(0);
+    checked.iter().map(|(id, cases)| (*id, CaseCounts::new(*cases, skipped_by(id)))).collect()
 }
 
 /// A table with a row for each invariant that counts its cases.

@@ -68,7 +68,7 @@ fn truncation_notes(history: &History) -> String {
     history.truncated_lines.iter().map(note).collect()
 }
 
-/// The names of all failures in the history.
+/// The names of all failures in the history. A run's `findings` are its failures other than unfinished work.
 fn failure_names(runs: &[NightlyRun]) -> BTreeSet<&str> {
     runs.iter().flat_map(NightlyRun::findings).map(|failure| failure.what.as_str()).collect()
 }
@@ -87,6 +87,7 @@ fn describe_failures(runs: &[NightlyRun], name: &str) -> Result<String> {
     if !descriptions.is_empty() {
         return Ok(descriptions.join("\n"));
     }
+    // Nothing failed under this name. That is an answer for a known invariant, and an error otherwise.
     if crate::support::target::parse_invariant(name).is_err() {
         return Err(format!("the history has no scenario or failure named `{name}`").into());
     }
@@ -121,6 +122,7 @@ fn overview(runs: &[NightlyRun], last_run: &NightlyRun) -> String {
             &format!("{run_count} timed out or stopped early, last on {}", latest.day()),
         );
     }
+    // `period.last` is the latest run with the failure, and `period.since` is its first bad run.
     let row = |name: &str| {
         let period = FailurePeriod::find(runs, name)?;
         Some(vec![name.to_owned(), period.last.day().to_owned(), period.since.commit_words().to_owned()])

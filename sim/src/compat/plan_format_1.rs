@@ -83,7 +83,7 @@ fn untag_trigger(trigger: &mut Value) {
 }
 
 /// Limits an `error` or `no-space` fault to the operations that it affected in format 1. Both affect more in
-/// format 2, which would change the operations that `skip` and `count` select.
+/// format 2, which would change the operations that the fault's `skip` and `count` fields select.
 fn restrict_disk_operations(fault: &mut Object) {
     let affected_in_format_1: &[&str] = match fault.get("fault").and_then(Value::as_str) {
         Some("error") => &["create", "open", "write", "read", "rename", "remove", "list"],
@@ -91,6 +91,7 @@ fn restrict_disk_operations(fault: &mut Object) {
         _ => return,
     };
     let Some(Value::Array(operations)) = fault.get_mut("operations") else { return };
+    // An empty list means all operations, so list those that it meant in format 1.
     if operations.is_empty() {
         operations.extend(affected_in_format_1.iter().copied().map(Value::from));
     }

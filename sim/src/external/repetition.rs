@@ -42,6 +42,7 @@ impl Repetitions {
             Event::FrameSent { message: Some(message), copy: 1.., .. } => _ = self.retried.insert(message),
             _ => {}
         }
+        // `Acted` is the event of a node that accepts a message.
         let NodeEvent::Acted { message, node, copy, .. } = event.seen::<NodeEvent>()? else { return None };
         let sender = *self.senders.get(&message)?;
         let accepted_counts = self.accepted_counts.entry(node).or_default();
@@ -51,10 +52,12 @@ impl Repetitions {
             from_sender: accepted_counts[&sender],
             from_anyone: accepted_counts.values().sum(),
         };
+        // Return here if this is the node's first acceptance of the message.
         let first = self.latest.insert((node, message), second)?;
         let packet = match copy {
             REPLAYED if self.retried.contains(&message) => "a replay of the message or of its retry",
             REPLAYED => "a replay",
+            // The sender sends each numbered copy once, so only the network can have repeated this one.
             _ if copy == first.copy => "a duplicate from the network",
             0 => "the original, which another copy had overtaken",
             _ => "a retry by the sender",

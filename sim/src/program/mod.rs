@@ -190,10 +190,12 @@ pub fn default_invariants() -> Vec<Box<dyn Invariant>> {
 fn invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn Invariant>> {
     let mut all = program.invariants();
     let abilities = program.abilities();
+    // If packets can be forged, accepting a forgery is the most severe violation.
     if abilities.forge.is_some() {
         all.insert(0, judged(Authentic));
     }
     if let Some(accepted) = all.iter_mut().find(|invariant| invariant.about().id == Accepted::ID) {
+        // A guarantee or an ability makes exceptions to `Accepted`, which this replacement knows.
         if guarantee != Guarantee::default() || abilities.declares_anything() {
             *accepted = judged(AcceptedAsGuaranteed::default());
         }
@@ -222,24 +224,31 @@ pub fn protected<P: Program>(program: P) -> Protected {
         generator::clocks::Clocks::SECTION,
         workload::Stores::SECTION,
     ];
+    // A copy of a section without the keys of `WITHOUT_EFFECT`.
     let with_effect = |section: &Section| {
         let keys = section.keys.iter().filter(|key| !WITHOUT_EFFECT.contains(&key.path));
         Section { keys: keys.copied().collect::<Vec<_>>().leak(), ..*section }
     };
+    // Add `period_ms`, `target` and `arrivals` to the sections of faults and bursts.
     let sections = with_series_keys(&sections);
     let mut sections = [&sections, P::SECTIONS, P::OPTIONAL_SECTIONS].concat();
+    // Add the common `[traffic]` section, unless the program has its own of that name.
     if sections.iter().all(|section| section.name != traffic::SECTION.name) {
         sections.push(traffic::SECTION);
     }
+    // The world itself checks `READY` and `RESOURCES`, so they are only listed here.
     let invariants: Vec<About> = invariants(&program, Guarantee::default())
         .iter()
         .map(|invariant| *invariant.about())
         .chain(if P::RELEASES_RESOURCES { &[RESOURCES, READY][..] } else { &[READY] }.iter().copied())
         .collect();
+    // `[guarantee]` has only the keys that the program's invariants read, and so may be empty.
     let guarantee_keys = guarantee::section_for(&invariants, &sections);
     if !guarantee_keys.keys.is_empty() {
         sections.push(guarantee_keys);
     }
+    // The common `[attacks]` section tests a guarantee or an ability. The program's own section of that name
+    // takes its place.
     let has_attacks = (!guarantee_keys.keys.is_empty() || program.abilities().declares_anything())
         && sections.iter().all(|section| section.name != Attacks::SECTION.name);
     if has_attacks {
@@ -248,6 +257,8 @@ pub fn protected<P: Program>(program: P) -> Protected {
     let counts_topics = has_attacks && invariants.iter().any(|about| about.id == ActedOnce::ID);
     let vocabulary = Vocabulary {
         sections: merge_sections(sections.iter().map(with_effect)),
+        // For the shrinker: the JSON fields that hold a node, those that hold a point in time, and those that
+        // it reduces towards 1 instead of 0.
         nodes: &["to", "from", "target", "server"],
         instants: &["taken_us"],
         usual: &[("count", 1)],
@@ -263,14 +274,14 @@ pub fn protected<P: Program>(program: P) -> Protected {
         .into()
 }
 
-/// Maps a DID to its node.
+/// Returns a function that maps an account's identifier (its DID) to its node.
 fn account_of(plan: &Plan) -> AccountOf {
     let accounts = (0..plan.nodes.len()).map(|node| NodeId(node as u16));
     let accounts: BTreeMap<_, _> = accounts.map(|node| (account(plan.seed, node), node)).collect();
     Box::new(move |did| accounts.get(did).copied())
 }
 
-/// The id of the invariant that must detect an injected bug.
+/// The id of the invariant that must detect an injected bug. A program names no second one.
 fn detected_by<P: Program>(bug: Bug) -> Detectors {
     let known = P::BUGS.iter().find(|(known, _)| *known == bug);
     (known.expect("the bug is in Program::BUGS").1, None)
@@ -282,7 +293,7 @@ fn keys<P: Program>() -> impl Iterator<Item = (&'static str, &'static Key)> {
     keys.map(|key| (key.path.rsplit('.').next().unwrap_or_default(), *key))
 }
 
-/// Builds a configuration from the `value` of each key.
+/// Builds a configuration from the `value` of each key. It omits the optional keys that have their defaults.
 fn config<P: Program>(value: impl Fn(&Key) -> i64) -> Entry {
     let written = keys::<P>().filter(|(_, key)| !is_optional::<P>(key) || value(key) != key.default);
     Entry::of(&written.map(|(name, key)| (name, value(key))).collect::<ByName<_>>())
@@ -351,9 +362,11 @@ impl<P: Program> Protection for ProgramProtection<P> {
         ensure(has_server || call_latency_us == 0, "call_latency_us", "the plan has no server")?;
         for fault in &plan.faults {
             if let FaultKind::Own(own) = &fault.kind {
+                // A program has no kinds of fault of its own, so the list of valid kinds is empty.
                 check_fault_kind(fault.id, own, &[])?;
             }
         }
+        // Each of the program's keys must be present and in its range, unless it is optional and omitted.
         let config = plan.config.fields();
         for (name, key @ Key { range, .. }) in keys::<P>() {
             if is_optional::<P>(key) && !config.contains_key(name) {
@@ -386,6 +399,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
         let program = Arc::clone(&self.program);
         let alter = Box::new(move |packet: &Bytes| program.altered(packet));
         Ok(Setup {
+            // The state that outlives the crashes of nodes.
             kept: Box::new(Transport::new(
                 plan,
                 workload::parse_actions(plan)?,
@@ -394,6 +408,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
                 self.counts_topics,
             )),
             store_root: DiskPath::new(DATA_DIRECTORY),
+            // Crash sweeps treat every event as a result that the node must still honour after a crash.
             gives_out: EventMask::ALL,
             readers: Readers {
                 monitor: Box::new(ProgramMonitor::new(

@@ -3,7 +3,7 @@
 //! A [`Topic`] is one kind of attack or fault, such as a replay after a crash. Planning it is not enough:
 //! most topics count only when a node decides a packet that exercises them. To tell what a replay exercises,
 //! the node's [`NodeHistory`] is compared with the one saved when it accepted the original. A topic is *ruled
-//! out* if this run cannot test it.
+//! out* if this run cannot test it. A node *decides* a packet when it accepts or refuses it.
 
 use super::CHALLENGE;
 use super::guarantee::Guarantee;
@@ -64,9 +64,11 @@ impl TestedTopics {
     pub fn new(plan: &Plan) -> Self {
         let server = plan.protection.server(plan);
         let mut tested = Tested::new(plan.protection.is_external(), server.is_some());
+        // The timeouts of calls to a server run in real time, so the simulation cannot trigger them.
         if server.is_some() {
             tested.rule_out(Topic::ClientTimeouts);
         }
+        // With a horizon, the program may forget old messages. An external one may use real timers for that.
         if plan.protection.is_external() && Guarantee::of(plan).horizon_ms > 0 {
             tested.rule_out(Topic::RealTimers);
         }
@@ -91,6 +93,7 @@ impl TestedTopics {
         }
         // If a node refuses a new packet after a forgery, the forgery may be the cause. The run can still
         // pass because the refusal is excused, but then it does not show that forgeries are harmless.
+        // A challenge is reported as a refusal, but does not count as one here.
         if let Some(NodeEvent::Refused { message, node, in_order: true, why, .. }) = event.seen::<NodeEvent>()
             && why != CHALLENGE
             && self.nodes[node.index()].has_decided_forgery
@@ -153,10 +156,12 @@ impl TestedTopics {
     fn count_genuine(&mut self, node: NodeId, packet: &Packet) {
         let message = packet.sent.message;
         let first_sender = *self.first_senders.entry(node).or_insert(packet.sent.sender);
+        // Copy 0 is the original.
         self.nodes[node.index()].new_packets += u64::from(packet.copy == 0);
         self.count_if(Topic::SeveralSenders, packet.sent.sender != first_sender);
         self.count_if(Topic::Reordering, !packet.in_order && !message.is_repeat);
         self.count_if(Topic::Retries, message.is_repeat && self.accepted.contains_key(&(node, message.id)));
+        // `skip_to` is set if the sender's numbering jumps ahead at this message.
         self.count_if(Topic::NumberGaps, message.skip_to.is_some());
     }
 
@@ -182,6 +187,7 @@ impl TestedTopics {
     /// Counts the disk faults of all boots, and adds the counts to the outcome.
     pub fn finish(mut self, view: &dyn View, outcome: &mut Outcome) {
         for node in (0..).map(NodeId).take(self.nodes.len()) {
+            // `Life(0)` selects all effects since the node's first boot.
             for effect in view.damage_read(node, Life(0)) {
                 self.count_if(Topic::Corruption, effect.cause == EffectCause::FlippedBit);
             }

@@ -8,7 +8,8 @@
 //! Each point also has a digest of the node's *externally visible* events so far, such as passing a message
 //! to the application. Two crashes that leave the same image can still differ in what the node must honour.
 //!
-//! Probing changes no event, and a plan can reproduce every listed point and state.
+//! *Quiescence* is the time at which all faults end. Probing changes no event, and a plan can reproduce every
+//! listed point and state.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::probe::*;
@@ -62,8 +63,9 @@ pub struct Probed {
     pub points: Vec<Point>,
     /// The crashes whose survivors the plan lists, in order of occurrence.
     pub deaths: Vec<ObservedCrash>,
-    /// Whether quiescence came before the engines were open, with [`ProbedIncarnation::opening`] set. The
-    /// rest of the startup then has no crash points, because no fault may follow quiescence.
+    /// Whether quiescence came before the engines were open. It is set only if
+    /// [`ProbedIncarnation::opening`] is. The rest of the startup then has no crash points, because no fault
+    /// may follow quiescence.
     pub late: bool,
 }
 
@@ -100,7 +102,7 @@ pub struct CrashImages {
 pub struct ObservedCrash {
     /// The crash's id.
     pub fault: FaultId,
-    /// The number of changes that it decided.
+    /// The number of unflushed changes that the crash either kept or lost.
     pub of: u32,
     /// The disk state that it left.
     pub state: State,
@@ -205,6 +207,7 @@ impl World {
         if phase == Phase::After && call.request.changes_the_disk() {
             prober.cached_states = None;
         }
+        // The index in the plan of the crash that strikes this operation, if there is one.
         let planned_crash = call.planned_crash.map(|(index, _)| index);
         if self.is_probed(node, life) {
             self.record_point(When::Operation { node, life, operation, phase }, planned_crash.as_slice());
@@ -229,6 +232,7 @@ impl World {
         let Some(prober) = &mut self.prober else { return };
         let Some(fault) = survival.fault else { return };
         let Some(decided_changes) = survival.decided_count() else { return };
+        // Selects the files that the next boot deletes without reading them.
         let unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
         let decided_changes = u32::try_from(decided_changes).unwrap_or(u32::MAX);
         let state = self.disks[survival.node.index()].state(unread);

@@ -2,7 +2,8 @@
 //! task when its node crashes.
 //!
 //! Simulated time may advance only when no task can run, and the executor does not report that. Each task
-//! therefore has its own waker, which keeps a count of the runnable tasks in [`ReadyTasks`].
+//! therefore has its own waker, which keeps a count of the runnable tasks in [`ReadyTasks`]. The *driver* is
+//! the loop that advances simulated time, and it waits until that count is zero.
 //!
 //! An incarnation (`Life`) is the time from one boot of a node to its next crash.
 
@@ -69,7 +70,7 @@ impl ReadyTasks {
         self.ready_count.load(Ordering::Relaxed) != 0
     }
 
-    /// The reason to end the run, if a poll limit was exceeded.
+    /// The reason to stop the run early (a [`Cut`]), if a poll limit was exceeded.
     pub fn exceeded_limit(&self) -> Option<Cut> {
         let last = Some(self.exhausted_by.get()?.clone());
         Some(if self.polls.load(Ordering::Relaxed) > self.poll_budget {
@@ -175,9 +176,11 @@ impl Wake for TaskWaker {
 pub struct NodeTask {
     /// `None` once it has finished.
     future: Option<BoxFuture<'static, ()>>,
+    /// The handle through which it locks the world.
     shared: Shared,
     node: NodeId,
     life: Life,
+    /// Identifies the task in events and reports.
     task: Task,
     incarnation: Arc<IncarnationState>,
     task_waker: Arc<TaskWaker>,
@@ -231,9 +234,9 @@ impl NodeTask {
         if !self.task_waker.ready_tasks.count_poll(describe_poll) || self.incarnation.has_ended() {
             return Poll::Pending;
         }
-        let poll = self.incarnation.polls.fetch_add(1, Ordering::Relaxed);
-        if poll == self.incarnation.fault_poll.load(Ordering::Relaxed) {
-            self.shared.with(|world| world.begin_faults_at_poll(node, life, poll));
+        let poll_number = self.incarnation.polls.fetch_add(1, Ordering::Relaxed);
+        if poll_number == self.incarnation.fault_poll.load(Ordering::Relaxed) {
+            self.shared.with(|world| world.begin_faults_at_poll(node, life, poll_number));
             if self.incarnation.has_ended() {
                 return Poll::Pending;
             }

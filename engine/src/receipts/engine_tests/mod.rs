@@ -1,7 +1,7 @@
 //! Tests of devices connected by an in-memory wire, on tokio's paused clock.
 //!
 //! This file holds what the test modules share: a `World` of devices that records their events, and a wire
-//! whose policy decides the fate of each frame.
+//! whose policy decides the fate of each frame. A *device* is one node of the receipts protection.
 
 mod answers;
 #[cfg(feature = "bugs")]
@@ -34,6 +34,7 @@ const BOB: Did = Did([2; 20]);
 /// The one-way latency between devices.
 const LATENCY_MS: u64 = 30;
 const FIRST_ATTEMPT: u32 = 1;
+/// Adds no random delay to either of the two retries.
 const NO_JITTER: Jitter = Jitter([0; 2]);
 
 /// What the wire does with a frame.
@@ -64,7 +65,9 @@ struct World {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Callback {
+    /// A peer claims to have received this *opening*, the first message of an introduction.
     OpeningArrived(MessageId),
+    /// The device abandoned a message after it had sent the receipt, and asked for an audit record.
     GaveUp(GaveUp),
 }
 
@@ -87,7 +90,8 @@ impl Device for TestDevice {
             Wire::Fails => return std::future::ready(Err("the connection is closed".into())).boxed(),
             Wire::Stalls => return std::future::pending().boxed(),
         }
-        // A device that is being introduced cannot prove its identity yet.
+        // Only an ordinary message is bound to its sender's identity. Every other frame merely claims it,
+        // because a device that is being introduced cannot prove its identity yet.
         let is_ordinary = matches!(&frame, Frame::Message { message, .. } if message.kind == Kind::Ordinary);
         let from = if is_ordinary { Sender::Bound(self.did) } else { Sender::Claimed(self.did) };
         let host = self.host.clone();
@@ -114,7 +118,8 @@ impl Device for TestDevice {
     fn audit(&self, _: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
         let mut callbacks = self.callbacks.lock().unwrap();
         callbacks.push(Callback::GaveUp(reason));
-        // The audit log has room for one record, so that tests can provoke a lost one.
+        // The write succeeds only if this is the world's first callback, so that tests can provoke a lost
+        // audit record.
         let written = if callbacks.len() == 1 { Ok(()) } else { Err("the log is full".into()) };
         std::future::ready(written).boxed()
     }
@@ -232,6 +237,7 @@ fn every_event_has_a_timeline_word_and_every_bug_a_unique_id() {
     // `word` starts an event's line in a timeline, and the cast gives the number of its kind. It must stay
     // below 60, which the simulator uses for an event of its own.
     assert!(ReceiptKind::ALL.iter().all(|kind| !kind.word().is_empty() && (*kind as u8) < 60));
+    // This `ALL` lists the injected bugs of receipts.
     let mut ids: Vec<_> = ALL.iter().map(|bug| bug.id()).collect();
     ids.sort_unstable();
     ids.dedup();

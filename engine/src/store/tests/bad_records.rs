@@ -2,6 +2,9 @@
 //!
 //! Each test creates a store on real files, damages a record's file or its marker, and opens the store
 //! again. The marker is the empty file beside a record that reveals if the record is lost.
+//!
+//! Opening returns a `Scan`, which lists the restored and the bad records. A record's file name is derived
+//! from its key, and the file holds the key too. A record is *misfiled* if it is intact but the two differ.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;
@@ -26,6 +29,7 @@ async fn reopen_expecting_bad(disk: &RealDisk, damaged: &str) -> Scan {
     let refused = refused.expect_err("a bad record is not overwritten");
     assert_eq!(refused.source, StoreError::RecordUnavailable { record });
     assert!(!refused.landed, "no file was changed");
+    // The callers damage "b". These values are unchanged, so that a later open still finds `RECORDS`.
     store
         .write_batch(BatchNumber(10), &[put("a", b"one"), put("c", b"three")], &[])
         .await
@@ -126,6 +130,7 @@ async fn a_record_removed_with_its_marker_is_not_reported() {
 #[tokio::test]
 async fn an_upper_case_name_is_not_the_record() {
     let disk = RealDisk::with_records(RECORDS).await;
+    // Record names are in lower case. Whether the file is still found depends on the real file system.
     let upper = disk.real_path(&root()).join(record_name("b").to_string().to_uppercase());
     fs::rename(disk.record_file("b"), upper).expect("renamed");
     let is_case_sensitive = !disk.record_file("b").exists();

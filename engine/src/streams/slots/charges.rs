@@ -1,4 +1,5 @@
-//! Counts the streams of each introducer, and checks whether it may have another.
+//! Counts the streams of each introducer, and checks whether it may have another. A stream's *introducer* is
+//! the source through which it entered the table, and to which it is *charged*.
 //!
 //! Each update takes constant time. The counts depend only on the current set of streams, not on the order of
 //! updates.
@@ -11,7 +12,8 @@
 use super::limits::{CapacityLimit, SlotLimits};
 use crate::streams::record::Introducer;
 
-/// The counts that follow those of the slots: slots that do not exist, `Inbox`, `Own` and `Slotless`.
+/// The number of counts that follow those of the slots in `Charges::streams`: one for all slots that do not
+/// exist, and one each for `Inbox`, `Own` and `Slotless`.
 const OTHER_COUNTS: usize = 4;
 
 /// Stream counts by introducer. A restored stream's slot may no longer exist if the node now has fewer

@@ -36,6 +36,7 @@ impl Tables {
                 let counter_before = sender.counter;
                 // This fails if the sequences would overflow.
                 let Some(reserved) = sender.counter.reserve(count, self.tuning.lease_length) else {
+                    // The error rests on the stream's lease, so it too waits until the record is durable.
                     staging.depend_on(key);
                     self.increment_counter(|counters| &mut counters.sequence_exhausted, staging);
                     let error = ReserveError::SequenceExhausted { stream: *stream, count: count.get() };
@@ -60,6 +61,8 @@ impl Tables {
                         |counters| &mut counters.stream_capacity_exceeded.sender_table,
                         staging,
                     );
+                    // A failed batch could remove the streams that fill the table, so the refusal waits until
+                    // they are durable.
                     self.depend_on_stream_count(Table::Sender, staging);
                     let refusal =
                         Refusal::SenderTableFull { stream: *stream, capacity: self.config.capacity };
@@ -77,6 +80,7 @@ impl Tables {
         };
         let first = Sequence(reserved.first);
         let last = Sequence(reserved.last);
+        // The caller gets `result`. The other values describe the transition in events.
         let decision = Decision::Reserved { first, last, lease: Sequence(reserved.lease) };
         let record = Some(key.name);
         let staged = reserved.writes.then_some(staging.batch());

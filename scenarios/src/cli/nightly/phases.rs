@@ -37,8 +37,8 @@ const SELF_TEST_END: u32 = 870;
 const SEEDS_END: u32 = 970;
 const RUN_END: u32 = 1_000;
 
-/// Seeds in which each injected bug must be detected. The rarest shows in about one seed of 100, and each
-/// nightly run uses new seeds, so the 200 of `self-test` would often miss it by chance.
+/// The number of seeds within which each injected bug must be detected. The rarest shows in about one seed of
+/// 100, and each nightly run uses new seeds, so the 200 that `self-test` uses would often miss it by chance.
 const SELF_TEST_SEEDS: u64 = 2_000;
 
 /// The name of the self-test among the parts of a nightly report.
@@ -47,7 +47,7 @@ const SELF_TEST_PART: &str = "injected bugs detected";
 /// The name of the self-test in failures and in the backlog.
 const SELF_TEST: &str = "self-test";
 
-/// Runs one shard.
+/// Runs one *shard*: this machine's share of a nightly run.
 pub struct Worker<'a> {
     pub arguments: &'a Arguments,
     /// The scenarios and seeds of the whole nightly run.
@@ -66,9 +66,11 @@ impl Worker<'_> {
     /// Runs all phases.
     pub fn run(&self, corpus: Corpus, self_test_bugs: Vec<Bug>) {
         self.run_regression_cases(corpus);
+        // `pace` is this machine's measured speed, from which later phases estimate what fits in their time.
         let pace = self.run_first_seeds(self.deadline(FIRST_SEEDS_END));
         self.check_baselines(pace);
         self.run_self_test(self_test_bugs);
+        // This phase takes at most four fifths of the time until its deadline. The new seeds get the rest.
         self.run_requested_random_settings(self.deadline(RUN_END));
         self.run_new_seeds(self.deadline(SEEDS_END), pace);
         // Rerun the first failing seed of each cause, to write its report.
@@ -89,7 +91,8 @@ impl Worker<'_> {
         self.results.started + time * per_mille / 1_000
     }
 
-    /// Runs `work`, and sets `stop` at `deadline` or when the whole run must stop.
+    /// Runs `work`, and sets `stop` at `deadline` or when the whole run must stop. If the monitor has
+    /// to force the process to exit, it first writes the results so far.
     pub fn run_until<T>(&self, deadline: Instant, stop: &AtomicBool, work: impl FnOnce() -> T) -> T {
         self.monitor.run_until(deadline, stop, &|| self.results.finish_early(self.monitor), work)
     }
@@ -115,6 +118,7 @@ impl Worker<'_> {
         if self.results.has_part(slowdowns::PART) {
             return;
         }
+        // A target is a scenario or plan, and is identified by its index in this list.
         let targets = self.results.targets;
         let shard_targets = self.arguments.shard.select(&Vec::from_iter(0..targets.len()));
         // The index and seeds of each target that has a baseline, and a failure if a required one is missing.

@@ -2,7 +2,7 @@
 //!
 //! A [`Series`] is all occurrences of one kind of fault or burst in a scenario. It is *placed* if they fall
 //! within the measured time and are aimed at the measured nodes. A [`Draw`] is the value of a key, which is
-//! either fixed or sampled from a range.
+//! either fixed or sampled from a range. `max_value` returns the top of that range.
 
 use super::confirmation::has_traffic;
 use super::experiment::{exact_time, key_of, keyword_value, max_value};
@@ -70,7 +70,7 @@ fn describe_arrivals(scenario: &Scenario) -> &'static str {
     if max_value(scenario, "traffic.in_flight") > 0 {
         "A closed loop, whose senders slow down with the receiver."
     } else if max_value(scenario, "traffic.arrivals") > 0 {
-        // A keyword is stored as its index, and 0 is `constant`.
+        // The key holds the index of its keyword: 0 for `constant`, and 1 for `poisson`.
         "Poisson arrivals."
     } else if max_value(scenario, "traffic.jitter_us") > 0 {
         "Evenly spaced messages with jitter."
@@ -90,6 +90,7 @@ fn describe_clock_skew(scenario: &Scenario) -> Option<String> {
         "receiver" => "the receiver".to_owned(),
         "all-senders" => "every sender".to_owned(),
         "any" => format!("about {percent}% of all nodes"),
+        // The remaining targets are `senders` and `auto`.
         _ => format!("{percent}% of the senders"),
     };
     let (low_ms, high_ms) = scenario.draw(key_of(scenario, "clocks.offset_ms")?).bounds();

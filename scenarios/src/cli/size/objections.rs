@@ -1,9 +1,12 @@
 //! The reasons for which `size` withholds an answer: its trials did not test what was asked, were too short,
 //! or met a rare bug.
 //!
-//! A trial runs some seeds with one value of the varied key. The answer is the passing (`good`) side of the
-//! [`Boundary`] in the search's *decisive* verdicts, which are those of the confirmation if there was one. An
-//! [`Adjustment`] records a setting that the plan generator changed or ignored.
+//! A *trial* runs some seeds with one value of the varied key. The search looks for the [`Boundary`] between
+//! a passing (`good`) and a failing (`bad`) value, and the answer is the good one. A *confirmation* may then
+//! test the boundary again with more seeds and longer runs. The *decisive* verdicts are those of the
+//! confirmation if there was one, and otherwise those of the search.
+//!
+//! An [`Adjustment`] records a setting that the plan generator changed or ignored.
 
 use super::confirmation::has_traffic;
 use super::experiment::{Experiment, max_value};
@@ -89,7 +92,8 @@ fn weakens_question(
         // Some planned faults did not take effect. That matters only if none did. Under steady traffic,
         // `missed_traffic` checks this instead.
         "faults" => applied == 0 && !has_traffic,
-        // Without steady traffic, a run that grows with its faults dilutes them.
+        // The run was lengthened to fit a longer fault. Without steady traffic, that dilutes the faults,
+        // which matters if their duration is the varied key.
         "time.chaos_ms" => !has_traffic && is_fault_key(varied) && matches!(Unit::of(varied), Unit::Time(_)),
         // A shorter period means more faults.
         _ if key.ends_with(".period_ms") => false,
@@ -97,6 +101,7 @@ fn weakens_question(
         "traffic.senders" => applied * 100 < requested * 99,
         // A larger value is not easier.
         _ if applied.unsigned_abs() >= requested.unsigned_abs() => false,
+        // The value was lowered. That always matters for a key that the command line or the question sets.
         _ if experiment.sets_key(key) => true,
         // The remaining keys come from the scenario. Fewer nodes are expected to reduce some of them.
         _ if varied == "nodes" => false,
@@ -147,15 +152,18 @@ fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<Stri
 /// Objects if the longer confirmation moved the answer far. It would move again in a still longer run.
 fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Finding) -> Option<String> {
     let boundary = finding.decisive().boundary()?;
+    // The value nearest to the boundary that fails beyond doubt.
     let clearly_bad = finding.clearly_bad?;
-    // Without a length setting, the confirmation was no longer than the search.
+    // `length_settings` holds the settings that lengthened the confirmation's runs. If it is empty, they were
+    // no longer than those of the search, so there is nothing to compare.
     let length_setting = search.passing_trial(boundary.good).length_settings.first()?;
     // The answer before the confirmation: the good side of its boundary, or else the last passing value.
     let verdict_by_value = &finding.searched.passed_by_value;
     let mut passing = verdict_by_value.iter().filter(|(_, passed)| **passed).map(|(value, _)| *value);
     let larger_values_fail = boundary.direction() > 0;
-    let range_end = if larger_values_fail { passing.next_back() } else { passing.next() };
-    let unconfirmed_answer = finding.searched.boundary().map(|Boundary { good, .. }| good).or(range_end)?;
+    let last_passing = if larger_values_fail { passing.next_back() } else { passing.next() };
+    let unconfirmed_answer =
+        finding.searched.boundary().map(|Boundary { good, .. }| good).or(last_passing)?;
     // How far that value lies beyond the one that clearly fails in the longer runs.
     let shift = (i128::from(unconfirmed_answer) - i128::from(clearly_bad)) * boundary.direction();
     let noise_percent = if search.is_random() { MAX_RANDOM_SHIFT_PERCENT } else { MAX_SHIFT_PERCENT };

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Condvar, Mutex, PoisonError};
 
-/// Buffered results per worker. One long scenario can take as long as hundreds of short ones.
+/// The number of results per worker that may wait for an earlier job. It is large, because one long scenario
+/// can take as long as hundreds of short ones.
 const BUFFERED_PER_WORKER: usize = 256;
 
 /// The state that the workers share.
@@ -72,7 +73,9 @@ pub fn run<J: Send, T: Send>(
     }
 }
 
-/// Not generic, so that the code that starts a thread is compiled once instead of once for each caller.
+/// Calls `run_worker` once for each worker. Worker 0 uses the calling thread.
+///
+/// It is not generic, so that the code that starts a thread is compiled once instead of once for each caller.
 fn run_workers(workers: usize, run_worker: &(dyn Fn(usize) + Sync)) {
     std::thread::scope(|scope| {
         for worker in 1..workers {
@@ -120,6 +123,8 @@ mod tests {
 
     #[test]
     fn a_panic_reaches_the_caller_even_if_the_backlog_is_full() {
+        // Each case names the callback that panics, and the job at which it does. The panic in `jobs` comes
+        // after the buffer has been full and has drained.
         for (panicking_step, panicking_job) in [("work", 0), ("sink", 0), ("jobs", 3 * BUFFERED_PER_WORKER)] {
             let panic_if_chosen = |name: &'static str, job: usize| {
                 if (name, job) == (panicking_step, panicking_job) {

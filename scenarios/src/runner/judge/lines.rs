@@ -1,4 +1,5 @@
-//! Parses a record: the fields and actions that all protections share, then those of one protection.
+//! Parses a *record*: one line of the recorded traffic that `groundhog judge` reads. The fields and actions
+//! that all protections share are parsed first, and then those of one protection.
 //!
 //! The field `do` names the action. A protection declares its actions as an enum, [`Judge::Line`], that
 //! derives `Deserialize`. [`ActionDeserializer`] presents `do` to that enum as the variant, and the record's
@@ -51,6 +52,7 @@ pub fn parse<J: Judge>(fields: &mut Fields<'_>) -> Result<Line<J>, Error> {
         Some(Value::Bool(false)) => Some("reject".to_owned()),
         Some(_) => return Err(Error::custom("`observed`: expected a verdict, true or false")),
     };
+    // `reject_near_misses` fails if an extra field is probably a misspelling of a known one.
     let restart = |crash| fields.reject_near_misses().map(|()| Action::Restart(crash));
     let action = match keywords::find(&action, &SHARED_ACTIONS) {
         Some("restart") => restart(MemoryMachine::crash)?,
@@ -73,7 +75,8 @@ pub fn is_config(fields: &Fields<'_>) -> bool {
     action.is_some_and(|action| keywords::is_near_miss(action, "config"))
 }
 
-/// The fields of all actions, found by parsing a record of each that has no other fields.
+/// The field names of all actions. To find them, it parses a record of each action that has only `do` and
+/// `at_ms`, and collects the names that the parser asks for.
 pub fn field_names<J: Judge>() -> Vec<&'static str> {
     let mut actions: &[&str] = &[];
     // This call and `parse` below may fail. They are made only to learn the names that serde asks for.

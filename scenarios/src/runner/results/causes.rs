@@ -40,7 +40,8 @@ impl Cause {
 struct RunGroup<'l> {
     target: usize,
     first_invariant: &'static str,
-    /// The number of these runs (`seeds`), and the first violation of each invariant among them (`broken`).
+    /// The totals of these runs, which despite their type's name are not the [`Cause`] above. `seeds` is the
+    /// number of runs, and `broken` has the first violation of each invariant among them.
     runs: &'l groundhog_reports::Cause,
 }
 
@@ -53,6 +54,7 @@ pub fn group_by_cause(by_target: &[TargetResults], preferred: Option<&str>) -> V
             groups.push(RunGroup { target, first_invariant, runs });
         }
     }
+    // Put the groups that share a violated invariant together.
     let overlapping = overlap::groups(groups, |group| group.runs.broken.keys().copied().collect());
     let mut causes: Vec<Cause> = overlapping.iter().map(|groups| merge(groups, preferred)).collect();
     causes.sort_by_key(|cause| std::cmp::Reverse(rank(cause.invariant, preferred)));
@@ -98,10 +100,13 @@ mod tests {
     /// The causes of these runs, each given as a target and the invariants that it violated, in order.
     fn causes(runs: &[(usize, &[&'static str])], preferred: Option<&str>) -> Vec<Cause> {
         // Any small passing run will do as a template: only its violations are replaced.
-        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
+        let nodes = 9;
+        let messages_per_stream = 1;
+        let mut plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
         plan.actions.truncate(1);
         let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
         let keep_single_run = false;
+        // The two targets have the indices 0 and 1.
         let mut tally = Tally::new(["a", "b"].into_iter(), keep_single_run);
         for (seed, (target, violated)) in (0..).zip(runs) {
             let mut outcome = outcome.clone();
@@ -135,12 +140,14 @@ mod tests {
             .iter()
             .map(|cause| (cause.invariant, cause.target, cause.seed, cause.failing_runs))
             .collect();
+        // The most severe cause comes last. It is reported from seed 1, the only one with `at_most_once`.
         assert_eq!(reported, [("store/markers", 0, 4, 1), (at_most_once, 1, 1, 3)]);
         assert_eq!(
             (merged[1].first_invariant, &merged[1].other_invariants),
             (release, &vec![release, lease])
         );
         assert_eq!(merged[1].violation.saw, "streams/at-most-once in seed 1");
+        // A preferred invariant is reported instead of a more severe one.
         assert_eq!(causes(&runs[1..2], Some(lease))[0].invariant, lease);
     }
 }

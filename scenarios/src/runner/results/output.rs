@@ -3,6 +3,9 @@
 //! Interim writes keep the folder useful if the command is killed. They happen for each new *cause* (a group
 //! of failing runs that probably show the same bug), and otherwise at limited intervals. The final write
 //! makes sure that no file claims a better verdict than the exit code.
+//!
+//! `self.tally()` locks the results of the seeds. `self.extra()` locks all other results, and the state of
+//! the output. `self.out` is the output folder, if the command has one.
 
 use super::report::ReportContents;
 use super::{LastWrite, Results, State};
@@ -33,13 +36,15 @@ impl Results<'_> {
         self.out.is_some() || self.minimal_case_invariant().is_none()
     }
 
-    /// Locks and returns the folder for the files of the run of `plan`.
+    /// Returns the folder for the files of the run of `plan`. A single run uses the output folder itself. Any
+    /// other run gets its own folder, which is locked at its first use.
     pub(super) fn folder(&self, plan: &Plan) -> Result<PathBuf> {
         let parent = match &self.out {
             Some(folder) if self.is_single_run => return Ok(folder.path().to_owned()),
             Some(folder) => folder.path(),
             None => Path::new("out"),
         };
+        // The scenario's name as a file name, distinct from those of the other targets.
         let stem = stem_among(&plan.scenario, self.targets.iter().map(Target::scenario_name));
         let path = parent.join(format!("{stem}-{}", plan.seed));
         let locked_folders = &mut self.extra().locked_folders;
@@ -93,11 +98,12 @@ impl Results<'_> {
         *is_final_written = !is_running;
         let contents = self.contents(state);
         let report = self.report(&contents);
+        // An interim report must not look like a finished one if the command is killed.
         let exit = if is_running { Exit::Incomplete } else { report.exit };
         self.write_random_settings_tally(folder.path())?;
         let timelines = self.extra().timelines();
         let path = write_with_timelines(folder.path(), &Report { exit, ..report }, &timelines, is_running)?;
-        // The checkpoint, from which a nightly run can be resumed or merged.
+        // Save the checkpoint, from which a nightly run can be resumed or merged.
         self.save(folder.path(), state)?;
         Ok(Some(path))
     }
@@ -118,6 +124,7 @@ impl Results<'_> {
                 write_errors.record(written);
             }
         } else {
+            // `record` keeps an error for later, and returns the value of a write that succeeded.
             report_path = write_errors.record(self.write(state)).flatten();
         }
         if let Some(history) = &self.history {
@@ -151,6 +158,7 @@ impl Results<'_> {
         // Written like an interim report, without histograms: they hold no verdict, and the disk may be full.
         let is_interim = true;
         if write(folder.path(), &self.report(contents), is_interim).is_err() {
+            // Rename the outdated reports instead, so that nothing reads their verdict.
             folder.mark_stale();
         }
     }

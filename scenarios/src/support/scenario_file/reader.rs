@@ -75,6 +75,7 @@ impl<'a> Reader<'a> {
             let name = compat::scenario_key(name.get_ref(), reader.sections());
             let is_section = reader.sections().any(|section| section == name);
             let from_file = |key, key_offset, value| Assignment { key, key_offset, value, is_setting: false };
+            // This is a top-level key, or an unknown name that `reject_unknown_keys` reports later.
             if !is_section {
                 reader.assignments.push(from_file(name, offset, value));
             } else if let DeValue::Table(section) = value.get_ref() {
@@ -143,6 +144,7 @@ impl<'a> Reader<'a> {
             let message = "no such key for the protection of this scenario; another protection has it";
             return Err(self.error(assignment, assignment.key_offset, message.to_owned()));
         }
+        // The keys of `[deviations]` are the ids of tolerated deviations, so suggest only among those.
         let (kind, near) = match assignment.key.strip_prefix("deviations.") {
             Some(id) => {
                 let ids = self.known.iter().filter_map(|key| key.strip_prefix("deviations."));
@@ -197,7 +199,8 @@ pub fn suggestion(nearest: Option<&str>) -> String {
 /// A candidate is suggested only if its similarity is above this.
 const MIN_SIMILARITY_PER_MILLE: u32 = 700;
 
-/// The candidate that `name` was probably meant to be. A key without its section is near its full name.
+/// The candidate that `name` was probably meant to be. `name` is also compared with the last part of each
+/// candidate, so `channels` finds `links.channels`.
 pub fn nearest<'n>(name: &str, candidates: impl Iterator<Item = &'n str>) -> Option<&'n str> {
     let name = name.to_lowercase();
     let mut best = None;

@@ -19,10 +19,11 @@ const OPERATORS: [(&str, &[Ordering]); 6] = [
     ("=", &[Equal]),
 ];
 
-/// The unit that a threshold's suffix selects, and the size of the suffix in that unit.
+/// The unit that a threshold's suffix selects, and the size of the suffix in that unit. For example, `ms`
+/// gives nanoseconds and 1,000,000.
 fn threshold_unit(metric: &str, suffix: &str) -> Option<(Unit, i128)> {
     // `K` is 1,024 for a metric in bytes and 1,000 otherwise. A suffix such as `KiB` is accepted for any
-    // metric.
+    // metric. `Bytes(1)` and `Time(1)` give sizes in bytes and in nanoseconds.
     let preferred = if metric.contains("bytes") { quantity::Unit::Bytes(1) } else { quantity::Unit::Count };
     let size =
         |suffix| preferred.suffix_size(suffix).or_else(|_| quantity::Unit::Bytes(1).suffix_size(suffix)).ok();
@@ -133,7 +134,8 @@ impl Check {
     pub fn is_worst_case(&self) -> bool {
         let threshold = self.requirement.threshold;
         match (self.column.aggregate, self.requirement.side()) {
-            // A peak, an equality and a lower bound on a percentile have no confidence bound.
+            // No statistical confidence bound is available for a peak, for an equality, or for a lower bound
+            // on a percentile.
             (Aggregate::Peak, _) | (_, None) | (Aggregate::Percentile, Some(Side::Lower)) => true,
             // Other bounds are worst cases if they tolerate nothing: at most 0, or at least 100 %.
             (_, Some(Side::Upper)) => threshold <= 0.0,
@@ -141,7 +143,8 @@ impl Check {
         }
     }
 
-    /// Whether a longer run would change what the requirement means.
+    /// Whether a longer run would change what the requirement means. A total grows with the run, so only a
+    /// threshold of zero keeps its meaning.
     pub fn depends_on_duration(&self) -> bool {
         self.column.is_total && self.requirement.threshold > 0.0
     }
@@ -153,6 +156,7 @@ mod tests {
 
     #[test]
     fn thresholds_are_scaled_and_compared() {
+        // Each case has an expression, a value that meets it and one that does not. Times are in nanoseconds.
         for (text, accepted, rejected) in [
             ("p99<100ms", 99_999_999.0, 1e8),
             (" p99.9 <= 1.5 s ", 1.5e9, f64::INFINITY),
@@ -193,11 +197,13 @@ mod tests {
 
     #[test]
     fn fuzz_requirements() {
+        // The fuzzer mutates these samples. The closure returns whether the text was parsed.
         crate::support::fuzz::check_text(
             &["p99.9 < 1.5ms", "undelivered<=0.1%", "goodput>=2k/s", "bytes==0x10MiB"],
             |text| {
                 let Ok(parsed) = Requirement::parse(text) else { return false };
                 assert!(parsed.threshold.is_finite() && parsed.threshold.is_sign_positive());
+                // The threshold itself meets the requirement exactly if the operator allows equality.
                 assert_eq!(parsed.accepts(parsed.threshold), text.contains('='));
                 true
             },

@@ -30,11 +30,13 @@ pub(super) fn merge_bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
                 candidates.extend(merge_candidates(plan, earlier, later));
             }
         }
-        // A merge can delay messages, for which minimised times leave no room.
+        // A merge can delay messages. If the plan's times have been minimised, they leave no room for that,
+        // so also try each candidate with its times doubled.
         if search.has_tight_times() {
             let slower: Vec<Plan> = candidates.iter().map(times::with_doubled_times).collect();
             candidates.extend(slower);
         }
+        // `try_any` keeps the first candidate that still fails, and returns `None` if there is none.
         if search.try_any(candidates)?.is_none() {
             return Ok(());
         }
@@ -66,6 +68,7 @@ fn with_action_absorbed(plan: &Plan, burst_index: usize, other_index: usize) -> 
         return None;
     }
     let count = burst.act.number("count");
+    // Stretch the burst, so that its new last message falls on the other action's time.
     let every_us = other.at_us.checked_sub(burst.at_us)?.checked_div(count)?;
     let mut fields = burst.act.fields();
     *fields.get_mut("every_us")? = every_us.into();
@@ -123,7 +126,9 @@ mod tests {
     #[test]
     fn bursts_with_only_a_count_are_merged() {
         // Any valid plan will do, because its actions are replaced with two bursts of two messages.
-        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
+        let nodes = 9;
+        let messages_per_stream = 1;
+        let mut plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
         let burst = Action { act: Entry::of(&json!({"count": 2})), ..plan.actions[0].clone() };
         plan.actions = vec![burst.clone(), burst];
         let candidates = merge_candidates(&plan, 0, 1);

@@ -217,6 +217,7 @@ pub fn shrink(
     }
     let minimal = search.best.clone();
     let search_runs = search.runs;
+    // `needs_bugs` is set if the original passes without its injected bugs. The search keeps that true.
     let holds_without_bugs = search.needs_bugs.then_some(true);
     // The runs of the search are not hashed, so no fingerprint is known yet.
     let minimal_run = confirm_failure(&minimal, invariant, runner, Stage::Shrunk, None)?;
@@ -281,7 +282,7 @@ fn run_to_end(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<C
 /// get [`SCHEDULE_SEEDS`].
 const COMPOUND_SCHEDULE_SEEDS: usize = 3;
 
-/// Nine of ten minimal cases have at most this many actions and faults.
+/// Nine of ten minimal cases have at most this many actions and faults together.
 const TYPICAL_ITEMS: usize = 3;
 
 /// Whether a second attempt is worthwhile. An early removal can destroy the simplest way to fail and leave
@@ -296,7 +297,8 @@ fn reduce(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     // `run_pass` returns whether the pass made progress. A plan is costly if its runs are too slow for the
     // hundreds that `refine` needs.
     while search.is_costly() && search.run_pass(remove_expensive_work)? {}
-    // An external program has one task per node, so other schedules rarely justify their cost.
+    // An external program stops here, and skips the loop below. It has one task per node, so other schedules
+    // rarely justify their cost.
     if search.best.protection.is_external() {
         return Ok(());
     }

@@ -1,6 +1,7 @@
 //! A queue whose items arrive at given simulated times, for one waiting task.
 //!
-//! The gate has one for the calls to the server, and one for the replies to each replica.
+//! The [`Gate`] is the simulated network between the replicas and their shared server. It has one mailbox for
+//! the calls to the server, and one for the replies to each replica.
 
 use super::{Gate, with_peer_gate};
 use crate::program::Peer;

@@ -2,7 +2,7 @@
 //!
 //! [`Draft::roll`] samples a scenario key, and [`Draft::each_fault`] returns one random stream ([`Dice`]) for
 //! each fault of a kind. With steady traffic, the fault's time and link are chosen in advance, and are in
-//! `dice.aim`.
+//! `dice.aim`. A *wave* is a time at which many of a hub's bursts start together.
 
 use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
@@ -90,6 +90,7 @@ impl Draft {
         for hub in &self.hubs {
             pairs.extend(hub.spokes.iter().map(|spoke| sorted_ends(hub.node, *spoke)));
         }
+        // A chord is an extra link between two random nodes.
         let mut dice = self.dice("chords", 0);
         let chord_count = self.scale_to_nodes(&LINKS.chords, self.roll(&LINKS.chords, &mut dice));
         for _ in 0..chord_count {
@@ -132,6 +133,7 @@ impl Draft {
         LinkPlan {
             a,
             b,
+            // The number distinguishes links between the same two nodes, and this is their only one.
             number: 0,
             latency_us: self.roll(&LINKS.latency_us, &mut dice),
             jitter_us: self.roll(&LINKS.jitter_us, &mut dice),
@@ -150,12 +152,13 @@ impl Draft {
     pub fn ordered_per_mille(&self, dice: &mut Dice) -> u64 {
         let key = &LINKS.ordered_per_mille;
         // Swarm testing scales the amount of a fault, and here the fault is an unordered channel.
+        // `intensity(key).share` applies this seed's swarm multiplier.
         let unordered_per_mille = 1_000 - self.roll::<u64>(key, dice);
         1_000 - self.intensity(key).share(unordered_per_mille)
     }
 
-    /// Samples a share per 1,000 that must stay well below 1,000, such as frame loss. Swarm testing
-    /// multiplies it, but does not raise it above 500.
+    /// Samples a *thin* share: one that must stay well below 1,000 per 1,000, such as frame loss. Swarm
+    /// testing multiplies it, but does not raise it above 500.
     pub fn thin_share(&self, key: &Key, dice: &mut Dice) -> u16 {
         self.intensity(key).thin_share(self.roll(key, dice)) as u16
     }
@@ -222,7 +225,7 @@ impl Draft {
         }
         match dice.pick(&self.links) {
             Some(link) => (link.a, link.b),
-            // The plan lists no links, so prefer a pair of nodes that connect on demand.
+            // The plan lists no links, so prefer a pair from `near`, whose nodes connect on demand.
             None => dice.pick(&self.near).copied().unwrap_or_else(|| self.pair(dice)),
         }
     }
@@ -291,7 +294,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
 fn add_stalled_channels(draft: &mut Draft) {
     let one_way = true;
     for mut dice in draft.each_fault(&NETWORK.stalled_channels, "stalled-channel") {
-        // With steady traffic, stall the channel that its lane uses.
+        // With steady traffic, stall the channel that the traffic's lane uses.
         if dice.aim.is_some()
             && let Some(steady) = &draft.steady
         {

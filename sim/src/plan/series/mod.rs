@@ -49,8 +49,8 @@ impl<'a> Series<'a> {
     /// The series that `key` counts, or `None` if it does not count faults or bursts.
     fn new(scenario: &'a Scenario, key: &'static Key) -> Option<Self> {
         let section_keys = SeriesKeys::for_path(key.path)?;
-        // An unlisted key counts faults if swarm testing scales it (it has a `kind`) and it has the range of
-        // a count. The keys of `[load]` count the workload instead.
+        // `KIND_GROUPS` lists the known count keys. Any other key counts faults if swarm testing scales it
+        // (it has a `kind`) and it has the range of a count. The keys of `[load]` count the workload instead.
         let counts_faults = key.kind.is_some() && key.range == COUNT && !key.path.starts_with("load.");
         let group = match KIND_GROUPS.iter().find(|group| group.count_keys.contains(&key.path)) {
             Some(listed) => listed,
@@ -94,6 +94,7 @@ impl<'a> Series<'a> {
 
     /// Describes the affected nodes or links under steady traffic.
     pub fn describe_target(&self) -> &'static str {
+        // The subject is what this kind of fault or burst acts on. The target is the section's `target` key.
         match (self.group.subject, self.target()) {
             (Subject::Unplaced, _) => "at places of its own",
             (Subject::Attack, _) => "against the receiver",
@@ -115,6 +116,7 @@ impl<'a> Series<'a> {
 
     /// The highest value that a key can have in any seed, but at least 0.
     fn max_value(&self, key: &Key) -> u64 {
+        // `draw` returns the key's fixed value or range. It samples nothing.
         let distribution = self.scenario.draw(key);
         let (_, max) = distribution.bounds();
         max.max(0).cast_unsigned()
@@ -125,8 +127,9 @@ impl<'a> Series<'a> {
         find_key(self.scenario, path).map_or(0, |key| self.max_value(key))
     }
 
-    /// The highest count in any seed, scaled to the number of nodes. Flood waves are not scaled, and occur
-    /// only if there are flooding parties.
+    /// The highest count in any seed. A scenario gives its counts for a reference number of nodes, so they
+    /// are scaled to the actual number. Flood waves are not scaled, and occur only if the scenario has
+    /// attackers (*parties*) to send them.
     fn max_count(&self) -> u64 {
         if self.count_key.path != FLOOD_WAVES_KEY {
             self.scenario.for_nodes(self.max_value(self.count_key))

@@ -1,7 +1,7 @@
 //! The start times of a series within the measured time of steady traffic.
 //!
 //! A *series* is all the occurrences of one kind of fault or burst in a scenario. The scenario gives either
-//! their count, or a rate (a count per period).
+//! their count, or a rate (a count per period). The *window* is the measured time, which follows the warm-up.
 
 use crate::plan::Dice;
 use crate::plan::traffic::schedule::exponential;
@@ -128,7 +128,7 @@ mod tests {
         let poisson_count =
             |seed| timing.independent_starts(IN_WINDOW, &mut Dice::new(seed, "test", 0)).len();
         let poisson_total: usize = (0..SEEDS).map(poisson_count).sum();
-        // The standard deviation is 60.
+        // The total is a Poisson count with a mean of 3,600, so its standard deviation is 60.
         assert!(poisson_total.abs_diff(TOTAL * SEEDS as usize) < 200, "{poisson_total}");
     }
 }

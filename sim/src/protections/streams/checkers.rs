@@ -62,6 +62,7 @@ struct MonitorChecker {
     event_kinds: EventMask,
     /// Whether events of link-local transactions are withheld from the monitor.
     skips_link_local: bool,
+    /// What the monitor has found: its cases, deviations, coverage points and unreported violations.
     findings: Found,
 }
 
@@ -83,6 +84,7 @@ impl MonitorChecker {
     #[cold]
     fn report(&mut self, checked_before: u64, now: &Now<'_>, violations: &mut Vec<Violation>) {
         // A case that ended in a tolerated deviation is *excused*, and counts as skipped instead of checked.
+        // Only the cases that this event has added can be moved in that way.
         let cases = &mut self.findings.cases;
         let excused = std::mem::take(&mut self.findings.excused).min(cases.checked - checked_before);
         cases.checked -= excused;
@@ -121,6 +123,7 @@ impl Checker for MonitorChecker {
 
     #[inline]
     fn check(&mut self, event: &Event<'_>, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
+        // `now.link` is set if the event is about a transaction that a connection's in-memory window decides.
         let is_link_local = now.link.is_some();
         if self.skips_link_local && is_link_local {
             return;
@@ -212,7 +215,8 @@ impl StreamsMonitor {
 
 impl ledger::Monitor for StreamsMonitor {
     fn backlog(&self) -> u64 {
-        // A message is still pending if it was neither dispatched nor lost for a known cause.
+        // `endings` gives the status that each message would have if the run ended now. A message is still
+        // pending if it was neither dispatched nor lost for a known cause.
         let statuses = self.model.fates.endings().map(|(_, status)| status);
         statuses.filter(|status| *status == DeliveryStatus::Unexplained).count() as u64
     }
@@ -225,9 +229,10 @@ impl ledger::Monitor for StreamsMonitor {
         view: &dyn View,
         violations: &mut Vec<Violation>,
     ) {
+        // Convert the ledger's generic event to the typed event of streams.
         let event = &Event::of(event);
-        // Some updates of the model must be visible to the monitors, and the others must wait until after
-        // them.
+        // The model is updated in two steps. The monitors see the changes of `before_monitors`, but not yet
+        // those of `after_monitors`.
         self.model.before_monitors(event, view);
         let now = Now { at, view, model: &self.model };
         self.collector.event(event, &now);
@@ -292,15 +297,18 @@ mod tests {
     /// is the connection whose in-memory window admits it, or `None` for the durable window.
     fn violations(links: [Option<u32>; 2]) -> usize {
         let mut plan = Ledger::plan();
+        // Traffic can be link-local only if the plan has a namespace.
         plan.config.change(|config: &mut Config| {
             config.links.namespace = Some(NamespacePlan { delegates_message_limit: false })
         });
         let mut ledger = Ledger::checking("streams/at-most-once", plan);
         for link in links {
             let sent = transaction(ORIGIN, DESTINATION, SEQUENCE, DIGEST_TAG);
+            // A `Passage` describes how a copy travelled. `HONEST` is the original, delivered directly.
             ledger.arrived_and_judged(DESTINATION, &sent, Passage { link, ..HONEST }, VerdictKind::First);
             ledger.dispatched(DESTINATION, &sent);
         }
+        // `finish` returns the violations.
         ledger.finish().len()
     }
 

@@ -96,6 +96,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     settings: vec!["lease_length", "custody_entries", "nodes_without_store", "lane_window"],
     bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
     detected_by: Some(invariants::catalogue::detected_by),
+    // The world itself checks `RESOURCES` and `READY`, so the catalogue does not have them.
     invariants: invariants::catalogue::INVARIANTS
         .iter()
         .map(|invariant| invariant.about)
@@ -117,7 +118,8 @@ pub struct Own {
     pub ring: Option<RingPlan>,
 }
 
-/// A plan with its streams-specific entries parsed. It dereferences to the underlying plan.
+/// A plan with its streams-specific entries parsed. It dereferences to the underlying
+/// [`crate::plan::Plan`], which all protections share and which holds those entries as JSON.
 #[derive(Clone, Debug)]
 pub struct Plan {
     plan: Arc<crate::plan::Plan>,
@@ -151,7 +153,8 @@ impl Plan {
     /// # Errors
     /// [`PlanError`] for the first entry that is not valid for streams.
     pub fn of(plan: &Arc<crate::plan::Plan>) -> Result<Self, PlanError> {
-        // Both iterators are lazy, so errors in the ring and the configuration are reported first.
+        // `actions` and `own_faults` are lazy iterators, and are collected below. Errors in the ring and the
+        // configuration are therefore reported first.
         let actions = plan.actions.iter().map(|action| {
             let to_plan_error = |error| PlanError::wrong(format_args!("action {}", action.id.0), error);
             let act = action.act.read_cached().map_err(to_plan_error)?;

@@ -14,7 +14,7 @@ use std::time::Duration;
 const INTERVAL_US: u64 = 10_000;
 const PAYLOAD: [u8; 64] = [0; 64];
 
-/// A datagram takes 1 to 10 ms, as in madsim.
+/// A datagram takes 1 to 10 ms, as in madsim, one of the simulators that are compared.
 const LATENCY_US: u64 = 1_000;
 const JITTER_US: u64 = 9_000;
 
@@ -56,7 +56,8 @@ pub fn plan(nodes: u16, datagrams_per_node: u32, received: &Arc<AtomicU64>) -> P
     let protection = protected(Datagrams { nodes, datagrams_per_node, received: Arc::clone(received) });
     // Take the nodes and timing from the network benchmark, without its workload.
     let base = benchmark_plans::messages(nodes, datagrams_per_node, INTERVAL_US);
-    // Keep the links between consecutive nodes, and the one from the first node to the last.
+    // Keep the links between consecutive nodes, and the one from the first node to the last. A link's end `a`
+    // has the lower id.
     let is_on_ring = |link: &&LinkPlan| {
         let distance = link.b.0 - link.a.0;
         distance == 1 || distance == nodes - 1

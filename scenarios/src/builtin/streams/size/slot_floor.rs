@@ -3,7 +3,8 @@
 //!
 //! Each connection occupies a slot. A slot is guaranteed a *floor* of streams, and all slots share a *pool*
 //! beyond that. In a *rotation*, the flooder reconnects to get other slots and their floors. The number of
-//! streams that it opens is compared with a formula.
+//! streams that it opens is compared with a formula. There is one run, a [`Point`], for each combination of
+//! `--rotations` and `--slots`.
 
 use super::ramp::{RampOptions, load_failure};
 use crate::support::{Result, target};
@@ -61,7 +62,9 @@ struct Point {
     streams_taken_by_the_formula: u64,
     /// The peak number of streams in the node's table.
     most_streams: u64,
+    /// The honest streams that were refused although their slot was below its floor.
     honest_refused_below_floor: u64,
+    /// The honest streams that were refused when their slot had filled its floor.
     honest_refused_above_floor: u64,
     /// A violated invariant, an early stop, or a mismatch with the formula.
     trouble: Option<Failure>,
@@ -221,7 +224,8 @@ mod tests {
     #[test]
     fn a_flooder_takes_the_floors_of_all_its_slots_and_the_pool() {
         let limits = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
-        // Each expected value is 32 streams for each slot used, plus the pool of 3,328.
+        // Each expected value is 32 streams for each slot used, plus the pool of 3,328. Two rotations of 64
+        // slots use 192. Six use all 324 that the four honest peers leave of the node's 328.
         for (slots, rotations, taken) in
             [(1, 0, 3_360), (8, 0, 3_584), (64, 0, 5_376), (64, 2, 9_472), (64, 6, 13_696)]
         {

@@ -2,7 +2,8 @@
 //!
 //! The traces have the format that the [parent module](super) describes: a thread id and a line of strace,
 //! with plain text in backticks. `recorded` returns the operations of a trace that starts with the file
-//! `/d/a` open as descriptor 3.
+//! `/d/a` open as descriptor 3. `/d` is the program's data directory, and `OPEN` is the line that opens the
+//! file. `recorder.record` takes one line, and returns what that call wrote to standard output.
 
 use super::{OPEN, encoded, recorded, recorder};
 use crate::external::operation::Operation;
@@ -48,8 +49,8 @@ fn calls_that_only_look_like_flushes_make_nothing_durable() {
         1 mmap(NULL, 1, PROT_READ, MAP_SHARED, 5<`/d/a`>, 0) = 0x3000
         1 msync(0x3000, 1, MS_SYNC) = 0"#;
     let steps = recorded(trace).unwrap();
-    // `sync_file_range`, two flushes of an `O_PATH` descriptor, and an msync that is asynchronous, one of a
-    // private mapping and one of a read-only file.
+    // The six are `sync_file_range`, two flushes of an `O_PATH` descriptor, and three msyncs: an asynchronous
+    // one, one of a private mapping and one of a read-only file.
     assert_eq!(steps.len(), 6);
     assert!(steps.iter().all(|step| step.ends_with("is not flushed")), "{steps:?}");
 }
@@ -109,7 +110,9 @@ fn copies_take_their_bytes_from_the_source_and_move_only_implicit_offsets() {
         _ => None,
     });
     // Each pair is an offset in `b` and the bytes written there. The read moves the offset of `a` to 1, and
-    // the first copy takes "bc" from there. The second names position 0, so the third continues at 3.
+    // the first copy takes "bc" from there. The second names position 0 explicitly, which leaves the offset
+    // of `a` at 3 for the third. Likewise, the first copy names position 7 of `b`, which leaves its offset
+    // at 0.
     assert_eq!(Vec::from_iter(writes), [(7, &b"bc"[..]), (0, b"a"), (1, b"def")]);
 }
 
@@ -127,6 +130,8 @@ fn output_that_is_written_again_after_a_failure_counts_once() {
 
 #[test]
 fn state_elsewhere_and_failures_of_the_real_disk_end_the_run() {
+    // Each line is paired with a part of its error. The first six keep or move state where the simulation
+    // cannot follow it. The last two, a failed and a short write, mean that the real disk is full.
     for (line, cause) in [
         ("1 shmget(0x2a, 4096, IPC_CREAT|0600) = 5", "uses shmget"),
         (r#"1 mq_open("`q`", O_RDWR) = 4"#, "uses mq_open"),

@@ -8,7 +8,7 @@ const COPY_AFTER_RESTART: &str = "guard/copy-after-restart";
 const ACCEPTED_AFTER_FAILURE: &str = "guard/accepted-after-failure";
 const QUARANTINED: &str = "guard/made-to-wait";
 const ACCEPTED_AFTER_UPGRADE: &str = "guard/served-after-change";
-// The reference model counts these two.
+// The reference model of `guard/verdict` counts these two, so `count_coverage` does not.
 pub(super) const DEFAULT_TABLE_FULL: &str = "guard/default-table-full";
 pub(super) const ROOM_BESIDE_DORMANT: &str = "guard/room-beside-dormant";
 
@@ -54,11 +54,19 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
 /// Counts the coverage point that a decision reaches, if any.
 pub(super) fn count_coverage(decision: &Decision, found: &mut Found<'_>) {
     let was_accepted = decision.previous_acceptance.is_some();
+    // `legacy_boot` is set only if an in-memory counter issued the sequence.
     let has_durable_counter = decision.signed.legacy_boot.is_none();
+    // `refusal` is the reason for a refusal, or `None` if the message was accepted.
     let point = match decision.refusal {
+        // Within one boot, the filter refuses a replay. The floor covers an accepted sequence only after a
+        // restart, or much more rarely after the filter has rotated.
         Some("floor") if was_accepted => COPY_AFTER_RESTART,
+        // An earlier copy arrived but was not accepted, and a disk operation has failed in this boot.
         None if !decision.is_only_copy && !was_accepted && decision.disk_failed => ACCEPTED_AFTER_FAILURE,
+        // This counts every quarantine, whatever its cause. The point's scenario is the one that damages
+        // records.
         Some("quarantined") => QUARANTINED,
+        // The upgraded sender is accepted, so any quarantine that its upgrade caused has ended.
         None if decision.may_be_in_upgrade_quarantine && has_durable_counter => ACCEPTED_AFTER_UPGRADE,
         _ => return,
     };

@@ -45,7 +45,8 @@ impl Monitor for Restarts {
                 }
                 let is_opening_store = !now.ready.contains(&node);
                 found.reached_if(is_opening_store, Point::DeathWhileOpening);
-                // Whether any mail is certainly in custody, judged by the node's clock at its arrival.
+                // `is_held` tells whether a mail is certainly in custody at a given wall time. The time used
+                // here is the node's clock when that mail arrived.
                 let has_untaken_mail =
                     now.custody.of_node(node).any(|delivery| delivery.is_held(delivery.wall));
                 found.reached_if(has_untaken_mail, Point::DiedBeforeTaking);
@@ -60,6 +61,8 @@ impl Monitor for Restarts {
                 }
             }
             Event::World(World::FaultBegan { fault }) | Event::World(World::FaultEnded { fault }) => {
+                // Remember when a fault sets the clock, so that the `ClockSet` arm above can tell such a
+                // change from a correction.
                 if let Some(FaultKind::Clock { node, fault }) = now.fault(fault).map(|fault| &fault.kind)
                     && matches!(fault, ClockFault::Step { .. } | ClockFault::Freeze)
                 {
@@ -73,8 +76,8 @@ impl Monitor for Restarts {
             Event::Engine { node, event: Report::Commit(CommitEvent::BatchFailed { batch, .. }), .. } => {
                 let was_next_batch_gathering = now.batches.failed_with_another(node);
                 found.reached_if(was_next_batch_gathering, Point::FailedWithAnother);
-                // The view shows the store after the failure. A record's generation is the number of the
-                // batch that wrote it.
+                // Check whether the batch changed a file although it failed. `now.view` shows the files after
+                // the failure, and a record's `generation` is the number of the batch that wrote it.
                 let has_reached_disk = now.batches.records(node).iter().any(|(record, _)| {
                     let image = now.view.visible_image(node, *record);
                     matches!(image, RecordImage::Whole { generation, .. } if generation == batch.0)

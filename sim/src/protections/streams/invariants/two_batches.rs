@@ -88,6 +88,10 @@ mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{Admission, Ledger, RECEIVER, first_admission};
 
+    /// A fake ledger that passes events to this invariant. Its `finish` returns the violations.
+    ///
+    /// `RECEIVER` is node 3, and `first_admission()` is transition 0 in batch 1. The invariant ignores the
+    /// sequence and digest of an admission.
     fn ledger() -> Ledger {
         Ledger::checking(TwoBatches::ID, Ledger::plan())
     }
@@ -103,16 +107,18 @@ mod tests {
             Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 }.report(),
         );
         ledger.batch_durable(RECEIVER, BatchNumber(1));
+        // Batch 2 has not closed yet, so it can take another transition.
         ledger.engine_reported(
             RECEIVER,
             Admission { transition: 2, sequence: 7, digest_tag: 1, batch: 2 }.report(),
         );
         ledger.batch_closed(RECEIVER, BatchNumber(2));
+        // Batch 3 gathers while batch 2 is in flight.
         ledger.engine_reported(
             RECEIVER,
             Admission { transition: 3, sequence: 8, digest_tag: 1, batch: 3 }.report(),
         );
-        // The failure of batch 2 also rolls back batch 3, so batch 4 is next.
+        // The failure of batch 2 also rolls back batch 3, so it undoes transitions 1 to 3. Batch 4 is next.
         let undone_transitions = 3;
         ledger.batch_failed(RECEIVER, BatchNumber(2), undone_transitions);
         ledger.engine_reported(
@@ -120,7 +126,7 @@ mod tests {
             Admission { transition: 4, sequence: 6, digest_tag: 1, batch: 4 }.report(),
         );
         ledger.batch_closed(RECEIVER, BatchNumber(4));
-        // After a restart, no batch is in flight.
+        // After a restart, no batch is in flight, so the unfinished batch 4 may gather and close again.
         ledger.restarted(RECEIVER);
         ledger.engine_reported(
             RECEIVER,

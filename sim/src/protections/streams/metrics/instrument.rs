@@ -69,7 +69,8 @@ impl StreamsInstrument {
     }
 
     /// Declares each configured limit, so that reports can name those that differ from production.
-    /// `limit_against` takes the production value for keys whose default is not that value.
+    /// `limit` takes the key's default as the production value. If the two differ, `limit_against` is used,
+    /// with the production value as its last argument.
     fn declare_limits(&self, metrics: &mut Metrics) {
         let config = &self.config;
         let slots = config.slot_limits();
@@ -120,6 +121,7 @@ impl StreamsInstrument {
             // `NO_LATENCY` marks held mail.
             Observed::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
                 if let Some(latency_ns) = metrics.delivered_in_class(message, MAIL_CLASS) {
+                    // `record` takes the latencies from the intended and the actual send. Mail has only one.
                     self.mail_latency.record(latency_ns, latency_ns);
                 }
             }
@@ -130,6 +132,7 @@ impl StreamsInstrument {
             | Observed::ReserveAnswered { message, refusal: Some(reason), .. }
             | Observed::Mail { message: Some(message), step: MailStep::HoldRefused { reason }, .. }
             | Observed::Unverified { message: Some(message), reason, .. } => metrics.refused(message, reason),
+            // Any other answer that does not dispatch the message loses it.
             Observed::Answered { message: Some(message), answer, .. } if !answer.dispatches() => {
                 metrics.lost(message)
             }
@@ -161,8 +164,8 @@ impl StreamsInstrument {
                 let is_new_stream =
                     self.leases.reserve((node, stream), first.0..=last.0, writes_record, metrics);
                 let streams = self.sender_streams.entry(node).or_default();
-                // The count is capped, because a stream whose first record was lost leaves its table entry to
-                // another.
+                // If a stream's first record is lost, the stream leaves the table but stays in this count.
+                // The count is therefore capped at the table's capacity.
                 *streams = (*streams + u64::from(is_new_stream)).min(self.config.stream_capacity.into());
                 metrics.set(SENDER_TABLE, node, *streams);
             }
@@ -216,6 +219,7 @@ impl Instrument for StreamsInstrument {
         } else if let Event::Ready { node, .. } = event
             && let Some(streams) = self.sender_streams.get(node)
         {
+            // The crash has reset the gauge, but the node has restored its table.
             metrics.set(SENDER_TABLE, *node, *streams);
         }
     }

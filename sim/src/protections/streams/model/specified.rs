@@ -26,6 +26,7 @@ pub const CONCURRENT_FILES: u64 = 32;
 /// The slot limits for the default successor list, which has three entries.
 pub const SLOTS: SlotLimits = slots(3);
 
+/// The quota of each origin and class. `records` is the most streams per class that have token buckets.
 pub const QUOTA: Quota = Quota {
     messages_per_s: 8,
     message_burst: 32,
@@ -35,7 +36,8 @@ pub const QUOTA: Quota = Quota {
 };
 
 /// The limits on reassembling chunked messages. A `cost` is memory, and `slot_cost_bytes` is the overhead
-/// that is charged for each buffered chunk.
+/// that is charged for each buffered chunk. `tombstones` is the number of a peer's messages that are
+/// remembered as complete.
 pub const REASSEMBLY: ReassemblyLimits = ReassemblyLimits {
     pending_messages: 512,
     message_bytes: MAX_MESSAGE_BYTES,
@@ -47,8 +49,8 @@ pub const REASSEMBLY: ReassemblyLimits = ReassemblyLimits {
     tombstones: 1_024,
 };
 
-/// The slot limits of a ring member. It has two slots for each entry of its finger table, each successor and
-/// its predecessor.
+/// The slot limits of a member of the Chord ring. It has two slots for each of its possible neighbours: the
+/// entries of its finger table, its successors and its predecessor.
 pub const fn slots(successors: u8) -> SlotLimits {
     const FINGERS: u16 = 160;
     const PREDECESSORS: u16 = 1;

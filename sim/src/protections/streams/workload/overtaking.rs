@@ -1,4 +1,5 @@
-//! Generates the `[scenes]` section: long bursts, and stalls that test whether classes are isolated.
+//! Generates the `[scenes]` section: long bursts, and stalls that test whether classes are isolated. A
+//! *scene* is a stall or burst together with the traffic that is arranged for it.
 //!
 //! While one class or channel between two nodes is stalled, the other traffic overtakes it by more than a
 //! replay window. The stalled messages must still be admitted when they arrive, and must not delay the
@@ -89,13 +90,14 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     for dice in draft.each_fault(&SCENES.stalled_channels, "stalled-pool") {
         add_stall(draft, dice, Stalled::Channel, &SCENES.behind);
     }
-    // A stalled receiver still acknowledges frames, so the lane continues. Only a long burst reveals
-    // reordering.
+    // A stalled receiver still acknowledges frames, so the sender's lane keeps sending. Only a long burst
+    // reveals reordering then, so the number of messages comes from the key `flood`.
     for dice in draft.each_fault(&SCENES.stalled_receivers, "stalled-receiver") {
         add_stall(draft, dice, Stalled::Receiver, &SCENES.flood);
     }
     for mut dice in draft.each_fault(&SCENES.floods, "flood") {
         let (from, to) = draft.busy_link(&mut dice);
+        // Start in the first three quarters of the fault period.
         let at_us = draft.start_us(&mut dice, draft.chaos_us * 3 / 4 + 1, NO_DURATION);
         let class = any_class(&mut dice);
         let count = draft.roll(&SCENES.flood, &mut dice);
@@ -116,6 +118,7 @@ fn add_stall(draft: &mut Draft<'_>, mut dice: Dice, stalled: Stalled, count_key:
     // Reports if the stall was shortened to fit into the fault period.
     let span = draft.report_if_shortened(&SCENES.lasts_ms, lasts_ms, span);
     let class = any_class(&mut dice);
+    // Each class is pinned to one of the link's channels.
     let channel = (class.index() % usize::from(draft.channels((from, to)))) as u8;
     let one_way = true;
     match stalled {
@@ -127,6 +130,7 @@ fn add_stall(draft: &mut Draft<'_>, mut dice: Dice, stalled: Stalled, count_key:
     }
     let every_us = draft.roll(&SCENES.every_us, &mut dice);
     let count = draft.roll(count_key, &mut dice);
+    // The stalled class starts to send 1 microsecond after the stall has begun.
     let stalled_burst = Burst { count, every_us, ..draft.one_message(to, class) };
     draft.add_action_in_fault_period(begin_us.saturating_add(1), from, Act::Send(stalled_burst));
     for other_class in Class::ALL.into_iter().filter(|other_class| *other_class != class) {

@@ -50,7 +50,8 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
         let burst = Burst { via, route, count, every_us, bytes, ..Burst::one(receiver, CLASS) };
         draft.add_action(at_us, node, Act::Send(burst));
     }
-    // This comes last, because the schedule belongs to the first action of each sender.
+    // Reconnects are added last, because `attach_schedules` expects each sender's first action to be its
+    // send.
     let newcomers: u8 = draft.roll(&RELAYS.newcomers, &mut draft.dice(RELAYS.newcomers.path, 0));
     if newcomers == 1 {
         connect_late(draft, &senders, &relays);
@@ -75,7 +76,8 @@ fn connect_late(draft: &mut Draft<'_>, senders: &[Sender], relays: &[NodeId]) {
     }
 }
 
-/// The number of relays: as many as the scenario requests, or as few as the slots of the receiver allow.
+/// The number of relays. It is the requested number, unless none are requested and the receiver has too few
+/// slots for all senders. Then it is the fewest that can carry them.
 fn choose_relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> usize {
     let requested: usize = draft.roll(&RELAYS.relays, &mut draft.dice(RELAYS.relays.path, 0));
     let limits = draft.config.slot_limits();
@@ -86,8 +88,8 @@ fn choose_relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> us
             draft.limit_and_report(&RELAYS.relays, requested as u64, senders as u64, "raise traffic.senders");
         return relays as usize;
     }
-    // A relay's streams should fit into the floor of its slot at the receiver, and its senders into its own
-    // slots, of which the receiver takes one.
+    // Two limits apply to the senders of one relay. Their streams should fit into the floor of the relay's
+    // slot at the receiver. Each also needs one of the relay's own slots, of which the receiver takes one.
     let senders_per_relay = (limits.floor as usize).min(usize::from(limits.slots).saturating_sub(1));
     let relays = senders.div_ceil(senders_per_relay.max(1)).min(free_slots);
     // Report that relays were added although none were requested.
@@ -95,7 +97,8 @@ fn choose_relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> us
     relays
 }
 
-/// Attaches each sender's schedule to its first action. Those actions are in the order of the senders.
+/// Attaches each sender's *schedule*, the timing of its messages, to its first action. Those actions are in
+/// the order of the senders.
 pub(crate) fn attach_schedules(actions: &mut [plan::Action], senders: &[Sender]) {
     let mut actions = actions.iter_mut();
     for sender in senders {

@@ -53,6 +53,7 @@ impl StreamsWorld<'_> {
     /// A store's budget is fixed at boot, so restoring it restarts the node.
     fn restore_budget(&mut self, node: NodeId) {
         self.node_state(node).lowered_budget_bytes = None;
+        // `has_low_budget` is set if the current boot started with the lowered budget.
         if self.is_up(node) && self.node_state(node).has_low_budget {
             self.crash_without_downtime(node);
         }
@@ -62,7 +63,8 @@ impl StreamsWorld<'_> {
         let plan = Arc::clone(&self.streams().plan);
         match plan.own(&plan.faults[index]).expect("the plan was checked") {
             OwnFault::Store { node, act: StoreAct::LowerBudget { .. }, .. } => {
-                // A second runtime inherits the lowered budget when it starts.
+                // A second runtime inherits the lowered budget when it starts, so restore its budget too.
+                // `accounts.of` returns the node whose account a runtime uses.
                 let accounts = plan.accounts();
                 for runtime in plan.nodes.iter().map(|planned| planned.id) {
                     if runtime == *node || accounts.of(runtime) == *node {
@@ -106,8 +108,9 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Runs a restore action, which runs twice. At `ordinal` 0 it backs up the node's disk. At 1, the
-    /// action's planned time, it restores the backup and keeps the node down for `down_us`.
+    /// Runs one of the two steps of a restore action. Step 0 (`ordinal`) backs up the node's disk, and
+    /// schedules step 1 for the action's planned time. Step 1 restores the backup, and keeps the node down
+    /// for `down_us`.
     pub(super) fn back_up_or_restore(&mut self, action: &Action, index: u32, ordinal: u32, down_us: u64) {
         let node = action.node;
         if ordinal == 0 {
@@ -132,7 +135,8 @@ impl StreamsWorld<'_> {
         };
         let names: Vec<RecordName> = act.records().iter().map(name_of).collect();
         if !self.is_up(node) {
-            // The operator remounts a file system that has turned read-only.
+            // The operator remounts a file system that has turned read-only. `start_life` does that, as at a
+            // boot.
             self.disk_mut(node).start_life();
         }
         if let StoreAct::LowerBudget { to_bytes } = act {

@@ -5,7 +5,9 @@
 //! This module passes frames through the engine's reference tables at both ends of a connection, and carries
 //! the answers back.
 //!
-//! `duplicate` marks the second delivery of a frame that the network has duplicated.
+//! `duplicate` marks the second delivery of a frame that the network has duplicated. A frame's `ReturnPath`
+//! names the node that sent it (`origin_end`) and the one that received it (`receiving_end`). Its
+//! `generation` tells successive connections between the two apart.
 
 use super::prelude::*;
 use super::sending::Answers;
@@ -62,6 +64,7 @@ impl StreamsWorld<'_> {
         let path = frame.return_path();
         let now = self.monotonic_now(path.receiving_end);
         let Some(resolver) = self.resolver(path.receiving_end) else { return Some(frame) };
+        // The resolver calls this only if an injected bug makes it hold the frame.
         let to_held = || HeldFrame { frame: frame.clone(), duplicate };
         let generation = path.generation.0.into();
         let resolution =
@@ -72,8 +75,8 @@ impl StreamsWorld<'_> {
         Some(frame)
     }
 
-    /// Passes a frame that leaves its lane to the resolver. It returns the frame unchanged, unless an
-    /// injected bug has postponed resolution until now.
+    /// Passes a frame to the resolver when it leaves its lane. The frame was resolved on arrival and so is
+    /// returned unchanged, unless an injected bug has postponed resolution until now.
     pub(super) fn resolve_on_dequeue(&mut self, mut inbound: Box<Inbound>) -> Option<Box<Inbound>> {
         let Some(path) = inbound.path else { return Some(inbound) };
         let now = self.monotonic_now(path.receiving_end);
@@ -94,7 +97,8 @@ impl StreamsWorld<'_> {
         }))
     }
 
-    /// Frees the receiving tables at the end of the run, which checks that none leaks.
+    /// Checks for leaked tables at the end of the run. It disconnects every peer of each node, and the model
+    /// reports a mismatch if a table remains.
     pub(super) fn free_reference_tables(&mut self) {
         for node in &mut self.streams_mut().nodes {
             if let Some(FrameResolver { mut tables, model }) = node.volatile.references.take() {
@@ -137,6 +141,7 @@ impl StreamsWorld<'_> {
         payload
     }
 
+    /// Records a receiver's answers, and sends them back to the frame's sender.
     fn send_answers(&mut self, path: &ReturnPath, answers: Answers) {
         for answer in &answers {
             let known = matches!(answer, Answer::Known { .. });

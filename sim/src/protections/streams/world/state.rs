@@ -49,7 +49,8 @@ pub(super) struct RunState {
     pub recorder: Recorder,
     /// The frames that each node dispatched last, which are replayed after it crashes.
     pub recently_accepted: RecentlyAccepted<AcceptedFrame>,
-    /// Used only to test the determinism check, which swaps pairs of messages: those already decided.
+    /// The test of the determinism check sends pairs of messages in an unpredictable order. These are the
+    /// messages whose order it has already chosen. Other runs leave this empty.
     pub ordered_pairs: SortedSet<MessageId>,
     /// All mail that carriers have held, by destination and digest.
     pub known_mail: IndexMap<(NodeId, Digest), KnownMail, FxBuildHasher>,
@@ -63,6 +64,7 @@ pub(super) struct RunState {
     pub scheduled_events: Slab<ScheduledEvent>,
     /// The key that signs for all of one attacker's accounts, by the attacker's number.
     pub flood_delegatees: SortedMap<u32, KeyPair>,
+    /// The peer that produces the invalid input of each hostile action.
     pub hostile_peers: SortedMap<ActionId, HostilePeer>,
     /// Collects the comparisons between engine components and their reference models.
     pub audit: Arc<Audit>,
@@ -93,7 +95,7 @@ pub(super) struct NodeState {
     pub epoch: Option<Epoch>,
     /// Its view of the ring and its ring connections.
     pub member: Member,
-    /// The mail that it holds for others.
+    /// The mail that it holds for others, beside a reference model that checks it.
     pub carrier: CheckedCarrier,
     /// The carriers from which it cannot fetch its own mail for a while.
     pub unreachable: UnreachableCarriers,
@@ -172,7 +174,7 @@ impl RunState {
         Self {
             bugs,
             ring_order: Order::new(nodes.iter().map(|node| node.identity.did)),
-            // A member starts at 0, so its first view counts as outdated.
+            // Each member's copy of this count starts at 0, so its first view counts as outdated.
             ring_changes: 1,
             nodes,
             sending: IndexMap::default(),

@@ -2,6 +2,8 @@
 //!
 //! Each stream has a *record* file, and an empty *marker* file that reveals if the record is lost. A record
 //! file holds one `frame`: a header, a key and a value, with a checksum.
+//!
+//! `disk.visible` returns a file's current bytes, or `None` if there is no such file.
 
 use crate::protections::streams::StoreAct;
 use crate::protections::streams::workload::rewrites::Rewrite;
@@ -78,8 +80,8 @@ impl StoreEditor<'_> {
                 None => without_charge(value),
             }),
             // An older build made its directory durable before it wrote anything there, and an open relies on
-            // that. So do nothing if a power failure could still remove the directory, which `surviving`
-            // shows as `None`.
+            // that. So do nothing if a power failure could still remove the directory. `surviving` lists what
+            // a power failure could leave at a path, and `None` means nothing.
             StoreAct::SharedSnapshot if self.disk.surviving(&self.root).contains(&None) => {}
             StoreAct::SharedSnapshot => {
                 // Older builds kept all streams in one record.
@@ -122,7 +124,7 @@ impl StoreEditor<'_> {
         self.flush_directory();
     }
 
-    /// Writes a file, unless the store would outgrow its budget and never open again.
+    /// Writes a file, unless the store would outgrow its budget. Such a store could never open again.
     fn write_within_budget(&mut self, path: &DiskPath, bytes: Bytes) {
         let old_bytes = self.disk.visible(path).map_or(0, |old| old.len() as u64);
         let (_file_count, used_bytes) = self.disk.counted_files();
@@ -131,7 +133,8 @@ impl StoreEditor<'_> {
         }
     }
 
-    /// Replaces the value in an intact file.
+    /// Replaces the value in an intact file, and keeps its checksum valid. Does nothing if `edit` returns
+    /// `None`.
     fn replace_value(&mut self, path: &DiskPath, edit: impl FnOnce(&[u8]) -> Option<Vec<u8>>) {
         let Some(old) = self.disk.visible(path) else { return };
         let Ok(frame::Frame { header, record }) = frame::decode(&old) else { return };

@@ -120,7 +120,8 @@ impl Row {
     }
 }
 
-/// Measures every row in a subdirectory of `directory`, and prints the table.
+/// Measures every row in a subdirectory of `directory`, and prints the table. The list of failures that it
+/// returns is always empty.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     let progress = Progress::new(Some(arguments.in_flight.len() as u64), "rows");
     let transactions = Arc::new(prepare_transactions(arguments.streams, wall_now()));
@@ -167,6 +168,7 @@ pub fn prepare_transactions(streams: Option<u32>, now: WallMs) -> Vec<Verified> 
         // Each origin has one stream per class.
         let classes = Class::ALL.len() as u64;
         let class = Class::ALL[(stream % classes) as usize];
+        // Every account signs through its first delegated key.
         let delegatee = 0;
         let origin = signer(stream / classes, delegatee);
         let payload = sign_payload(&origin, class, sequence, u128::from(*number), now);
@@ -195,6 +197,7 @@ fn measure_row(load: ClosedLoop, directory: &Path) -> Result<Row> {
     let totals = || BATCHES.lock().expect("counting does not panic");
     *totals() = BatchTotals::ZERO;
     let timings = run_on_real_disk(load.clone(), directory)?;
+    // The raw measurement takes a quarter of the time of the load.
     let raw_duration = load.duration / 4;
     let raw = measure_raw_writes(&directory.join("raw"), raw_duration)?;
     Ok(Row { in_flight: load.in_flight, timings, totals: *totals(), raw })

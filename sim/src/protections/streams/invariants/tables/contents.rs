@@ -21,6 +21,7 @@ pub struct Receiver {
 /// One mail in custody. Ordered by expiry.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HeldMail {
+    /// The time after which no copy of the mail can be valid.
     pub spent: WallMs,
     pub record: RecordName,
     pub digest: [u8; 32],
@@ -58,6 +59,7 @@ impl Contents {
     /// Adds a record that was read at boot. This cannot be rolled back.
     pub fn restore(&mut self, record: RecordName, stored: Stored) {
         match stored {
+            // After a boot, a sender resumes after its lease, so the whole lease counts as used.
             Stored::Sender { leased, .. } => {
                 self.apply(Write::Sender(record, Some(leased.0)));
             }

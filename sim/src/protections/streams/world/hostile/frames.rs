@@ -28,8 +28,11 @@ const PAYLOADS_PER_INCARNATION: u64 = 12;
 #[derive(Clone, Copy)]
 enum Damage {
     Intact,
+    /// The payload is truncated, or has one byte too many.
     PayloadLength,
+    /// The sequence number is encoded with more bytes than it needs.
     OverlongSequence,
+    /// One bit of the last hop's signature is flipped.
     HopSignature,
     /// Like `PayloadLength`, but in the format that can carry delegation references.
     LinkFrameLength,
@@ -60,9 +63,11 @@ impl HostilePeer {
                 (bytes.into(), Form::BadSignature)
             }
             Damage::LinkFrameLength => {
-                // A sender's table of delegation references produces that format. Its state does not matter.
+                // Only a sender's table of delegation references produces a link frame. Any table will do, so
+                // use a new one with a capacity of 1.
                 let mut reference_table = SentReferences::new(1);
                 let frame = reference_table.frame(&payload, MonotonicNs(0));
+                // Keep the marker, so that the victim still takes the bytes for a link frame.
                 (self.truncate_or_pad(&frame, LINK_FRAME_MARKER.len()), Form::UndecodableLinkFrame)
             }
         }

@@ -71,13 +71,14 @@ impl HostilePeer {
         self.sign_as_hop(payload);
     }
 
+    /// Signs as the hop only, and leaves the origin's seal unchanged.
     pub(super) fn sign_as_hop(&self, payload: &mut WirePayload) {
         let claim = Claim::of_origin(&payload.transaction).by_hop();
         payload.hop.signature = self.domain().sign(self.signer.key(), &claim);
     }
 
-    /// Flips one bit, most often in the first or the last byte. Comparisons and hashes that stop early miss
-    /// the last.
+    /// Flips one bit in the first byte, the last byte or a random one. A change in the last byte exposes a
+    /// comparison or hash that stops early.
     pub(super) fn flip_a_bit(&mut self, bytes: &mut [u8]) {
         let random_index = self.dice.below(bytes.len() as u64) as usize;
         let index = self.pick(&[0, random_index, bytes.len() - 1]);
