@@ -161,8 +161,8 @@ pub struct FileStore {
     last_durable_batch: BatchNumber,
     /// The number of the first batch of this boot.
     next_batch: BatchNumber,
-    /// Records that became durable without a marker. `finish_batch` marks them. `Roles` counts records by
-    /// table for observers, and here counts just this one.
+    /// Records that became durable without a marker. `finish_batch` marks them. Each comes with its table for
+    /// observers, as a `Roles`: a count of records per table, in which only this record is counted.
     unmarked: Vec<(RecordName, Roles)>,
     /// Names that are not in `index` but may still have a file. `finish_batch` unlinks them.
     pending_unlinks: BTreeSet<RecordName>,

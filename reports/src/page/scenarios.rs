@@ -1,4 +1,7 @@
 //! The summary that opens a report of several scenarios or phases, and the folded details of each scenario.
+//!
+//! A *phase* (`Part`) is a group of checks other than seeds, such as the regression cases. A *chapter* is a
+//! titled part of a scenario's details.
 
 use super::Chapter;
 use super::elements::{facts, section};
@@ -41,8 +44,7 @@ pub(super) fn summary(report: &Report<'_>) -> Markup {
     }
 }
 
-/// The row of a group of checks other than seeds, such as the regression cases. Its last two counts stay
-/// empty.
+/// The row of a phase. The columns for violated invariants and missed coverage stay empty.
 fn phase_row(part: &Part) -> Vec<StyledCell> {
     let Part { what: name, passed, of: total, .. } = *part;
     let texts = [name.to_owned(), count(passed), count(total), String::new(), String::new()];

@@ -226,8 +226,10 @@ impl ExternalProgram {
     }
 }
 
-/// Asks a version manager which executable its shim selects here. In the node's directory the shim could
-/// select another version, and under strace it takes several times as long as the interpreter to start.
+/// A *shim* is a script with which a version manager, such as pyenv, selects an interpreter. Returns the
+/// executable that `shim` selects in the current directory, or `None` if it is no known shim. The shim itself
+/// is unsuitable: in the node's directory it could select another version, and under strace it takes several
+/// times as long as the interpreter to start.
 fn resolve_shim(shim: &Path) -> Option<PathBuf> {
     // A shim has a path such as `~/.pyenv/shims/python3`.
     let root = shim.parent().filter(|directory| directory.ends_with("shims"))?.parent()?;
@@ -294,6 +296,7 @@ mod tests {
 
     #[test]
     fn only_arguments_that_name_existing_paths_become_absolute() {
+        // Tests run in the crate's directory, which has `Cargo.toml` and `src`.
         let here = std::env::current_dir().unwrap().display().to_string();
         let resolved = |argument: &str| resolve_argument(argument.as_ref()).into_string().unwrap();
         assert_eq!(resolved("Cargo.toml"), format!("{here}/Cargo.toml"));

@@ -135,8 +135,8 @@ impl Directory {
         Ok(&mut content.bytes)
     }
 
-    /// Creates `root` with these contents. Permissions are not simulated, and some programs insist on private
-    /// ones.
+    /// Creates `root` with these contents. Only the owner gets access, because permissions are not simulated
+    /// and some programs refuse files that others can read.
     pub fn write_to(&self, root: &Path) -> io::Result<()> {
         let create_directory = |path: &Path| DirBuilder::new().mode(0o700).create(path);
         create_directory(root)?;
@@ -158,7 +158,8 @@ impl Directory {
         named_paths.find_map(|path| self.difference_at(root, path))
     }
 
-    /// Returns `path` if it is missing or differs below `root`, or else its first unexpected entry.
+    /// Compares one path with its real counterpart below `root`. Returns `path` if it is missing or its
+    /// content differs. For a directory that exists, returns its first unexpected entry, if any.
     fn difference_at(&self, root: &Path, path: String) -> Option<String> {
         let real = real_path(root, &path);
         if let Some(expected) = self.file(&path) {

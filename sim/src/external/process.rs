@@ -119,12 +119,13 @@ impl Process {
         self.clock.is_some() && self.threads.processes().into_iter().any(clock::is_ignored_by)
     }
 
-    /// Whether a thread is in a sleep that only the simulated clock ends. The check wakes it to read the
-    /// clock.
+    /// Whether a thread is in a sleep that only the simulated clock ends. As a side effect, such a thread
+    /// wakes up and reads the clock again.
     pub fn has_sleeper(&self) -> bool {
         self.clock.as_ref().is_some_and(SharedClock::wake_sleepers)
     }
 
+    /// Wakes the event loop of each process, so that it runs the timers that are due.
     pub fn interrupt_event_loops(&self) {
         self.threads.interrupt_event_loops();
     }
@@ -146,7 +147,8 @@ impl Process {
         }
     }
 
-    /// Waits until the program answers or exits. If it waits for a timer, its clocks run ahead in real time.
+    /// Waits until the program answers or exits. While it waits for a timer, its clocks advance with real
+    /// time, ahead of the simulation.
     pub fn wait_for_answer(&mut self) -> Result<Turn, String> {
         self.wait_while(|_| true)
     }
@@ -166,6 +168,7 @@ impl Process {
     fn wait_while(&mut self, should_wait: impl Fn(&Self) -> bool) -> Result<Turn, String> {
         let mut steps = WaitSteps::default();
         loop {
+            // `step` is how far the program's clocks advance before the next wait.
             let step = match self.await_turn_end_within(BUSY_LIMIT)? {
                 Some(TurnEnd::Asleep) if should_wait(self) => {
                     let step = steps.next_step();
@@ -210,7 +213,8 @@ impl Process {
 
     fn end_turn(&mut self, end: TurnEnd) -> Result<Turn, String> {
         if let TurnEnd::Exited(_) = end {
-            // The trace does not show every such failure: a full disk can also end a program with SIGBUS.
+            // Report a full real disk instead of blaming the program for the exit. The trace may show no
+            // error, because a full disk can also end a program with SIGBUS.
             workspace::check_free_space()?;
         }
         let batch = self.recorder.as_mut().map_or(Ok(Batch::default()), Recorder::take_operations)?;
@@ -257,7 +261,8 @@ impl Process {
                 continue;
             }
             silence = LONGEST_SILENCE.min(silence * 2);
-            // It may have written something just before it stopped.
+            // The program may have written something just before it stopped, so the turn ends only if the
+            // pipes are still empty after the check.
             if let Some(end) = self.check_exited_or_asleep()?
                 && !self.read_pipes(deadline, Duration::ZERO)?
             {
@@ -304,7 +309,7 @@ impl Process {
         read.map_err(|error| format!("cannot read from the program: {error}"))
     }
 
-    /// An extra line would be taken for the answer to the next request.
+    /// Fails if there is unread output, which would be taken for the answer to the next request.
     fn check_no_extra_output(&self) -> Result<(), String> {
         match self.answers.pending() {
             [] => Ok(()),

@@ -168,7 +168,8 @@ impl Act {
     }
 }
 
-/// An [`Act`] or an [`Attack`], in the form in which the simulator executes it.
+/// An [`Act`] or an [`Attack`], in the form in which the simulator executes it. `Replay` sends the recorded
+/// packet to `target`. The last five variants are the `Attack` variants of the same names.
 #[derive(Clone)]
 pub(super) enum ParsedAction {
     Send(Burst),
@@ -283,7 +284,7 @@ pub(super) struct ExpectedPacket {
 /// Generates the bursts of `[load]` and the steady traffic of `senders`.
 pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<RouteBursts> {
     draft.check_dependencies(DEPENDENCIES);
-    let settle_us = draft.end_us - draft.chaos_us;
+    let fault_free_us = draft.end_us - draft.chaos_us;
     let mut by_route: SortedMap<(NodeId, NodeId), Vec<TimedBurst>> = SortedMap::new();
     for sender in senders {
         let Sender { node, to, at_us, count, every_us, bytes, .. } = *sender;
@@ -291,11 +292,12 @@ pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<Route
         by_route.entry((node, to)).or_default().push(TimedBurst { start_us: at_us, burst: burst.clone() });
         // Faults strike busy nodes more often.
         draft.busy.push(node);
+        // Attach the schedule that gives the send times of the steady traffic.
         let act = sender.scheduled(&Entry::of(&Act::Send(burst)));
         draft.actions.push(Action { id: ActionId(0), at_us, node, act });
     }
     for (purpose, key) in [("bursts", &LOAD.bursts), ("after-quiesce", &LOAD.after_quiesce_bursts)] {
-        // `purpose` names the random streams.
+        // `purpose` names the random streams. `occurrence_streams` returns one for each burst.
         let burst_count = draft.count(key, purpose);
         for mut dice in draft.occurrence_streams(key, burst_count, purpose) {
             let (node, to) = draft.busy_link(&mut dice);
@@ -307,10 +309,15 @@ pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<Route
             };
             // A time in the second quarter of the period without faults. It is sampled for both kinds of
             // burst, because skipping the sample would change the plans of existing seeds.
-            let after_faults_us = draft.chaos_us + settle_us / 4 + dice.below(settle_us / 4 + 1);
+            let after_faults_us = draft.chaos_us + fault_free_us / 4 + dice.below(fault_free_us / 4 + 1);
             let is_during_faults = key.path == LOAD.bursts.path;
-            let at_us =
-                if is_during_faults { draft.start_us(&mut dice, draft.chaos_us, 0) } else { after_faults_us };
+            // Only the start of the burst has to fall into the period with faults.
+            let duration_us = 0;
+            let at_us = if is_during_faults {
+                draft.start_us(&mut dice, draft.chaos_us, duration_us)
+            } else {
+                after_faults_us
+            };
             if at_us < draft.chaos_us {
                 by_route
                     .entry((node, to))
@@ -361,10 +368,11 @@ pub(super) fn generate_replays(draft: &mut Draft, routes: &[RouteBursts]) {
         // With steady traffic, the stream comes with an `aim`, which fixes the time of the replay.
         if let Some(aim) = dice.aim {
             at_us = aim.at_us;
-            // The older half of the messages has been sent by then, even if arrivals are random.
+            // Arrivals may be random, so pick from the older half of the packets that are expected by then.
+            // Those have been sent even if the traffic is behind its average rate.
             number = dice.below(sent_before(bursts, at_us) / 2 + 1);
         }
-        // A fixed delay overrides both choices.
+        // If the scenario sets a delay, the packet and the time are chosen again to match it.
         let after_us = draft.roll::<u64>(&LOAD.replay_after_ms, &mut dice) * 1_000;
         if after_us > 0 {
             let packet = sample_packet(bursts, &mut dice);
@@ -422,6 +430,7 @@ pub(super) fn generate_store_faults(draft: &mut Draft) {
         };
         let age_ms: u64 = draft.roll(&STORES.put_back_ms, &mut dice);
         let taken_us = at_us.saturating_sub(age_ms * 1_000);
+        // Report it if the snapshot is younger than requested, because it cannot precede the run.
         draft.adjusted(&STORES.put_back_ms, age_ms, (at_us - taken_us) / 1_000, LONGER_CHAOS);
         add_action(draft, at_us, node, &Act::PutBack(DiskRollback { taken_us, down_us: RESTORE_DOWN_US }));
     }

@@ -108,10 +108,12 @@ impl Node {
             state.state_provider = state_provider;
             state.expected_engine_tasks = state.incarnation.engine_tasks();
             world.record(&Event::Ready { node, life });
+            // The network returns the connections that open now that the node is ready.
             for connection in world.network.ready(node) {
                 world.notify_connected(node, connection);
             }
             world.protection().ready(world, node);
+            // Some planned crashes have waited for the node to become ready.
             world.resume_crashes(node);
         });
     }
@@ -279,10 +281,12 @@ impl World {
         if self.is_up(node) {
             self.crash_and_reboot(node, Death::Process, down_us);
         }
+        // Close the handles and locks that were open when the copy was taken.
         copy.process_crash();
         self.with_effects(node, self.origin_without_fault(node), |disk| disk.restore(copy));
         let state = self.node(node);
         state.first_boot_after_restore = Some(state.life);
+        // Any cached results of what a crash could leave describe the old disk.
         self.invalidate_probe_cache();
     }
 
@@ -322,6 +326,7 @@ impl World {
             let report = self.with_effects(node, origin, cut_power);
             self.record(&Event::PowerLost { node, kept: report.kept, lost: report.lost });
         }
+        // If crash points are being inspected, record the disk that this crash has left.
         self.probe_crash(&survival);
 
         // Prepare the next incarnation.
@@ -350,6 +355,7 @@ impl World {
         let state = self.node(node);
         match event {
             CommitEvent::Step { step, batch, roles } => {
+                // `roles` counts the records that the step concerns, by table (sender or receiver).
                 state.current_step = Some(LastStep(step, batch, roles));
                 state.is_gathering |= step == Step::Gathering;
                 self.begin_faults_at_step(node, life, step, roles);

@@ -4,6 +4,9 @@
 //! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
 //! A quarantine lasts until just after `HORIZON_MS`, the longest time for which a message stays fresh.
 //! `config.semantics` is the record version that a boot writes and expects; `SEMANTICS` is the current one.
+//!
+//! `run_until_idle` lets the guard finish its writes. The refusal "floor" means that the sequence is at or
+//! below the highest one that was restored from the peer's record.
 
 use super::*;
 
@@ -37,6 +40,7 @@ async fn a_missing_record_quarantines_its_peer_again_at_each_restart() {
     run_until_idle().await;
     node.machine.delete(&peer_record_path(ALICE));
     node.restart().await;
+    // Restart just before the first quarantine ends. The second one then lasts a whole horizon again.
     node.advance_ms(HORIZON_MS - 1);
     node.restart().await;
     node.advance_ms(HORIZON_MS);
@@ -61,6 +65,7 @@ async fn a_legacy_record_quarantines_its_peer_and_an_unknown_version_blocks_it()
     node.config.semantics = UNKNOWN_VERSION;
     node.restart().await;
     let stored = node.machine.content(&peer_record_path(ALICE));
+    // Each round waits long enough for an idle peer to be removed, and restarts.
     for _ in 0..3 {
         assert_eq!(node.receive(ALICE, 2).await, "unsupported");
         node.advance_ms(MAX_PEER_AGE_MS);
@@ -107,8 +112,10 @@ async fn an_arriving_message_triggers_the_removal_of_idle_peers() {
 
 #[tokio::test]
 async fn a_quarantined_peer_is_not_removed() {
+    // This is the shortest peer age that the guard allows.
     let limits = Limits { max_peer_age_ms: HORIZON_MS + 1, ..Limits::DEFAULT };
     let node = Node::start_with(GuardConfig { limits, ..config(Bugs::NONE) }).await;
+    // Peers now declare their kind of counter, so that a change of regime is noticed.
     let mut node = Node { asks_for_counter: true, ..node };
     let captured = Message { stamped: WallMs(START_MS + MAX_SKEW_MS), ..node.message(ALICE, 5) };
     assert_eq!(verdict(&node.guard.judge(captured).await), "accept");

@@ -3,6 +3,8 @@
 //! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
 //! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
 //! `(time in ms, kind, attempt number)`.
+//!
+//! Alice sends, and Bob receives and crashes. A device's handler gets `run`, which counts its calls from 1.
 
 use super::*;
 use ReceiptKind::HandlerStarted;
@@ -56,7 +58,9 @@ async fn a_crash_after_the_receipt_loses_the_work_and_one_before_it_does_not() {
         });
         bob.take_frame(Sender::Bound(ALICE), &frame(message(Kind::Ordinary, BLOCKER), BLOCKER.into()))
             .unwrap();
+        // Let the blocker's handler start.
         world.advance_ms(1).await;
+        // Hold back Bob's receipts until the crash, so that Alice gets none for her first attempt.
         if crash_point == BeforeTheReceipt {
             world.set_wire_policy(|frame| if is_receipt(frame) { Wire::Stalls } else { Wire::Delivers });
         }
@@ -69,6 +73,7 @@ async fn a_crash_after_the_receipt_loses_the_work_and_one_before_it_does_not() {
         };
         let sending = alice.send(BOB, message(Kind::Reply, 1), NO_JITTER);
         let (delivery, restarted) = futures_util::future::join(sending, crash).await;
+        // Leave time for every retry and every rerun of a handler.
         world.advance_ms(100_000).await;
         let attempt = expected.acknowledged_attempt;
         assert_eq!(delivery.unwrap(), Delivery::Acknowledged { attempt }, "{crash_point:?}");
@@ -77,6 +82,7 @@ async fn a_crash_after_the_receipt_loses_the_work_and_one_before_it_does_not() {
         assert_eq!(starts, expected.handler_starts, "{crash_point:?}");
         let done = world.reports.lock().unwrap().iter().filter(|(_, event)| is_done(event)).count();
         assert_eq!(done, expected.handlers_done, "{crash_point:?}");
+        // Offer Alice's first attempt again. The restarted device must treat it as new.
         let copy =
             restarted.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT));
         assert_eq!(copy, Ok(Received::Recorded), "a restart forgets what was seen");

@@ -6,6 +6,9 @@
 //! `deliver` admits a transaction as mail, `verdict` admits it as if it came over a connection, and `take`
 //! removes it from custody. Each waits and returns the id of its result. `mail(origin, sequence)` signs a
 //! message, and `spent(&mail)` is the last instant at which a copy of it can be valid.
+//!
+//! `run_until_idle` lets the node finish its writes. The result "persistence" means that the batch failed.
+//! `state_digest` is a hash of the tables in memory, and `charges` counts the streams of each introducer.
 
 use super::*;
 use crate::streams::TakeError;
@@ -126,6 +129,7 @@ async fn a_redelivery_bypasses_window_and_quota_and_changes_nothing() {
     assert!(node.take_disk_log().is_empty(), "nothing is written");
     assert_eq!((node.streams.state_digest(), node.streams.charges()), (digest, charges));
     assert_eq!(node.streams.quota_records(), quotas, "no quota is used");
+    // The redeliveries have left the last message of the burst, so exactly one more is admitted.
     assert_eq!(node.verdict(mail(ALICE, 44)).await, "advance");
     assert_eq!(node.verdict(mail(ALICE, 45)).await, "message-rate-exhausted");
     assert_eq!(node.deliver(mail(ALICE, 5)).await, "redelivered", "although the quota is exhausted");
@@ -158,6 +162,7 @@ async fn full_custody_refuses_new_mail_but_allows_redelivery() {
 async fn mail_refused_by_full_custody_is_not_charged_to_the_inbox_share() {
     let node = TestNode::with_full_custody().await;
     let charged = node.streams_charged_to(INBOX);
+    // Each of these origins would open a new stream.
     for origin in 2..6 {
         assert_eq!(node.deliver(mail(origin, 0)).await, "relay-custody-full");
     }
@@ -356,6 +361,7 @@ async fn a_crash_at_any_point_of_a_take_hands_mail_over_at_most_once() {
     };
     assert!(operation_count >= 5, "create, write, flush, rename, flush directory");
     let mut crashes_that_kept_custody = 0;
+    // The last crash point is beyond the last operation, so that the take completes first.
     for crash_point in 1..=operation_count + 1 {
         let mut node = prepared_node().await;
         // The disk stops after this many operations, and the restart then crashes the node.
@@ -448,6 +454,7 @@ async fn a_record_with_full_custody_is_within_the_size_limit() {
 
 #[tokio::test]
 async fn a_new_stream_from_mail_is_limited_by_the_inbox_share() {
+    // The inbox may open two streams. The limits for connections play no part.
     let slots = SlotLimits { slots: 2, floor: 2, pool: 1, inbox: 2, self_share: 2 };
     let node = TestNode::start_with(StreamsConfig { slots, ..fixtures::config(Bugs::NONE) }).await;
     assert_eq!(node.deliver(mail(ALICE, 0)).await, "first");
@@ -474,6 +481,7 @@ mod injected_bugs {
         let node = start_with_bug(Bug::CustodyNeedsReplay).await;
         assert_eq!(node.deliver(mail(ALICE, 0)).await, "first");
         assert_eq!(node.deliver(mail(ALICE, 0)).await, "redelivered");
+        // Move the window of 32 sequences past mail 0. A correct node would still redeliver it.
         assert_eq!(node.deliver(mail(ALICE, 40)).await, "advance");
         assert_eq!(node.deliver(mail(ALICE, 0)).await, "stale");
     }

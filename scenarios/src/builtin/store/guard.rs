@@ -3,6 +3,8 @@
 //! Such a store has one record per peer, and one *lease*: the record of the sequence numbers that this node
 //! has reserved. The `finding` of an [`Inspected`] record is its content, or the defect that makes it
 //! unusable.
+//!
+//! The field `record` of an `Inspected` is the name of the record's file.
 
 use super::{describe, directory};
 use crate::runner::exit::{print_answer, print_failures};

@@ -73,6 +73,7 @@ impl Filter {
     /// # Errors
     /// If the plan has no such node or stream.
     pub fn new(plan: &Plan, arguments: &Arguments, traffic: &Traffic) -> Result<Self> {
+        // `around` is the centre of the time window, and `within` is its extent to each side.
         let Arguments { node, stream, around, within, .. } = arguments;
         let nodes = node.iter().map(|node| plan_node(plan, *node)).collect::<Result<_>>()?;
         let streams: Vec<StreamPattern> =
@@ -310,6 +311,7 @@ mod tests {
 
     #[test]
     fn fuzz_stream_filters() {
+        // The fuzzer mutates these samples. The closure returns whether the parser accepted the text.
         crate::support::fuzz::check_text(&["n3->n1/control", "node 3 => */app#41"], |text| {
             let Ok(parsed) = parse_stream_pattern(text) else { return false };
             assert!(parse_stream_pattern(&parsed.to_string()) == Ok(parsed));

@@ -3,6 +3,9 @@
 //! `size` confirms its answer in runs of twice the length. A [`Series`], which is all occurrences of one kind
 //! of fault or burst, is given either as a rate or as a count per run. Rates stay the same in a longer
 //! measured time. Counts would be spread more thinly, so with them only the warm-up is lengthened.
+//!
+//! A *trial* is the scenario with one value of the key that `size` varies. A `Check` is one requirement, and
+//! its `column` is the metric that it bounds.
 
 use super::experiment::{key_of, max_value};
 use crate::support::scenario_file::Setting;
@@ -39,8 +42,9 @@ pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Chec
         let requested_us = max_value(scenario, DURATION_KEY).unsigned_abs() * 1_000;
         // The measured time may already have been lengthened to fit the faults.
         let duration_ms = (fitted_duration_us(scenario, requested_us) / 1_000).cast_signed();
-        // A longer warm-up makes the question easier in two cases: faults that are not *placed* in the
-        // measured time would be spread over it, and a ratio over the whole run would include it.
+        // A longer warm-up would make the requirements easier to meet in two cases. Faults that are not
+        // confined to the measured time (`is_placed`) would be spread over the warm-up too. A ratio over the
+        // whole run would include more time without faults.
         let warmup_dilutes_result = Series::all(scenario).iter().any(|series| !series.is_placed())
             || checks.iter().any(|check| check.column.is_whole_run_ratio());
         if !has_counts_per_run(scenario) {

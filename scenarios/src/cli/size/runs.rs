@@ -1,5 +1,9 @@
 //! Executes the seeds of the trials of `size` in parallel, with every invariant checked, and turns what went
 //! wrong in them into failures.
+//!
+//! A *trial* is the scenario with one value of the key that `size` varies. A `Target` is what to run, here
+//! the scenario of one trial. The `Monitor` stops the runs on an interrupt, or if they exceed a limit on real
+//! time or memory.
 
 use super::Arguments;
 use super::experiment::assignment;
@@ -50,7 +54,7 @@ impl<'a> Runner<'a> {
             /* keep_single_run */ false,
         ));
         // A campaign takes pairs of a seed and the index of a target.
-        let runs = seed_offsets.into_iter().map(|offset| from + offset).zip(0..);
+        let seeds_and_indices = seed_offsets.into_iter().map(|offset| from + offset).zip(0..);
         let campaign = Campaign {
             targets,
             bugs: plan_options.bug.clone(),
@@ -59,9 +63,10 @@ impl<'a> Runner<'a> {
                 max_polls: polls.max_polls,
                 ..RunSettings::stopped_by(&self.monitor.stop)
             },
+            // No seed is checked for determinism.
             check_every: None,
         };
-        campaign.run(runs, &tally, self.monitor, || self.progress.step(/* failed */ || 0));
+        campaign.run(seeds_and_indices, &tally, self.monitor, || self.progress.step(/* failed */ || 0));
         tally.into_inner().expect("no worker panics while it holds the tally").by_target
     }
 
@@ -90,8 +95,9 @@ impl<'a> Runner<'a> {
 
 /// Why the monitor stopped the runs.
 pub fn stopped_failure(monitor: &Monitor, name: &str) -> Failure {
-    let (subject, message) =
-        monitor.reason().unwrap_or(Reason::Stuck).describe("part of the trials", |_| name);
+    let work_done = "part of the trials";
+    // Every target has the same scenario name, so the closure ignores the target's index.
+    let (subject, message) = monitor.reason().unwrap_or(Reason::Stuck).describe(work_done, |_| name);
     Failure::new(Exit::Incomplete, subject, message).repeat(current_command_line())
 }
 

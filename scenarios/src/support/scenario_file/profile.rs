@@ -39,6 +39,7 @@ pub(super) fn apply(
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
     let Some(name) = reader.read(KEY, string)? else { return Ok(()) };
+    // `settings` are the overrides from the command line.
     let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
     let from_command_line = is_set(KEY);
     let text = if from_command_line {

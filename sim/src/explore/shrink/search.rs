@@ -18,7 +18,7 @@ use crate::units::SimTime;
 use crate::world::clock;
 use sha2::{Digest, Sha256};
 
-/// A plan with more messages costs as much as a hundred typical minimal cases.
+/// A plan with more messages than this is costly: it takes as long as a hundred typical minimal cases.
 const COSTLY_MESSAGES: u64 = 5_000;
 
 const NS_PER_MS: u128 = 1_000_000;
@@ -87,7 +87,8 @@ pub(super) struct Search<'r> {
     passed: SortedSet<(PlanDigest, u64)>,
     /// The candidates that violate the invariant even without the injected bugs.
     unrelated_failures: SortedSet<PlanDigest>,
-    /// How often simpler triggers were sought, by the number of actions and faults at the time.
+    /// How often the search has looked for simpler triggers, which are the points at which faults strike. The
+    /// key is the number of actions and faults that the best plan had at the time.
     pub(super) trigger_rounds: SortedMap<usize, u32>,
     /// The number of runs so far.
     pub(super) runs: u64,
@@ -117,6 +118,7 @@ impl<'r> Search<'r> {
             passed: SortedSet::new(),
             unrelated_failures: SortedSet::new(),
             trigger_rounds: SortedMap::new(),
+            // The runs that confirmed the original failure count too.
             runs: CONFIRMATION_RUNS,
             accepted_steps: 0,
             best_run: run,
@@ -124,6 +126,7 @@ impl<'r> Search<'r> {
         // Drop the notes about settings that the plan's generator had to change. They do not affect a run.
         search.best.clear_adjustments();
         search.needs_bugs = !plan.bugs.is_empty() && search.fails_without_bugs(plan) == Ok(false);
+        // `covered` is the simulated time that the run reached, and `broken` is its violation.
         let run_end = search.best_run.covered;
         let fails_at_end = search.best_run.broken.as_ref().is_some_and(|violation| violation.at >= run_end);
         // A violation at the end of a run, such as an undelivered message, can also come from ending too
@@ -138,8 +141,8 @@ impl<'r> Search<'r> {
 
     /// Runs a pass and returns whether it made progress.
     ///
-    /// Few candidates fail without the injected bugs, so only the result is checked for that. If it does
-    /// fail, the pass is undone and repeated with a check of each step.
+    /// Few candidates fail without the injected bugs, so only the plan at the end of the pass is run without
+    /// them. If that plan still fails, the pass is undone and repeated with this check on each candidate.
     pub(super) fn run_pass(
         &mut self,
         pass: fn(&mut Self) -> Result<(), OutOfTime>,

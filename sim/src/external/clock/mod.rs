@@ -109,8 +109,9 @@ impl SharedClock {
         ]
     }
 
-    /// Updates the clocks to the node's. If they have [run ahead](Self::run_ahead), they pause until the node
-    /// has caught up.
+    /// Updates the clocks to the node's. If they have [run ahead](Self::run_ahead), the monotonic clock must
+    /// not go back. Both clocks then stay ahead by the remaining lead, so they pause until the node has
+    /// caught up.
     pub fn set(&mut self, now: ClockReading) -> io::Result<()> {
         let lead = self.published.monotonic.saturating_sub(now.monotonic);
         self.publish(now.advanced_by(lead))

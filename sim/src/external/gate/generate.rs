@@ -5,6 +5,9 @@
 //!
 //! The [`Draft`] is the plan being generated, and its `chaos_us` is the end of the period with faults.
 //! [`Dice`] is a seeded random stream, with which `draft.roll` samples a scenario key.
+//!
+//! The *gate* carries the calls between the replicas and the server, and a `GateFault` disturbs them. The
+//! guarantee has the scope `group` if all replicas together may act on a message only once.
 
 use super::faults::GateFault;
 use crate::external::settings::{can_be_positive, sample};
@@ -94,6 +97,7 @@ pub fn add_attacks_and_faults(draft: &mut Draft) {
         // An outage of the server's node affects every replica.
         let node = if dice.per_mille(TOTAL_OUTAGES_PER_MILLE) { server } else { target.to };
         let from_us = add_lasting_fault(draft, target, GateFault::Outage { node }, &mut dice);
+        // Offer copies just after the outage begins, while a replica cannot ask the server about them.
         add_action(draft, from_us + 1, target.to, &Attack::ReplayAccepted(REPLAYED_IN_OUTAGE));
         add_race(draft, target, &mut dice);
     }
@@ -140,8 +144,9 @@ fn pick_targets(draft: &Draft, key: &Key) -> Vec<(Target, Dice)> {
     random_streams.into_iter().filter_map(pick).collect()
 }
 
-/// Gives a second replica a copy of the target's packet at the same instant. This needs the scope `group`: if
-/// each replica may act on a message once, the copy would only make a correct receiver refuse the original.
+/// Gives a second replica a copy of the target's packet at the same instant. It does nothing unless the scope
+/// is `group`. Under another scope both replicas may act on the message. The copy would then only make a
+/// correct receiver refuse the original, because the shared server already has its id.
 fn add_race(draft: &mut Draft, Target { from, to, sent_us }: Target, dice: &mut Dice) {
     if has_group_scope(draft)
         && let Some(&second_replica) = dice.pick(&draft.neighbours(to))

@@ -72,7 +72,8 @@ impl FaultInjector {
         self.occurs(self.faults.repeated_per_mille)
     }
 
-    /// Completes when a send is to be cancelled, which is within three windows or never.
+    /// Completes when a send is to be cancelled, which is within three windows or never. A *window* is the
+    /// time for which one attempt waits for its receipt.
     pub async fn cancellation(&self, window_ms: u64) {
         if !self.occurs(self.faults.cancelled_per_mille) {
             return pending().await;

@@ -8,6 +8,9 @@
 //! message's copies from 0 and the engine counts its attempts from 1, so `copy` is `attempt - 1`.
 //!
 //! The device records only what the application or the wire can observe, as a [`note`] for the invariants.
+//!
+//! An *introduction* is a message that establishes its sender's identity: an *opening* or a *reply*. An
+//! opening gets no receipt, only a notice that it arrived. All other messages are *ordinary*.
 
 use super::calls::{CopyTag, Instance, ObservedReceipts, Observer, SendResult};
 use super::faults::FaultInjector;
@@ -148,6 +151,7 @@ impl Device {
         let interference = async {
             if awaits_receipt && self.faults.repeats_send() {
                 // Boxed, so that this rare case does not double the size of every send's task.
+                // The last argument is ready at once, so the repeat is cancelled unless it ends immediately.
                 Box::pin(receipts.send(to, outgoing.clone(), jitter, ready(()))).await;
             }
             self.faults.cancellation(self.config.timing.longest_window_ms()).await;
@@ -159,6 +163,7 @@ impl Device {
             SendResult::NotSent => (0, note::NOT_SENT),
             SendResult::Cancelled => (0, note::CANCELLED),
             SendResult::Refused(error) => {
+                // Record that the message is deliberately not sent.
                 self.peer.withhold(&message);
                 (0, error.id())
             }
@@ -299,7 +304,8 @@ impl engine::Device for Device {
             let id = packet.id();
             let copy = packet.copy;
             device.peer.act(packet);
-            // With a limit on handlers, hanging ones would eventually block all others.
+            // A handler hangs only if `handlers` is 0, which means unlimited. Under a limit, hanging handlers
+            // would eventually block all others.
             if handlers == 0 && device.sample_chance(Chance::HandlerHangs, hanging_per_mille, id) {
                 device.peer.hang().await;
             }
@@ -322,7 +328,8 @@ impl engine::Device for Device {
         }
     }
 
-    /// Logs that the engine has abandoned a message. The write fails as often as a handler does.
+    /// Logs that the engine has abandoned a message. Writing the log fails with the same probability as a
+    /// handler.
     fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
         let Some(packet) = self.take_packet(attempt.peer, attempt.message) else {
             return ready(Ok(())).boxed();

@@ -20,7 +20,8 @@ pub fn spread(nodes: &[NodePlan], faults: &[Fault], quiesce: SimTime) -> u128 {
     let slack: Vec<Slack> = nodes.iter().map(|node| Slack::for_node(node, faults, quiesce)).collect();
     let mut clocks: Vec<Clock> = nodes.iter().map(|node| Clock::new(node.clock)).collect();
     let mut widest = 0;
-    // Between two changes every error is linear in time, so the spread is widest at one end.
+    // Between two changes, each clock's error is linear in time. The spread is therefore widest just before
+    // or just after a change, or at `quiesce`.
     let changes = timed_changes(nodes, faults, quiesce);
     for simultaneous in changes.chunk_by(|first, second| first.at == second.at) {
         let at = simultaneous[0].at;
@@ -101,6 +102,7 @@ impl Slack {
         let reboots = faults.iter().any(|fault| {
             matches!(&fault.kind, FaultKind::Crash { node: target, death: Death::Power, .. } if *target == node.id)
         });
+        // A clock that has been corrected is wrong again after a reboot.
         if reboots && node.clock.corrected_after_us > 0 {
             slack.add(i128::from(node.clock.wrong_at_boot_ms) * NS_PER_MS);
         }

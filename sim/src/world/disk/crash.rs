@@ -7,7 +7,10 @@
 //! because on the `ordered` profile a surviving rename over a file forces the renamed file's data to survive.
 //!
 //! An *entry* is a name in a directory. It has a `visible` inode, which readers find, and a `durable` one.
+//! An inode whose `file` is `None` is a directory.
 //! Inodes are reference-counted: open handles and pending name changes hold a reference until `release`.
+//!
+//! A `Choice` is one unflushed change, and the caller's function `choose` returns whether it survives.
 
 use super::choice::{Choice, Choose, PowerLossReport};
 use super::content::{FileContent, NO_FORCED_WRITES};
@@ -32,6 +35,7 @@ impl Disk {
     /// original order, skipping those that no longer apply.
     pub fn power_failure(&mut self, choose: Choose<'_>) -> PowerLossReport {
         self.process_crash();
+        // This list holds only what the latest power failure undid.
         self.lost_operations.clear();
         let mut report = PowerLossReport::default();
         // Hold a reference to every directory, so that a lost one keeps its entries until all names are
@@ -111,6 +115,7 @@ impl Disk {
             let forced_up_to = forced_writes.get(&id).copied().unwrap_or(NO_FORCED_WRITES);
             let stored = self.content(id).after_power_failure(forced_up_to, &mut choose_and_record, report);
             if !lost_choices.is_empty() {
+                // Record the loss under the file's name. A file whose name did not survive is skipped.
                 let entry = self.entries.iter().find(|(_, entry)| entry.durable == Some(id));
                 if let Some(path) = entry.map(|(_, entry)| entry.path.clone()) {
                     self.record_lost_content(id, &path, &lost_choices, stored.size);
@@ -135,6 +140,7 @@ impl Disk {
             }
             if survives {
                 report.names_kept += 1;
+                // `replaces` is set for a rename over an existing file.
                 if change.replaces && self.profile == DiskProfile::Ordered {
                     forced_writes.insert(change.inode, *operation);
                 }

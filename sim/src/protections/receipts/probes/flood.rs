@@ -3,6 +3,9 @@
 //!
 //! Every message arrives on a connection that proves its sender, and its [`Script`] selects what its handler
 //! does.
+//!
+//! An *attempt* is one transmission of a message, and the *seen table* remembers attempts to detect
+//! duplicates. An *introduction* is a message of the kind `Opening` or `Reply`; these are rate-limited.
 
 use super::{Binding, Prober, Script};
 use groundhog_engine::receipts::Kind;

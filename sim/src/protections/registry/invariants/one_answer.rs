@@ -1,5 +1,9 @@
 //! Checks `registry/one-answer`. If a server runs both policies for rejected ids, it also reports how they
 //! compare on the same messages.
+//!
+//! A *submission* is one delivery of a message to a server. The server decides at once whether to handle or
+//! refuse it, and answers later. If the handler rejects a message, the registry's *policy* either keeps its
+//! id reserved or releases it.
 
 use crate::program::prelude::*;
 use crate::protections::registry::{Config, Observed};
@@ -84,6 +88,7 @@ impl Judge for OneAnswer {
         if let Some((node, message, decided_at)) = first_overdue {
             let description = format!("never answered message {message}, received at t={decided_at}");
             found.violation_about(
+                // The explanation also lists the errors of the node's clocks since the decision.
                 ViolationSubject::message(node, message).with_clocks(decided_at),
                 description,
             );

@@ -39,6 +39,7 @@ fn exceeded_limit(node: NodeId, cost_bytes: u64, pending: u32, plan: &Plan) -> O
 impl Monitor for Chunks {
     reads!(Seen { Exposed Dispatched Link });
 
+    /// Returns whether the invariant applies to this plan.
     fn begin(&mut self, plan: &Plan) -> bool {
         plan.config.links.chunks.is_some()
     }
@@ -61,8 +62,9 @@ impl Monitor for Chunks {
                 let time = now.at;
                 // With link-local windows, a message may be dispatched once per connection.
                 let has_link_local_windows = now.plan.config.links.namespace.is_some();
-                // Repeats from custody, after a restart or after expiry are left to `streams/at-most-once`,
-                // which knows when they are legal.
+                // A message may also be dispatched again from custody, after a restart, or once the node's
+                // clock has passed the time at which it is spent. Those repeats are left to
+                // `streams/at-most-once`, which knows when they are legal.
                 let is_excused = has_link_local_windows
                     || verdict == VerdictKind::Redelivered
                     || now.lifespans.is_past(node, spent(&transaction));

@@ -54,6 +54,7 @@ impl Node {
         findings: &mut Found,
     ) {
         let excuse = excuses::marker_or_record_changed(subject, now, excusable_from);
+        // An excused case is always counted, and does not use up the record's one report.
         if excuse.is_some() || self.reported.insert(subject.record) {
             findings.violation_unless_excused(excuse, subject.node, subject, description);
         }
@@ -66,8 +67,10 @@ impl Node {
         let reported = std::mem::take(&mut self.reported);
         *self = Self { reported, epoch: EPOCHS_TO_MARK, ..Self::default() };
         for (record, has_marker) in now.view.visible_records(node) {
+            // After a disk error a marker may be missing, so that case counts as skipped.
             findings.checked_if(has_marker || !had_errors);
             if has_marker {
+                // The record was durable before the open, which is epoch 0.
                 self.durable_by.insert(record, 0);
             } else if !had_errors && is_file_complete(now, node, record) {
                 let description = format!(
@@ -145,11 +148,14 @@ impl Monitor for Markers {
                 // `admits` excludes mail that is already in custody, which is dispatched again without a
                 // batch.
                 if answer.admits() {
+                    // The result is returned only once the record is durable, so the next epoch starts with
+                    // it.
                     let durable_by = state.durable_by.entry(*record).or_insert(state.epoch + 1);
                     // A record that was retired starts again and needs a new marker.
                     if now.lifespans.may_be_retired(*node, Some(now.record())) {
                         *durable_by = state.epoch + 1;
                     }
+                    // It arrived after the result that began this epoch, so a later batch wrote it.
                     if arrival_epoch == Some(state.epoch) {
                         state.epoch += 1;
                     }
@@ -252,6 +258,7 @@ mod tests {
         let mut ledger = ledger();
         ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
         admit(&mut ledger, OTHER_SENDER, 0);
+        // The second admission was a later batch, so the first marker is due unless its stream is spent.
         ledger.receiver_reads_clock_ms(clock_ms);
         if admits_again {
             let long_lived = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 2) };
@@ -272,6 +279,7 @@ mod tests {
 
     #[test]
     fn a_spent_record_needs_no_marker_until_its_stream_starts_again() {
+        // The stream is spent, and may be retired, only once the clock is past `SHORT_LIVED_SPENT_MS`.
         for (clock_ms, admits_again, later_batches, expected_violations) in [
             (SHORT_LIVED_SPENT_MS, false, 1, 1),
             (SHORT_LIVED_SPENT_MS + 1, false, 1, 0),
@@ -316,6 +324,7 @@ mod tests {
 
     #[test]
     fn an_orphan_marker_or_an_unmarked_record_after_an_open_is_a_violation() {
+        // An orphan is a marker without its record.
         let mut orphan = ledger();
         orphan.view.orphans.push((NodeId(RECEIVER), receiver_record(SENDER, RECEIVER)));
         orphan.crashed_without_restart(RECEIVER, Death::Power);

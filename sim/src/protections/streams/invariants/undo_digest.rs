@@ -74,6 +74,7 @@ impl Monitor for UndoDigest {
             }
             Report::Commit(CommitEvent::BatchDurable { batch }) => {
                 for (record, is_written) in now.batches.records(*node) {
+                    // A record that the batch did not write is one that it removed.
                     if *is_written {
                         state.durable_generations.insert(*record, batch.0);
                     } else {
@@ -84,6 +85,7 @@ impl Monitor for UndoDigest {
             Report::Own(EngineEvent::Custody { change: CustodyChange::Expired { .. }, .. }) => {
                 state.custody_expired = true;
             }
+            // The tables in memory may then differ from the disk for a legitimate reason.
             Report::Commit(CommitEvent::BatchFailed { .. }) if state.custody_expired => findings.skipped(),
             Report::Commit(CommitEvent::BatchFailed { batch, state_digest, .. }) => {
                 let expected =
@@ -128,6 +130,7 @@ mod tests {
         expected_digest(NodeId(RECEIVER), &records, None, &ledger.view).unwrap()
     }
 
+    /// The store opens with generation 1 as its latest, so the next batch is number 2.
     fn opened() -> Report<'static> {
         Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(2) })
     }
@@ -184,7 +187,8 @@ mod tests {
             let limit = MessageLimit::Enforced;
             let charge = QuotaCharge { at, data_bytes: 10, limit, refused: None };
             let decision = Decision::Refused { reason: "any" };
-            // One charge is made before the batch, so the digest after the rollback must still include it.
+            // The charge is made while no batch is unfinished, so its result is released at once and no
+            // rollback may undo it. The `LinkLocal` event completes the call without writing a record.
             let mut quota = ReferenceQuota::default();
             for event in [
                 opened(),
@@ -194,6 +198,7 @@ mod tests {
                 quota.event(&event, &limits);
                 ledger.engine_reported(RECEIVER, event);
             }
+            // Compute the digest that the engine reports, with or without the charge.
             let quota = is_kept.then_some(&quota);
             let state_digest =
                 expected_digest(NodeId(RECEIVER), &IndexMap::default(), quota, &ledger.view).unwrap();

@@ -27,6 +27,7 @@ use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::{Sequence, WallMs};
 
 const NODE: NodeId = NodeId(1);
+/// How a transaction reached the node: as the first copy from an honest sender.
 const PASSAGE: Passage = Passage { honest: true, copy: 0, link: None };
 
 const NO_POINTS: [&str; 0] = [];
@@ -69,7 +70,7 @@ fn change_staged(batch: BatchNumber, table: Table) -> Event<'static> {
     }))
 }
 
-/// A batch stops gathering. Each record comes with its size in bytes.
+/// A batch stops gathering. Each record comes with its size in bytes, or `None` if it is removed.
 fn batch_closed(batch: BatchNumber, records: &[(RecordName, Option<u32>)]) -> Event<'_> {
     engine_event(Report::Commit(CommitEvent::BatchClosed { batch, records, transitions: 1 }))
 }
@@ -141,13 +142,16 @@ fn dispatched_with_times(intended_ns: u64, sent_ns: u64) -> Event<'static> {
     })
 }
 
+/// Two records to write. Their size of 92 bytes is arbitrary.
 const TWO_RECORDS: &[(RecordName, Option<u32>)] = &[(RECORD, Some(92)), (OTHER_RECORD, Some(92))];
 
 #[test]
 fn a_crash_is_counted_by_kind_role_and_phase_of_the_batch_in_flight() {
     let flushed = commit_step(BatchNumber(1), Step::TemporaryFlushed);
     let renamed = commit_step(BatchNumber(1), Step::Renamed);
-    // The steps of one batch of two records, each with the phase that a crash after it is counted in.
+    // The steps of one batch of two records, each with the phase that a crash after it is counted in. Each
+    // record is flushed and renamed, so those steps occur twice. The *role* in a coverage id is the table
+    // that the batch changes: sender or receiver.
     let steps = [
         (change_staged(BatchNumber(1), Table::Sender), "gathering"),
         (batch_closed(BatchNumber(1), TWO_RECORDS), "temporaries"),
@@ -212,7 +216,8 @@ fn a_batch_of_both_tables_counts_for_both_roles_and_two_batches_for_both_phases(
         coverage,
         [("death/process/receiver/gathering", 1), ("death/process/sender/gathering", 1)].into()
     );
-    // Batch 1 is durable but not yet released, and batch 2 is being written.
+    // Batch 1 is durable but not yet released, and batch 2 is being written. Batch 3, which gathers behind
+    // them, is not counted.
     let two_batches = [
         booted(Life(0), WallMs(1)),
         ready(),
@@ -457,8 +462,11 @@ fn batches_are_counted_when_durable_with_their_records_and_sizes_when_closed() {
     ];
     let outcome = run_events(&events);
     assert_eq!((outcome.counted("durable", "batches"), outcome.counted("durable", "records")), (1, 2));
-    // Two batches of two records closed, and both were pending at once.
-    assert_eq!(outcome.figures["batches"].shape, Shape::Sizes([(2, 2)].into()));
+    // The histogram of sizes includes the batch that failed.
+    let records_per_batch = 2;
+    let closed_batches = 2;
+    assert_eq!(outcome.figures["batches"].shape, Shape::Sizes([(records_per_batch, closed_batches)].into()));
+    // Both batches were pending at once, which is also the limit.
     assert_eq!(peak_and_limit(&outcome, "busiest-store"), (2, 2));
 }
 
@@ -469,7 +477,8 @@ fn the_fullest_store_is_reported_against_its_limits() {
     let messages = 1;
     let outcome = run_timed_events(&plan(nodes, messages, vec![]), &store, &[]);
     let uses = ["largest-store", "fullest-store"].map(|figure| peak_and_limit(&outcome, figure));
-    // The fake store of node 2 has 2 more bytes and records. The plan allows 100 streams in each table.
+    // The fake view adds a node's id to its bytes and records, so node 2 has the fullest store. The sample
+    // plan allows 1,000,000 bytes, and 100 streams in each of the two tables.
     assert_eq!(uses, [(5_002, 1_000_000), (52, 200)]);
 }
 
@@ -509,6 +518,7 @@ fn a_fault_span_lasts_until_the_fault_ends_or_its_node_reboots() {
         .map(|span| (span.label.as_str(), span.from.as_us(), span.until.as_us()))
         .collect();
     let expected = [
+        // A clock step takes no time. The slow processor lasts until all faults end (`Quiesced`).
         ("power failure, node 1", 10, 15),
         ("clock step, node 1", 11, 11),
         ("partition, node 0<->1", 12, 14),
@@ -522,6 +532,7 @@ fn a_fault_span_lasts_until_the_fault_ends_or_its_node_reboots() {
 
 #[test]
 fn verdicts_refusals_and_messages_are_counted() {
+    // `distinct_events` is a fixed list of sample events. The counts below are those of its answers.
     let outcome = run_events(&distinct_events());
     assert_eq!(outcome.events, distinct_events().len() as u64);
     let answers =

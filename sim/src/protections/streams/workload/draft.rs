@@ -183,6 +183,7 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     draft.own = Entry::of(&Own { ring });
     let serialize = |Action { id, at_us, node, act }| plan::Action { id, at_us, node, act: act.into() };
     draft.actions = std::mem::take(&mut draft.typed_actions).into_iter().map(serialize).collect();
+    // The send times of steady traffic are an option of the serialized action, so they are added now.
     steady::attach_schedules(&mut draft.actions, &senders);
     draft.actions.extend(hostile_actions);
 }

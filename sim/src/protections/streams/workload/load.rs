@@ -126,6 +126,7 @@ struct BurstPath {
 
 /// Picks the path of a burst: that of the steady traffic, a stream of a hub, or any link.
 fn pick_path(draft: &Draft<'_>, dice: &mut Dice, burst_index: u64) -> BurstPath {
+    // With steady traffic, `dice.aim` can direct the burst at one of that traffic's senders.
     if let Some(sender) = dice.aim.and_then(|aim| aim.node)
         && let Some(steady) = &draft.steady
     {
@@ -144,6 +145,7 @@ fn pick_path(draft: &Draft<'_>, dice: &mut Dice, burst_index: u64) -> BurstPath 
             return path;
         }
     }
+    // Pick any link, in either direction. A ring lists no links, so pick a pair of nodes there.
     let (sender, to) = match dice.pick(&draft.links) {
         Some(link) if dice.per_mille(500) => (link.a, link.b),
         Some(link) => (link.b, link.a),
@@ -183,6 +185,7 @@ fn pick_hub_path(
 /// cancellations by the seed's swarm level.
 fn sample_burst(draft: &Draft<'_>, dice: &mut Dice, template: Burst) -> Burst {
     let sample_every_nth = |key: &Key, dice: &mut Dice| draft.intensity(key).every(draft.roll(key, dice));
+    // On a ring, a burst of these classes may be a search: a lookup, which ends wherever its route does.
     let may_be_lookup = matches!(template.class, Class::Control | Class::Storage);
     let route = if draft.ring.is_none() {
         Route::Links
@@ -230,7 +233,7 @@ fn add_key_rotations(draft: &mut Draft<'_>, signers: &SortedSet<NodeId>) {
 /// signer first rotates its key.
 fn add_final_bursts(draft: &mut Draft<'_>) {
     // Keys rotate a quarter of the way into the fault-free period, and bursts start after a third of it.
-    let settle_us = draft.end_us - draft.chaos_us;
+    let fault_free_us = draft.end_us - draft.chaos_us;
     let mut signers = SortedSet::new();
     let count = draft.count(&LOAD.after_quiesce_bursts, "after-quiesce");
     for (mut dice, burst_index) in draft.each(count, "after-quiesce").into_iter().zip(0..) {
@@ -244,15 +247,16 @@ fn add_final_bursts(draft: &mut Draft<'_>) {
             cancel_admit_every: 0,
             ..sampled
         };
-        let at_us = draft.chaos_us + settle_us / 3 + dice.below(settle_us / 20 + 1);
+        let at_us = draft.chaos_us + fault_free_us / 3 + dice.below(fault_free_us / 20 + 1);
         signers.insert(sender);
         signers.extend(burst.via);
         draft.add_action(at_us, sender, Act::Send(burst));
     }
+    // The factor 2 is a safety margin.
     let delegations_may_expire = draft.config.delegation_lifetime_ms * 1_000 <= draft.end_us * 2;
     if delegations_may_expire {
         for node in signers {
-            draft.add_key_rotation(draft.chaos_us + settle_us / 4, node);
+            draft.add_key_rotation(draft.chaos_us + fault_free_us / 4, node);
         }
     }
 }

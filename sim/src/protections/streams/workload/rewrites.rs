@@ -14,8 +14,8 @@ use groundhog_engine::host::observe::number as append_varint;
 use groundhog_engine::streams::key::{StreamKey, Table};
 use serde::{Deserialize, Serialize};
 
-/// The options of [`StoreAct::WithoutCharge`]. With them, the act writes the chosen value instead of a
-/// record in the legacy format.
+/// The options of [`StoreAct::WithoutCharge`]. Without options, that act rewrites a record in the legacy
+/// format. With them, it writes the chosen value instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Options {
@@ -56,6 +56,7 @@ impl Rewrite {
         let FaultKind::Own(fault) = fault else { return Ok(None) };
         let options = fault.options().map_err(|error| format!("options: {error}"))?;
         let Some(Options { rewrite }) = options else { return Ok(None) };
+        // `of` identifies the record, and `stopped_us` is how long its node is stopped for the act.
         let Ok(OwnFault::Store { act: StoreAct::WithoutCharge { of }, stopped_us: 1.., .. }) = fault.read()
         else {
             return Err("`rewrite` needs the act `without-charge` and a `stopped_us` of at least 1".into());
@@ -154,6 +155,7 @@ mod tests {
 
     #[test]
     fn each_malformed_value_has_the_intended_defect() {
+        // The stream is arbitrary. 64 custody entries are the most that the format allows.
         let valid = receiver_value(&stream(1, 3), Contents { digests: 1, custody_entries: 64 });
         assert!(decode(&valid).is_ok());
         let high = Sequence(0);
@@ -161,7 +163,7 @@ mod tests {
             (Rewrite::TrailingByte, RecordError::Undecodable),
             (Rewrite::MissingByte, RecordError::Undecodable),
             (Rewrite::EmptyWindow, InvalidWindow::HighestEmpty { high }.into()),
-            // Slot 31 of the 32 holds sequence 0.
+            // Slot 31, the last of the 32, holds sequence 0. The digest in slot 30 is therefore below it.
             (Rewrite::NegativeSequence, InvalidWindow::BelowZero { slot: 30, high }.into()),
             (Rewrite::TooMuchCustody, RecordError::CustodyTooLong { entries: 65 }),
         ] {
@@ -174,6 +176,7 @@ mod tests {
         let node = NodeId(1);
         let of =
             RecordOf { origin: NodeId(0), destination: node, class: Class::Control, table: Table::Receiver };
+        // The invalid cases do not stop the node, use another act, or treat a receiver record as a lease.
         for (rewrite, act, stopped_us, is_valid) in [
             (Rewrite::TrailingByte, StoreAct::WithoutCharge { of }, 1, true),
             (Rewrite::TrailingByte, StoreAct::WithoutCharge { of }, 0, false),

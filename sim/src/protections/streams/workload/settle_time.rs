@@ -12,7 +12,7 @@ use crate::units::NodeId;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::FRAME_MAX_BYTES;
 
-/// The most records of one node whose write times are added up for one batch.
+/// The estimate assumes that a batch writes its records one after another, but counts at most this many.
 const MAX_SERIAL_RECORDS: u64 = 64;
 
 /// Signatures verified for a message that arrives directly from its origin: the delegation's and the
@@ -87,7 +87,8 @@ pub(crate) fn idle_latency_us(plan: &Plan) -> u64 {
     };
     // Each hop is a round trip: the frame and its acknowledgement.
     let links_ns = max_transit_ns(plan).saturating_mul(2 * hops);
-    // Four writes: its reservation, its admission, and the batch in flight before each of them.
+    // Four commits: the sender's reservation of a sequence, the receiver's admission, and the batch in flight
+    // that each of them waits for.
     let disks_ns = plan.record_commit_ns().saturating_mul(4);
     let frames = 1;
     let work_ns = plan.profile.processor_time_ns(frames, RELAYED_VERIFICATIONS, PROOF_BYTES);
@@ -101,8 +102,8 @@ fn max_ring_hops(nodes: usize) -> u64 {
     2 * u64::from(nodes.ilog2() + 1)
 }
 
-/// A resource that works serially: a node's processor, its handler of one class, or one of its lanes. A lane
-/// includes the next node if the plan determines it.
+/// A resource that works serially: a node's processor, its handler of one class, or one of its lanes. A
+/// lane's `next` is the node that it leads to, or `None` if the plan does not determine that node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Queue {
     Processor(NodeId),
@@ -145,8 +146,8 @@ impl Backlog<'_> {
             if let Some(next) = path.get(index + 1) {
                 // On a ring, the next node is not known in advance.
                 let next = (burst.route == Route::Links).then_some(*next);
-                // A transfer occupies its lane's window until it is acknowledged, so each window takes one
-                // slowest round trip.
+                // A lane has at most `lane_window` unacknowledged frames in flight. Each such window of
+                // frames is assumed to take one slowest round trip.
                 let round_trip_ns = self.transit_ns(*node, next).saturating_mul(2);
                 let windows = frames.div_ceil(self.plan.tuning.lane_window.get());
                 let transit_us = round_trip_ns.saturating_mul(windows).div_ceil(1_000);
@@ -203,7 +204,8 @@ mod tests {
     use crate::protections::streams;
     use crate::protections::streams::workload::benchmark_plans;
 
-    /// The time at which a modified benchmark plan becomes idle, in milliseconds.
+    /// The time at which a modified benchmark plan becomes idle, in milliseconds. In that plan, each node
+    /// sends one burst on each of its 16 streams, and all bursts start together.
     fn idle_at_ms(edit: impl FnOnce(&mut Plan)) -> u64 {
         let messages_per_stream = 10;
         let mut plan = benchmark_plans::admissions(
@@ -225,10 +227,12 @@ mod tests {
             // A round trip: the frame and its acknowledgement.
             (|plan| plan.links.iter_mut().for_each(|link| link.latency_us += 1_000_000), 2_000),
             (|plan| plan.links.iter_mut().for_each(|link| link.jitter_us += 1_000_000), 2_000),
+            // At this bandwidth, a frame of the maximum size takes a second.
             (|plan| plan.links.iter_mut().for_each(|link| link.bandwidth_bytes_per_s = 65_536), 1_000),
-            // The reservation's record with its marker, and the admission's.
+            // Four files are flushed: a record and its marker at the sender, and again at the receiver.
             (|plan| plan.profile.disk_latency.flush_ns += 1_000_000_000, 4_000),
             (|plan| plan.profile.disk_latency.flush_directory_ns += 1_000_000_000, 4_000),
+            // A message has at least two signatures to verify.
             (|plan| plan.profile.costs.verification_ns += 1_000_000_000, 2_000),
             (|plan| plan.profile.costs.handler_ns += 1_000_000_000, 1_000),
         ];

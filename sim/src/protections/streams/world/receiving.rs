@@ -5,6 +5,8 @@
 //!
 //! The *mailbox* counts the messages that were dispatched to the application and are not handled yet. A
 //! message that does not fit is dropped and counted. Its admission is not undone.
+//!
+//! `self.volatile(node)` is the state that the node loses when it crashes.
 
 use super::prelude::*;
 use super::queue::Queue;
@@ -109,6 +111,7 @@ impl StreamsWorld<'_> {
         if let Some(path) = inbound.path
             && inbound.tag.transfer.is_some()
         {
+            // This notice returns the credit to the sender.
             self.signal(&path, Notice::Handled(inbound.class));
         }
     }
@@ -124,6 +127,7 @@ impl StreamsWorld<'_> {
         }
         if !is_unlimited {
             let messages = u64::from(*messages);
+            // Record the mailbox's use for its gauge.
             self.sample(buffer_gauges::MAILBOX, node, messages);
         }
         has_room

@@ -43,7 +43,8 @@ pub(super) fn record(generation: u8, length: usize) -> Bytes {
     bytes.into()
 }
 
-/// The generation of a record, if it is complete.
+/// The generation of a record, if it is complete. The disk is configured with this function, so that it can
+/// tell the versions of a file apart.
 pub(super) fn tag(bytes: &[u8]) -> Option<u64> {
     let generation = *bytes.first()?;
     (bytes.len() >= 3 && bytes == record(generation, bytes.len())).then_some(u64::from(generation))
@@ -176,6 +177,7 @@ pub(super) fn after_power_failure(
 ) -> Option<Bytes> {
     let mut copy = disk.clone();
     copy.power_failure(&mut choose);
+    // Prepare the disk for the next boot.
     copy.start_life();
     copy.visible(&path(name))
 }

@@ -3,6 +3,10 @@
 //! A history is a list of calls, each with its time in milliseconds. The helpers that build calls take a
 //! message number, which determines the message's id and its [`CopyTag`]. All messages are ordinary unless a
 //! test changes that, so their receipt window is 5 s.
+//!
+//! The *window* is how long a sender waits for a receipt before it retries. An *introduction* is a message of
+//! the kind `Opening` or `Reply`; these are rate-limited. A handler can *defer* its message to run again
+//! later. The engine writes an *audit* record when it gives up on a deferred message.
 
 use super::*;
 use crate::protections::receipts::calls::SendResult;
@@ -151,6 +155,7 @@ fn the_least_recently_seen_attempt_is_evicted() {
 #[test]
 fn handlers_and_deferrals_stay_within_their_limits() {
     let audit = |number, reason| Call::Audit { attempt: first_attempt(number), reason };
+    // The audit record with which the engine gives up on message 2.
     let full = audit(2, GaveUp::QueueFull { capacity: 1 });
     // While the handler of message 1 runs, that of message 2 must not start.
     let mut history = arrive_and_answer(1, 0).to_vec();
@@ -220,6 +225,7 @@ fn queued_handlers_start_in_order() {
     .concat();
     let model_after_handling =
         |first| model_after(&[&queued[..], &[(9, start_handler(first)), done(first)]].concat());
+    // The model notices a wrong order only when the handler that was overtaken starts.
     let now = Duration::from_millis(9);
     model_after_handling(2).check(&config(), &start_handler(3), now).unwrap();
     assert!(

@@ -7,6 +7,10 @@
 //! An *envelope* is the transaction that carries one chunk of a long message. A *lookup* is a message that
 //! ends wherever its route does, instead of at the destination that it was signed for. The [`Route`] is the
 //! transport's decision to deliver a frame locally, to forward it, or to hold it as mail.
+//!
+//! The `Oracle` verifies frames for one node, whose account is `self.account`, without using the engine.
+//! `delegator` returns the account behind a delegation. `auditor.compare(what, actual, expected)` reports a
+//! violation if the two values differ.
 
 use super::wire::{CHUNK, LOOKUPS, WirePayload, WireTransaction};
 use super::{ADMITTED, Auditor, Defects, Facts, Oracle, UNDECODABLE, expected_defect, unmet_requirements};
@@ -29,7 +33,7 @@ pub enum Expected {
     Forward(Bytes),
     /// Pass the chunk in this envelope to reassembly. The route applies to the complete message.
     Reassemble(Box<WireTransaction>, Route),
-    /// Submit it for admission with these facts.
+    /// Submit it for admission with these facts, such as its origin, sequence and digest.
     Admit(Facts),
     /// Nothing: its processing is complete.
     #[default]
@@ -43,6 +47,7 @@ impl Oracle {
             return Expected::Reject(vec![UNDECODABLE]);
         };
         let mut defects = self.payload_defects(&payload, now.0);
+        // `encoded` holds the bytes of this transaction, which a relay must pass on unchanged.
         let transaction = payload.transaction;
         // Mail ends at its holder, a lookup where it is routed locally, and all else at its destination.
         let ends_here = match route {

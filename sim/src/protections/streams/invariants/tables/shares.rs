@@ -18,6 +18,7 @@ type Charged = SortedMap<Introducer, u32>;
 /// The introducers that are above their floors, each with the number of streams that it has in the pool.
 fn pool_users(charged: &Charged, limits: &SlotLimits) -> impl Iterator<Item = (Introducer, u32)> {
     charged.iter().filter_map(|(&introducer, &streams)| {
+        // Skip the introducers that cannot use the pool, such as the inbox, for which this is `None`.
         let floor = floor_of(introducer, limits)? as u32;
         (streams > floor).then(|| (introducer, streams - floor))
     })
@@ -41,6 +42,7 @@ pub fn exceeded(
     }
     let streams_with_new = charged.get(&introducer).unwrap_or(&0) + 1;
     let SlotLimits { inbox, self_share, pool, .. } = *limits;
+    // The inbox and the node's own signalling have fixed shares, and never use the pool.
     let floor = match introducer {
         Introducer::Inbox => {
             return (streams_with_new > inbox).then_some(CapacityLimit::Inbox { share: inbox });

@@ -7,7 +7,8 @@ use super::*;
 
 pub(super) fn link_events() -> Vec<Event<'static>> {
     let observed_at = |node, life, event| Event::Seen(Observed::Link { node, life, event });
-    let acted = |message, payload, refused| LinkEvent::Acted { message, payload: [payload; 32], refused };
+    let acted =
+        |message, digest_byte, refused| LinkEvent::Acted { message, payload: [digest_byte; 32], refused };
     let chunk = |message, outcome, cost_bytes, pending, expired, overflowed| LinkEvent::Chunk {
         message,
         outcome,
