@@ -19,6 +19,7 @@ pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
     let mut stems = BTreeSet::new();
     for scenario in report.scenarios {
         let stem = reserve_unique_name(&mut stems, file_stem(&scenario.totals.scenario));
+        // The report of a single run has only one scenario, so its file names need no prefix.
         let prefix = if report.run.is_some() { String::new() } else { format!("{stem}-") };
         for (id, total) in &scenario.totals.figures {
             let Shape::Latency(latencies) = &total.figure.shape else { continue };

@@ -49,6 +49,7 @@ struct DirtyRecord<K> {
 
 /// A batch from its first transition until it is durable or undone.
 pub(super) struct PendingBatch<S: State> {
+    /// The batch's number and outcome, shared with the callers that wait for it.
     pub(super) batch: Arc<Batch>,
     dirty: Vec<DirtyRecord<S::Key>>,
     /// The undo log of its transitions, oldest entry first.

@@ -2,7 +2,8 @@
 //!
 //! A full score is 1.0 and recovers by 0.01 per hour. It is stored as a *penalty*, the time left until full
 //! recovery, so a score of 0 is 100 hours. The guard only reports the score to the connection manager, and
-//! never refuses a message because of it.
+//! never refuses a message because of it. A quarantine here is thus only advice, unlike the quarantine that
+//! follows a damaged record.
 //!
 //! A fault of this node, its disk or its clock never lowers a score, because no [`Violation`] represents one.
 

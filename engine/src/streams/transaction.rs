@@ -176,7 +176,7 @@ impl Transaction {
         sha256(&[&self.encoded])
     }
 
-    /// The hash that origin and hops sign.
+    /// The hash that the origin signs, as does each node that sends the transaction over a hop.
     #[doc(hidden)]
     pub fn signed_hash(&self) -> [u8; 32] {
         signed_hash(self.destination, self.id, self.sequence, self.reply_via, &self.data)

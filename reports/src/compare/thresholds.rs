@@ -3,6 +3,9 @@
 //!
 //! Three kinds of metric have thresholds: latency percentiles, costs per delivered message, and the share of
 //! messages that were not delivered.
+//!
+//! A comparison has two *sides*, `before` and `after`. `Measured` holds one side's metrics for a scenario,
+//! and `ScenarioPair` is that scenario on both sides.
 
 use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};
@@ -145,6 +148,7 @@ impl ScenarioPair<'_> {
     /// The scenario's own latency thresholds that cannot be checked. A single run is allowed to have too few
     /// samples.
     pub(super) fn unchecked_thresholds(&self, after: &Measured) -> Vec<Failure> {
+        // Only the results of a single run include its plan.
         let is_single_run = after.plan.is_some();
         let mut failures = Vec::new();
         for label in latency_labels().filter(|label| after.may_rise_percent.contains_key(*label)) {

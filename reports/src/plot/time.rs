@@ -2,6 +2,8 @@
 //!
 //! A run records each time series as one value per *slice*, a fixed interval of `Outcome::slice_ns`. Charts
 //! of rates combine several slices into a *step*. The horizontal coordinate is in nanoseconds.
+//!
+//! A `Figure` is a metric, and its `Shape` holds its values. A `Run` is a plan and its outcome.
 
 use super::faults::Faults;
 use super::theme::{Colour, FAILED, SERIES};
@@ -135,8 +137,8 @@ impl<'a> TimeWindow<'a> {
         // The rate of a step with `count` events. It is in thousandths, so that a few events a day do not
         // round to zero.
         let rate = |count: u64| {
-            let rate = 1_000 * u128::from(count) * u128::from(unit_ns) / u128::from(step_ns);
-            u64::try_from(rate).unwrap_or(u64::MAX)
+            let thousandths = 1_000 * u128::from(count) * u128::from(unit_ns) / u128::from(step_ns);
+            u64::try_from(thousandths).unwrap_or(u64::MAX)
         };
         let lines = series.keys().zip(&counts).enumerate().map(|(index, (name, counts))| {
             Line::new(name, Colour::series(index), staircase(counts.iter().copied().map(rate), step_ns))
@@ -186,6 +188,7 @@ impl<'a> TimeWindow<'a> {
     fn limit_line(&self, id: &str, title: &str, limit: u64, peak_per_slice: &[u64]) -> Line {
         let to_millionths =
             |values: &[u64]| -> Vec<u64> { values.iter().map(|value| per_million(*value, limit)).collect() };
+        // The metric `GAUGE_SAMPLES` has a series for each limit that is only sampled.
         let sampled_limits = self.outcome.figures.get(GAUGE_SAMPLES).map(|figure| &figure.shape);
         if let Some(Shape::Longest(samples_by_id)) = sampled_limits
             && let Some(samples) = samples_by_id.get(id)

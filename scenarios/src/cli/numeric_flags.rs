@@ -51,6 +51,7 @@ fn parse_with<T: Clone + Send + Sync + 'static>(
 ) -> Result<Option<T>, String> {
     const ID: &str = "value";
     let command = Command::new(ID).no_binary_name(true).arg(Arg::new(ID).value_parser(parser.clone()));
+    // `--` keeps a negative number from being read as a flag.
     match command.try_get_matches_from(["--", text]) {
         Ok(mut matches) => Ok(matches.remove_one(ID)),
         Err(error) => match error.source() {

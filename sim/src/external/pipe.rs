@@ -75,7 +75,8 @@ impl Pipe {
 }
 
 /// A limit on real time. `Instant` is simulated during a run, so this reads the kernel's clock. On some
-/// platforms that call is simulated too, so it also counts down the time spent waiting.
+/// platforms that call is simulated too. The deadline therefore also passes once the waits that timed out add
+/// up to the limit.
 pub struct Deadline {
     /// When the limit expires, on the kernel's monotonic clock.
     end: Duration,

@@ -3,6 +3,9 @@
 //!
 //! All parallel runs share one [`Workspace`]. It also keeps the [`Watchdog`] informed, which cleans up if
 //! this process is killed.
+//!
+//! The child processes are the external programs that `groundhog exec` tests. They run under strace, whose
+//! *trace* lists their file operations. "The command" is this Groundhog process.
 
 use super::shared_memory::SharedObject;
 use super::watchdog::Watchdog;
@@ -91,6 +94,7 @@ pub(super) fn release(object: &SharedObject) {
 /// process exits.
 pub fn shut_down() {
     let mut guard = lock();
+    // Dropping the workspace removes its root directory.
     if let Some(workspace) = guard.take() {
         workspace.groups.iter().copied().for_each(kill_and_reap);
         workspace.claimed.iter().for_each(SharedObject::remove);

@@ -6,7 +6,8 @@
 //! - *Visible* is what a read returns now, including unflushed changes.
 //! - *Surviving* is what a power failure now could leave.
 //!
-//! An incarnation ([`Life`]) lasts from one boot of a node to its next crash.
+//! An incarnation ([`Life`]) lasts from one boot of a node to its next crash. An [`Effect`] is one change
+//! that a fault made to one file.
 
 use super::effects::{ClockSpan, Effect, Explanation, FileId, LoadedRecord};
 use crate::outcome::Violation;
@@ -62,7 +63,8 @@ pub trait View {
     /// such as counters. It is still available at the crash event. `None` before the node is ready or while
     /// it cannot answer.
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>>;
-    /// The node's wall clock. `now` must be the time of the current event. The default is for views without clocks.
+    /// The node's wall clock. `now` must be the time of the current event. The default is for views without
+    /// clocks.
     fn wall_clock(&self, _node: NodeId, _now: SimTime) -> Option<WallMs> {
         None
     }
@@ -79,13 +81,13 @@ pub trait View {
     fn effects(&self, _node: NodeId, _since: Life) -> Vec<Effect> {
         Vec::new()
     }
-    /// The effects on one file since incarnation `since` booted, and earlier ones that still last, oldest first. Damage lasts
-    /// until the file is durably rewritten.
+    /// The effects on one file since incarnation `since` booted, and earlier ones that still last, oldest
+    /// first. Damage lasts until the file is durably rewritten.
     fn effects_on(&self, _node: NodeId, _file: FileId<'_>, _since: Life) -> Vec<Effect> {
         Vec::new()
     }
-    /// The [unavoidable](super::effects::EffectCause::is_unavoidable) effects that the node has met since incarnation
-    /// `since` booted, by reading a damaged file or by looking for one that a fault had removed.
+    /// The [unavoidable](super::effects::EffectCause::is_unavoidable) effects that the node has met since
+    /// incarnation `since` booted, by reading a damaged file or by looking for one that a fault had removed.
     fn damage_read(&self, _node: NodeId, _since: Life) -> Vec<Effect> {
         Vec::new()
     }

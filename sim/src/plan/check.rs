@@ -37,7 +37,7 @@ pub(super) const MAX_WAIT_NS: u64 = MAX_WAIT_US * 1_000;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// The error message for a share above 1,000.
+/// The error message for a `per_mille` value above 1,000.
 pub(crate) const SHARE_TOO_HIGH: &str = "a value in thousandths is above 1,000";
 
 impl PlanError {
@@ -83,6 +83,7 @@ fn check_survivors(survivors: &Survivors, location: Arguments<'_>) -> Result<(),
 /// Whether the plan must be edited as a JSON value before it can be deserialized: it has the old format, or a
 /// tool that stores numbers as doubles has rounded one of its seeds.
 fn needs_rewriting(outline: &serde_json::Value) -> bool {
+    // `restore` repairs rounded seeds, and returns whether there were any.
     outline["format"] == 1 || super::exact_seeds::restore(&mut outline.clone()) == Ok(true)
 }
 
@@ -145,6 +146,7 @@ impl Plan {
         // Counting the nodes that steady traffic adds parses the actions, so do it only if necessary.
         let is_within_limit = node_count <= MAX_NODES || node_count <= MAX_NODES + traffic::extra_nodes(self);
         ensure(node_count > 0 && is_within_limit, "plan", problem)?;
+        // `quiesce_us` is the time by which all faults must have ended.
         ensure(self.quiesce_us <= self.end_us, "plan", "quiesce_us comes after end_us")?;
         ensure(self.actions.len() <= MAX_ACTIONS, "plan", format_args!("more than {MAX_ACTIONS} actions"))?;
         ensure(self.faults.len() <= MAX_FAULTS, "plan", format_args!("more than {MAX_FAULTS} faults"))?;
@@ -174,6 +176,7 @@ impl Plan {
             let problem = format_args!("unknown variant `{kind}`, which is not a kind of fault");
             ensure(declared_kinds.any(|declared| declared.id == kind), "swarm", problem)?;
         }
+        // A minimal case names the invariant that it violates in `shows`.
         if let Some(violated_id) = &self.shows {
             let is_known = vocabulary.all_invariants().iter().any(|invariant| invariant.id == violated_id);
             ensure(is_known, "shows", format_args!("`{violated_id}` is not an invariant of {protection}"))?;
@@ -225,6 +228,7 @@ impl Plan {
             let LinkPlan { a, b, number, channels, .. } = *link;
             let location = format_args!("link {index}");
             ensure(a <= b, location, "the lower node id must come first")?;
+            // Node ids are consecutive, so `a` exists if `b` does.
             self.node_exists(b, location)?;
             let problem = format_args!("{channels} channels, but 1 to 4 are allowed");
             ensure((1..=4).contains(&channels), location, problem)?;
@@ -322,6 +326,7 @@ impl Plan {
             }
             When::Poll { .. } => {}
         }
+        // Every start other than a time counts events in one boot of one node.
         match fault.at.life() {
             Some((node, _boot)) => self.node_exists(node, location),
             None => Ok(()),

@@ -61,6 +61,7 @@ impl Protection for UnknownProtection {
     fn received(&self, _: &mut World, _: Frame, _duplicate: bool) {}
 
     fn check(&self, _: &Plan) -> Result<(), PlanError> {
+        // An external program is available only if the command line names it.
         if self.id == crate::protection::EXTERNAL_ID {
             return Err(PlanError::wrong(
                 "plan",

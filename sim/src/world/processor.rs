@@ -160,6 +160,8 @@ mod tests {
 
     #[test]
     fn costs_add_up_and_round_up() {
+        // Each row is some work and its cost in nanoseconds. The second costs 20,000 + 2 * 50,000 + 1,000 + 2
+        // * 500. Hashing costs just under 1 ns per byte, which is rounded up.
         let table = [
             (Work::default(), 0),
             (Work { signatures: 1, verifications: 2, hashed_bytes: 1_024, coded_bytes: 2_048 }, 122_000),
@@ -196,6 +198,7 @@ mod tests {
         assert_eq!(completion_time(&mut processor, SimTime(4_000), 1_000), SimTime(12_000));
         processor.end_slow(FaultId(1));
         assert_eq!(completion_time(&mut processor, SimTime(12_000), 1_000), SimTime(14_000));
+        // Ending a fault again has no effect. Quiescence ends fault 2, and finds no work left to speed up.
         processor.end_slow(FaultId(1));
         assert_eq!(processor.heal_all(SimTime(14_000)), []);
         assert_eq!(completion_time(&mut processor, SimTime(14_000), 1_000), SimTime(15_000));
@@ -208,6 +211,7 @@ mod tests {
         // Two jobs are slowed 1,000 times, and end at 100,100 and 150,100. A job at normal speed queues
         // behind them.
         processor.begin_slow(FaultId(1), 1_000);
+        // Three distinct timer keys, one for each job.
         let mut timers = Slots::<(), ()>::default();
         let timers = [(); 3].map(|()| timers.open(()));
         processor.occupy(timers[0], SimTime(0), 100);
@@ -245,6 +249,7 @@ mod tests {
         processor.begin_slow(FaultId(1), 3);
         completion_time(&mut processor, SimTime(0), 1_000_000);
         processor.restart();
+        // The new job starts at once, and takes three times its cost.
         assert_eq!(completion_time(&mut processor, SimTime(10), 100), SimTime(310));
     }
 }

@@ -73,6 +73,7 @@ fn upper_case(did: &str) -> String {
     format!("0x{}", did[2..].to_uppercase())
 }
 
+/// The default limits for the account [`ME`], with a fast substitute for real signatures.
 fn config(bugs: Bugs) -> GuardConfig {
     GuardConfig { crypto: Crypto::KeyedHash, bugs, ..GuardConfig::new(NetworkId(1), ME) }
 }
@@ -153,7 +154,7 @@ impl Node {
         self.machine.put(&peer_record_path(peer), b"damaged");
     }
 
-    /// The peer's record as stored on disk.
+    /// The peer's record on disk, decoded as the current record version (`SEMANTICS`).
     fn stored_record(&self, peer: Did) -> Option<record::Row> {
         let bytes = self.machine.content(&peer_record_path(peer))?;
         let value = frame::decode(&bytes).ok()?.record.value;

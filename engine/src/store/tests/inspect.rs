@@ -1,7 +1,9 @@
 //! The operator tools: `read_contents` changes nothing, and `clear` removes exactly one record with its
 //! marker.
 //!
-//! The marker is the empty file beside a record that reveals if the record is lost.
+//! The marker is the empty file beside a record that reveals if the record is lost. `RealDisk` is a
+//! temporary directory with a store at `root()`. A *scan* lists the records that an open restores, and the
+//! `bad` ones that it cannot.
 
 use super::*;
 use crate::host::native::NativeMachine;
@@ -37,6 +39,7 @@ async fn read_contents_reports_what_an_open_would_find_and_changes_nothing() {
     assert_eq!(restored_values(&contents.scan), value_map(&[("b", b"two"), ("c", b"three")]));
     assert_eq!(bad_reasons(&contents.scan), BTreeMap::from([(record_name("a"), BadReason::Missing)]));
     assert_eq!(contents.temporaries, 1);
+    // Only "b" and "c" still have a record file.
     assert_eq!(contents.file_bytes.len(), 2);
     assert_eq!(contents.unmarked.len(), 1);
     assert!(contents.unmarked.contains(&record_name("b")));
@@ -45,6 +48,7 @@ async fn read_contents_reports_what_an_open_would_find_and_changes_nothing() {
 #[tokio::test]
 async fn a_clear_removes_the_record_and_its_marker_and_leaves_the_others() {
     let disk = RealDisk::with_records(RECORDS).await;
+    // `Cleared` reports which of the two files existed.
     let cleared = clear(&disk.host, &root(), record_name("b")).await.expect("cleared");
     assert_eq!(cleared, Cleared { record: true, marker: true });
     fs::remove_file(disk.record_file("a")).expect("lost");
@@ -69,6 +73,7 @@ async fn clear_removes_an_empty_directory_in_place_of_a_record() {
 #[tokio::test]
 async fn read_contents_and_clear_refuse_a_locked_or_missing_store() {
     let disk = RealDisk::with_records(RECORDS).await;
+    // A second host on the same directory stands for an operator's tool. The open store holds the lock.
     let other = NativeMachine::new(disk.directory.path()).expect("a machine").host();
     let (store, _) = disk.open().await;
     let locked = OpenError::Locked { root: root() };

@@ -154,7 +154,7 @@ impl Node {
         let held = HeldMail::decode(bytes)?;
         let account = self.streams.config.account;
         let now = self.streams.host.wall_now();
-        // Decoding creates no signatures.
+        // The processor time to charge. The argument is the number of signatures to create.
         let decoding_work = held.work(0);
         // `witness` checks the mail's kind, destination and signatures.
         Ok(self.with_verifier(decoding_work, |verifier| held.witness(account, now, verifier)).await?)

@@ -52,8 +52,8 @@ impl SentReferences {
         Self { table: IndexMap::default(), capacity, counters: SenderCounters::default() }
     }
 
-    /// Fills the [`Slot`], or field, for `delegation` in a frame sent at `now`: with a reference if there is
-    /// a lease, and otherwise inline.
+    /// Returns the field that carries `delegation` in a frame sent at `now`: a reference if there is a lease,
+    /// and otherwise the delegation inline. This [`Slot`] is unrelated to connection slots.
     pub fn slot(&mut self, delegation: &Delegation, now: MonotonicNs) -> Slot {
         if self.capacity == 0 {
             self.counters.inlined += 1;

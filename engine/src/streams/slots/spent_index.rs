@@ -227,6 +227,7 @@ mod tests {
                         model.insert(number, ModelStream { spent, ..entry });
                     }
                 }
+                // The six actions give the times 0, 4, ..., 20, which span the range of spent times.
                 let now = u64::from(action) * 4;
                 let counted: usize = index
                     .count_spent(WallMs(now), |stream| WallMs(model[&stream_number(stream)].spent))

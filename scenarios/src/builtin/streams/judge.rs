@@ -33,7 +33,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-/// The streams and connections of a node.
+/// The streams and connections of a node. It wraps the engine's type of the same name.
 pub struct Streams {
     machine: Arc<MemoryMachine>,
     streams: groundhog_engine::streams::Streams,
@@ -48,9 +48,9 @@ pub struct Streams {
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Line {
-    /// A connection to a peer is admitted.
+    /// A connection to a peer opens, and takes a slot.
     Connect { peer: String },
-    /// A connection is retired.
+    /// A connection closes.
     Disconnect { peer: String },
     /// A transaction arrives.
     Admit(Arriving),
@@ -246,6 +246,7 @@ impl Streams {
     /// Reports to the engine that the application has taken mail. The engine needs its digest, which the log
     /// omits.
     fn taken(&self, stream: &StreamKey, sequence: Sequence) -> Answering {
+        // If the mail is not in custody, any digest will do.
         let digest = self.digest_in_custody(stream, sequence).unwrap_or_default();
         let taking = self.streams.taken(stream, sequence, &digest);
         Box::pin(async move {
@@ -300,6 +301,7 @@ pub struct Limits {
     quota_bytes_per_s: Option<u64>,
     quota_byte_burst: Option<u64>,
     quota_records: Option<usize>,
+    /// The length of the node's successor list on the ring, from which the default slot limits follow.
     successors: Option<u8>,
     /// 0 to compute them from the successors.
     slots: Option<u16>,

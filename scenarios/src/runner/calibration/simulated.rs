@@ -38,7 +38,7 @@ impl SimulatedMachine {
         Ok(Self(scenario))
     }
 
-    /// Runs `task` with the machine's host and an empty directory.
+    /// Runs `task` with the machine's host and an empty directory. Setting `stop` ends the run early.
     ///
     /// # Errors
     /// If the task fails or does not finish.

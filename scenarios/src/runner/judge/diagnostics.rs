@@ -3,6 +3,7 @@
 //!
 //! Each kind is reported once, after the answers. A *position* is a line number, or a record number if the
 //! log is a JSON array or has indented objects. An *observed* verdict is one that the real node logged.
+//! Variables named `line` hold a position. `at_ms` is the field that gives the time of a record.
 
 use super::Answer;
 use super::field_value::{PLAUSIBLE_SECONDS, SECONDS};
@@ -43,11 +44,11 @@ pub struct Diagnostics {
     pub fatal: Option<(u64, String)>,
     /// The paths of `--field` that no record has had yet.
     pub unmatched_paths: BTreeSet<String>,
-    /// Whether a record has taken its time from its prefix or wrapper.
+    /// Whether a record without `at_ms` has taken the timestamp that the logger put before or around it.
     pub uses_line_times: bool,
     /// Whether colour codes were removed from a line.
     pub has_colours: bool,
-    /// Whether a record followed spans that have fields.
+    /// Whether a line had `tracing` spans with fields before its record. Those fields are ignored.
     pub has_spans: bool,
     /// Whether the log's clock counts from its own start instead of from 1970. The first `at_ms` above 0
     /// decides.
@@ -93,6 +94,7 @@ impl Diagnostics {
         }
     }
 
+    /// Notes the fields of a record that the judge did not read.
     pub fn note_extra_fields(&mut self, fields: &Fields<'_>) {
         for name in fields.extra() {
             if self.extra_fields.len() <= MAX_LISTED && !self.extra_fields.contains(name) {

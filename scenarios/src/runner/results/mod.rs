@@ -67,7 +67,7 @@ pub struct SummaryOptions {
     pub is_checked: bool,
 }
 
-/// Returns the command that repeats one seed of one target.
+/// Takes the index of a target and a seed, and returns the command that repeats that run.
 type Repeat<'a> = &'a (dyn Fn(usize, u64) -> String + Sync);
 
 /// Identifies a violation by its target, seed and invariant.
@@ -95,6 +95,7 @@ pub struct Results<'a> {
     pub started: Instant,
     /// The results of the seeds.
     pub tally: Mutex<Tally>,
+    /// All other results.
     pub extra: Mutex<ExtraResults>,
     /// Serialises writes. True once the final report has been written.
     pub write_lock: Mutex<bool>,
@@ -166,7 +167,7 @@ impl ExtraResults {
         self.minimal.get(&cause.key()).map(|(.., minimal)| minimal)
     }
 
-    /// The diagrams of all failures, with their hidden events.
+    /// The timelines of all failures, including the events that their diagrams hide.
     fn timelines(&self) -> Vec<Timeline> {
         let minimal = self.minimal.values().filter_map(|(.., minimal)| minimal.explanation());
         minimal.chain(self.explanations.values()).map(|explanation| explanation.timeline.clone()).collect()
@@ -239,6 +240,7 @@ impl<'a> Results<'a> {
         extra.add_failures(failures);
         // Make an interim write due at once.
         extra.last_write.at = None;
+        // The write takes this lock too.
         drop(extra);
         self.write_so_far();
     }

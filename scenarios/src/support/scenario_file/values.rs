@@ -84,6 +84,7 @@ fn decimal(value: &Value<'_>, key: &Key) -> ValueResult<i64> {
     let found = numeric_text(value).unwrap_or_else(|| value.get_ref().type_str().to_owned());
     // `Notation::ONE` is the stored value of 1.0.
     let decimal_places = Notation::ONE.ilog10().cast_signed();
+    // The name of the key determines its unit.
     let parsed = Unit::of(key.path).parse_fixed_point(&found, decimal_places);
     if let Ok(Ok(millionths)) = parsed.map(i64::try_from)
         && key.range.contains(&millionths)
@@ -101,6 +102,7 @@ fn decimal(value: &Value<'_>, key: &Key) -> ValueResult<i64> {
 fn scalar(value: &Value<'_>, key: &Key, alternatives: &str) -> ValueResult<i64> {
     match key.notation() {
         Notation::Decimal => decimal(value, key),
+        // Pair each word with its index, which is its stored value.
         Notation::Words(words) => keyword(value, &words.iter().copied().zip(0..).collect::<Vec<_>>()),
         _ => integer(value, &key.range, Unit::of(key.path), alternatives),
     }
@@ -135,6 +137,7 @@ pub fn choice<T>(
     read: impl Fn(&Value<'_>) -> ValueResult<T>,
 ) -> ValueResult<Vec<(T, u32)>> {
     let DeValue::Table(table) = value.get_ref() else { return Ok(vec![(read(value)?, 1)]) };
+    // `min` and `max` are not read here. They are listed so that an error names every key of a distribution.
     reject_other_keys(table, &["min", "max", "choices", "weights"])?;
     let optional_list = |name: &str| {
         let Some(list) = table.get(name) else { return Ok(None) };
@@ -147,9 +150,9 @@ pub fn choice<T>(
         let expected = "expected { min, max } or { choices = [..], weights = [..] } with at least one choice";
         return invalid(value, expected.to_owned());
     };
-    let weight = |weight| integer(weight, &(0..=1_000_000), Unit::Count, "").map(|weight| weight as u32);
+    let read_weight = |item| integer(item, &(0..=1_000_000), Unit::Count, "").map(|weight| weight as u32);
     let weights: Vec<u32> = match optional_list("weights")? {
-        Some(weights) => weights.iter().map(weight).collect::<ValueResult<_>>()?,
+        Some(weights) => weights.iter().map(read_weight).collect::<ValueResult<_>>()?,
         None => vec![1; items.len()],
     };
     if weights.len() != items.len() {

@@ -7,6 +7,9 @@
 //! disk operation, task poll or engine step in one incarnation (`Life`) of a node. An operation or poll
 //! number means nothing to a reader, so it is replaced with a step or a time. The numbers are also shifted to
 //! follow the removal of earlier work.
+//!
+//! `search.best` is the smallest failing plan so far, and `best_run` is its result. `try_any` and `bisect`
+//! run candidate plans, and replace `best` with one that still violates the invariant.
 
 use super::search::Search;
 use super::{CandidateResult, OutOfTime, remove};
@@ -40,7 +43,8 @@ pub(super) fn end_after_failure(search: &mut Search<'_>) -> Result<(), OutOfTime
     let run_end = search.best_run.covered;
     let is_found_before_run_ends = violation.at < run_end;
     if is_found_before_run_ends && just_after_us >= plan.end_us {
-        // The plan has no time to spare after the violation.
+        // The plan already ends at the violation, and the end of the run is not what reveals it. So the
+        // shorter endings below cannot help.
         return search.try_any(candidates).map(drop);
     }
     // An invariant that is checked at the end of the run fails whenever the run ends, so try shorter endings.
@@ -189,7 +193,8 @@ fn with_trigger(plan: &Plan, index: usize, at: When) -> Plan {
 }
 
 /// Alternative triggers for a fault, simplest first. Crashes prefer a step of the engine, which is more
-/// informative than a time and stays valid when times change.
+/// informative than a time and stays valid when times change. `began` is when the fault struck in the best
+/// run, if it did.
 fn alternative_triggers(plan: &Plan, fault: &Fault, began: Option<SimTime>) -> Vec<When> {
     let mut triggers = Vec::new();
     // The same step without its restriction to one table of the store, at the same or a low count.
@@ -203,6 +208,7 @@ fn alternative_triggers(plan: &Plan, fault: &Fault, began: Option<SimTime>) -> V
             When::Step { .. } => Vec::new(),
             When::Operation { life, .. } | When::Poll { life, .. } => vec![life],
             When::Time { .. } => {
+                // Each crash of the node ends one incarnation, so N crashes end the first N.
                 let crashes = plan.faults.iter().filter(crashes_node).count();
                 (0..).map(Life).take(crashes.min(MAX_INCARNATIONS)).collect()
             }

@@ -4,7 +4,8 @@
 //! node then has an *allowance* of half the tolerance. Every clock error uses up part of it, and an error
 //! that exceeds the rest is reduced.
 //!
-//! [`Draft::roll`] samples a scenario key, and [`Draft::intensity`] scales a sampled value for swarm testing.
+//! [`Draft`] is the plan that is being generated, and [`Dice`] is a seeded random stream. [`Draft::roll`]
+//! samples a scenario key, and [`Draft::intensity`] scales a sampled value for swarm testing.
 
 use super::machines::MACHINES;
 use super::{Draft, Span};
@@ -84,6 +85,8 @@ impl Allowance {
         // Find the full path of the tolerance's scenario key, to name it in the remedy.
         let mut paths = draft.scenario.protection.vocabulary().keys().map(|key| key.path);
         let key = paths.find(|path| path.ends_with(TOLERANCE_FIELD)).unwrap_or(TOLERANCE_FIELD);
+        // `more` lists the nodes that were added to those of the scenario, such as the senders of steady
+        // traffic.
         let extra_nodes = draft.more.len();
         Self {
             left_ms: vec![per_node_ms; draft.scenario.nodes as usize + extra_nodes],
@@ -262,6 +265,7 @@ fn add_faults(draft: &mut Draft, allowance: &mut Allowance) {
     for ClockFaultKind { count_key, purpose, build } in FAULT_KINDS {
         // Each fault has its own random stream.
         for mut dice in draft.each_fault(count_key, purpose) {
+            // A clock fault matters only at a node that has work.
             let node = draft.busy_node(&mut dice);
             let lasts_ms = draft.roll(&CLOCKS.lasts_ms, &mut dice);
             let span = draft.span(&mut dice, lasts_ms);

@@ -3,6 +3,10 @@
 //! A fault has an effect only on a disk that has work, so most start at a *wave*: a time at which many bursts
 //! start at a hub. With steady traffic, the time and node are instead chosen in advance. They are then in
 //! `dice.aim`, where [`Dice`] is the fault's own random stream.
+//!
+//! A *hub* is a node that many others, its *spokes*, talk to. In `FaultKind::Disk`, an empty `operations`
+//! matches every kind of operation. The fault lets `skip` matching operations pass, and affects the next
+//! `count`.
 
 use super::{Draft, Hub, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS};

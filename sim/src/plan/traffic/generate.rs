@@ -4,6 +4,9 @@
 //! [`conflict`] validates the keys beforehand. Rates are stored in millionths of a message per second
 //! ([`Notation::ONE`] is one message per second). In a *closed loop*, a fixed number of messages is in
 //! flight, and there is no rate.
+//!
+//! `Draft` is the plan that is being generated. Its methods `adjusted` and `report_change` tell the user if a
+//! requested value was changed. A *hub* is a node that many others talk to.
 
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, MAX_MESSAGES, TRAFFIC};
@@ -62,6 +65,7 @@ impl Traffic {
         if !has_traffic_section(&draft.scenario) {
             return None;
         }
+        // The other traffic keys have no effect unless one of `AMOUNT_KEYS` is set.
         draft.check_dependencies(&[Dependency { keys: &["traffic.*"], any_of: &AMOUNT_KEYS }]);
         if !is_used(&draft.scenario) {
             return None;
@@ -101,6 +105,7 @@ impl Traffic {
             salt: 0,
         };
         let start_us = sample_key(&TRAFFIC.start_ms) * 1_000;
+        // Leave room for the longest fault or burst to start at the very end of the traffic.
         draft.extend_chaos(start_us + schedule.length_us() + series::longest_us(&draft.scenario));
         Some(Self { senders, in_flight, start_us, schedule })
     }
@@ -111,6 +116,7 @@ impl Traffic {
         let mut dice = draft.dice(TRAFFIC.bytes.path, 0);
         let mut senders = Vec::new();
         for index in 0..self.senders {
+            // The salt gives each sender its own random numbers.
             let mut schedule = Schedule { salt: index, ..self.schedule };
             if schedule.arrivals == Arrivals::Constant {
                 // Stagger the senders, so that their messages together are evenly spaced.
@@ -233,6 +239,7 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     // A closed loop conflicts only with the keys that shape a rate.
     if max_value(&TRAFFIC.in_flight) > 0 {
         let rate_key = [&TRAFFIC.arrivals, &TRAFFIC.jitter_us].into_iter().find(|key| max_value(key) > 0)?;
+        // The default of both keys is stored as 0. Format it as the user would write it.
         let default = Notation::for_key(rate_key, &[]).format(0);
         return Some((
             rate_key.path,

@@ -27,7 +27,7 @@ pub const AMOUNT_KEYS: [&str; 3] = ["traffic.rate_per_s", "traffic.sender_rate_p
 /// The values of `traffic.arrivals`.
 pub(crate) const ARRIVALS: &[&str] = &["constant", "poisson"];
 
-/// The maximum number of open-loop messages in one run. Invariants keep state for each of them.
+/// The maximum number of messages that a rate may produce in one run. Invariants keep state for each of them.
 const MAX_MESSAGES: u64 = 10_000_000;
 
 mod keys {

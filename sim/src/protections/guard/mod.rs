@@ -106,7 +106,7 @@ impl Config {
     }
 
     /// An upper bound on the peers with a durable counter that a node knows from probes and inherited
-    /// records.
+    /// records. They are unobserved because no message of theirs arrives over the network.
     fn unobserved_peers(&self, node: NodeId) -> usize {
         let probed = if self.is_probed(node) { probes::MAX_SENDERS } else { 0 };
         probed + usize::from(self.inherited_peers)
@@ -158,6 +158,7 @@ impl Program for Guard {
         settle_time::work_ms(plan, messages_with_probes, records).saturating_add(resending_ms)
     }
 
+    /// The key, if any, whose value cannot be combined with the others, and an explanation.
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         limits::find_conflict(scenario)
     }
@@ -184,6 +185,8 @@ impl Program for Guard {
         Box::pin(node::run(peer))
     }
 
+    /// How an attacker alters a replay without breaking its signature: it spells the sender's name
+    /// differently.
     fn altered(&self, packet: &Bytes) -> Bytes {
         node::respell_sender(packet)
     }

@@ -138,6 +138,7 @@ impl Network {
         }
         closed.connections.push(link.seen_by(node));
         for direction in &mut link.directions {
+            // The next connection must not wait for the transmissions of this one.
             direction.busy_until = SimTime(0);
             // Duplicates are discarded without counting as lost, because their originals were delivered.
             while let Some(slot) = direction.duplicates.front().copied() {
@@ -145,6 +146,7 @@ impl Network {
             }
             for channel in &mut direction.channels {
                 channel.last_deliver_at = SimTime(0);
+                // `chain` lists the channel's frames by their index (`slot`) in `self.frames`.
                 while let Some(slot) = channel.chain.front().copied() {
                     let frame = self.frames.remove(&mut channel.chain, slot).frame;
                     let cause = cause(&frame);

@@ -164,6 +164,7 @@ impl Prober {
     /// Asks for a number of sequences that is small, near the length of a lease, or one more than remain.
     async fn issue(&mut self) {
         let lease = self.limits.lease_length.get();
+        // One more than the number of sequences that are left up to `u64::MAX`.
         let one_too_many = self.last_issued.map_or(1, |last| (u64::MAX - last).saturating_add(1));
         let count = one_of(&mut self.dice, &[1, 2, 3, lease - 1, lease, lease + 1, 2 * lease, one_too_many]);
         if let Ok(issued) = self.guard.issue(NonZeroU64::new(count).unwrap_or(NonZeroU64::MIN)).await {
@@ -200,6 +201,7 @@ impl Prober {
         let declared_counter = if declares_durable { Shown::Durable } else { Shown::Unproven };
         let shown = self.asks_for_counter.then_some(declared_counter);
         let message = Message { from: name, sequence, stamped, shown };
+        // Some senders are only names without keys, so their messages skip verification.
         let input = match self.senders[sender].keys.clone() {
             Some(keys) => self.sign(&keys, message),
             None => Input::Verified(message),
@@ -234,7 +236,7 @@ impl Prober {
         let content = (kind, payload.into());
         let crypto = self.peer.crypto();
         let mut envelope = Envelope::sign(keys, (sequence, stamped), content, NETWORK, crypto);
-        // A name is "0x" and 40 hex digits, and is the same peer in either case.
+        // A name is "0x" and 40 hex digits. Upper-case and lower-case digits name the same peer.
         let upper_case_digits = one_of(dice, &[0, 0, 7, 40]);
         envelope.from["0x".len()..][..upper_case_digits].make_ascii_uppercase();
         let is_forged = dice.per_mille(300);

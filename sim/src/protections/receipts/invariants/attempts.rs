@@ -2,6 +2,9 @@
 //! time.
 //!
 //! Events identify an attempt by its message and its `copy`, which is the attempt number counted from 0.
+//!
+//! The receiver lists recent attempts in its *seen table*, which is lost in a crash. The sender waits for the
+//! receipt of each attempt during a *window*, and retries some time after the window has closed.
 
 use super::{
     MAX_JITTER, RETRY_DELAYS, ReceiverStep, Step, Timing, is_early, is_overdue, note, receiver_step,
@@ -186,13 +189,15 @@ impl Retries {
         else {
             return Some(format!("a message was sent {} times", earlier_attempts + 1));
         };
+        // `is_early` and `is_overdue` allow for faults of the sender's clock.
         let is_on_time_for = |window_ms: u64| {
             let min_gap_ns = window_ms * 1_000_000 + delay.as_nanos() as u64;
             let max_gap_ns = min_gap_ns + MAX_JITTER.as_nanos() as u64;
             !is_early(found, node, previous_at, min_gap_ns)
                 && !is_overdue(found, node, previous_at, max_gap_ns)
         };
-        // The event does not show the kind of the message, so either window is accepted.
+        // An introduction (the first contact with a peer) has its own window. The event does not show the
+        // kind of the message, so either window is accepted.
         let Timing { introduction_window_ms, ordinary_window_ms, .. } = self.timing;
         if !is_on_time_for(introduction_window_ms) && !is_on_time_for(ordinary_window_ms) {
             return Some(format!("a message was sent again after {gap_ms} ms"));

@@ -35,13 +35,14 @@ impl Client {
             // An answer is a control message: the message number, one byte for the registry, and the verdict
             // as text.
             let answer = self.peer.next_told().await.bytes;
-            let (number, answer) =
+            let (number, after_number) =
                 answer.split_first_chunk().expect("an answer starts with a message number");
-            let (releases_rejected, answer) = answer.split_first().expect("an answer names its registry");
+            let (releases_rejected, verdict) =
+                after_number.split_first().expect("an answer names its registry");
             // A message refused as `full` or `rejected` may be accepted later. Every other answer is final.
-            if !matches!(answer, b"full" | b"rejected") {
-                let message = (u64::from_be_bytes(*number), *releases_rejected == 1);
-                self.settled.lock().expect("no task panics while holding the lock").insert(message);
+            if !matches!(verdict, b"full" | b"rejected") {
+                let submission = (u64::from_be_bytes(*number), *releases_rejected == 1);
+                self.settled.lock().expect("no task panics while holding the lock").insert(submission);
             }
         }
     }
@@ -74,6 +75,7 @@ impl Client {
         let signed = Submission::sign(crypto, &self.keys, number, expires_at_s as u32, certificate);
         let signed = Submission { releases_rejected, ..signed };
         // Sometimes a forged copy goes first. It must not reserve the real message's id.
+        // `id_word` derives a pseudo-random number from that id.
         let random = signed.id_word(IdWord::Forgery);
         if random % 1_000 < self.config.forged_per_mille {
             let forged = Submission { signature: Signature([0; 64]), ..signed };
@@ -86,6 +88,7 @@ impl Client {
             if self.is_settled(number, releases_rejected) {
                 break;
             }
+            // Send a copy for each connection, so that copies of one message race at the server.
             for connection in 0..self.config.connections {
                 self.peer.send(&message, Submission { connection, ..signed }.encode(message.bytes));
             }

@@ -44,7 +44,8 @@ impl Available {
         *refusals <= ALWAYS_CHECKED_REFUSALS || refusals.is_multiple_of(REFUSAL_SAMPLE_INTERVAL)
     }
 
-    /// Whether a later admission may have retired streams between the refusal and its answer.
+    /// Whether a later admission may have retired streams between the refusal and its answer. Such an
+    /// admission shows as a clock reading that is higher than the one at the refused arrival.
     fn may_have_retired_since_arrival(&mut self, node: NodeId, now: &Now<'_>) -> bool {
         let highest_clock = *self.highest_clock.at(node);
         let has_passed = |instant: Option<WallMs>| instant.is_some_and(|instant| instant < highest_clock);
@@ -116,7 +117,8 @@ fn check_unavailable_refusal(node: NodeId, record: Option<RecordName>, now: &Now
 /// is full, or enough slots are above their floors that an introducer without a slot has used up its fair
 /// share of the pool.
 fn fewest_streams_at_a_limit(limits: &SlotLimits) -> u64 {
-    // One of the `claimants` has its whole fair share, and each other is just one stream above its floor.
+    // The `claimants` are the introducers that use the pool. One of them has no slot, and so no floor, and
+    // has its whole fair share. Each other is a slot that is just one stream above its floor.
     let at_fair_share = (1..=u32::from(limits.slots)).map(|claimants| {
         let of_others = u64::from(claimants - 1) * u64::from(limits.floor + 1);
         u64::from(fair_share(limits, claimants)) + of_others
@@ -181,7 +183,8 @@ mod tests {
 
     const SLOTS: SlotLimits = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
 
-    /// Nine slots with one stream more than their floor of 32, and a tenth claimant with a tenth of the pool.
+    /// Nine slots with one stream more than their floor of 32, and a tenth claimant with a tenth of the pool
+    /// of 3,328, rounded up.
     const FEWEST_STREAMS_AT_A_LIMIT: u64 = 9 * 33 + 333;
 
     /// The number of violations if a node whose store has `records` refuses a transaction.
@@ -195,14 +198,17 @@ mod tests {
 
     #[test]
     fn an_unjustified_refusal_is_a_violation() {
+        // No fault has damaged a record, so no stream may be unavailable.
         assert_eq!(violations_after_refusal(UNAVAILABLE, 1), 1);
         assert_eq!(violations_after_refusal(CAPACITY, FEWEST_STREAMS_AT_A_LIMIT - 1), 1);
         assert_eq!(violations_after_refusal(CAPACITY, FEWEST_STREAMS_AT_A_LIMIT), 0);
+        // This invariant does not judge other reasons.
         assert_eq!(violations_after_refusal("sequence-exhausted", 0), 0);
     }
 
     #[test]
     fn the_sender_table_is_limited_only_by_its_capacity() {
+        // The default `stream_capacity`.
         let capacity = 16_384;
         for (records, expected_violations) in [(capacity - 1, 1), (capacity, 0)] {
             let mut ledger = Ledger::checking(Available::ID, Ledger::plan());

@@ -3,6 +3,10 @@
 //! Each test feeds a scripted history to one invariant. An excused violation is counted as a tolerated
 //! deviation instead, such as `TWO_ALLOCATORS` for a restored backup or a second running copy of the sender.
 //! A transaction is *exposed* once it has been signed and has left its sender.
+//!
+//! `apply_fault` replaces a record with an `Image`, where `Torn` means damaged. A correct engine survives a
+//! `PowerFailure`, so that cause excuses nothing. The other causes are *unavoidable*: even a correct engine
+//! loses data to them. An expected pair is the result of `violations_and_deviations`.
 
 use super::*;
 use crate::plan::Death;
@@ -32,7 +36,8 @@ fn window(origin: u16, sequences: &[u8]) -> Image {
     Image::Window { generation, ends: (origin, RECEIVER), sequences_and_tags: entries }
 }
 
-/// The sender's record of a lease that covers the sequences up to `end`.
+/// The sender's record of a lease that covers the sequences up to `end`. `generation` is the number of the
+/// batch that wrote it.
 fn lease(generation: u64, end: u64) -> Image {
     Image::Lease { generation, ends: (SENDER, RECEIVER), lease_end: end }
 }
@@ -57,6 +62,7 @@ fn after_first_dispatch() -> Ledger {
     ledger
 }
 
+/// The receiver loses power, restarts, and dispatches sequence 2 from the sender again.
 fn dispatch_after_restart(ledger: &mut Ledger) {
     ledger.crashed(RECEIVER, Death::Power);
     ledger.dispatched(RECEIVER, &original(SENDER, 2));
@@ -93,6 +99,7 @@ fn the_loss_of_another_record_excuses_nothing() {
 
 #[test]
 fn a_loss_excuses_one_more_dispatch_and_only_after_a_restart() {
+    // Without a restart, the node still has the window in memory.
     let mut ledger = after_first_dispatch();
     ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), Operator, Image::Absent);
     ledger.dispatched(RECEIVER, &original(SENDER, 2));
@@ -100,6 +107,7 @@ fn a_loss_excuses_one_more_dispatch_and_only_after_a_restart() {
 
     let mut ledger = after_first_dispatch();
     ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), Operator, Image::Absent);
+    // The first of these is excused, and the second is not.
     dispatch_after_restart(&mut ledger);
     dispatch_after_restart(&mut ledger);
     assert_eq!(violations_and_deviations(ledger), (1, vec![CLEARED_RECEIVER]));
@@ -122,11 +130,14 @@ fn an_excused_case_is_skipped_instead_of_checked() {
     dispatch_after_restart(&mut ledger);
     let outcome = ledger.outcome();
     let count = |figure| outcome.counted(figure, "streams/at-most-once");
+    // The first dispatch is checked, and the excused one is skipped.
     assert_eq!((count(crate::cases::CHECKED), count(crate::cases::SKIPPED)), (1, 1));
 }
 
 #[test]
 fn a_stream_may_be_unavailable_only_if_its_record_was_damaged_before_the_restart() {
+    // The fault always damages the record of `SENDER`. A transaction from `origin` is then refused for
+    // `reason`.
     for (cause, restarts, origin, reason, expected) in [
         (Operator, true, SENDER, UNAVAILABLE, (0, vec![UNAVAILABLE_STREAM])),
         (FlippedBit, true, SENDER, UNAVAILABLE, (0, vec![DAMAGED_RECORD])),
@@ -155,6 +166,7 @@ fn a_lost_lease_excuses_only_the_sequences_that_it_covered() {
     for (sequence, expected_violations) in [(63, 0), (64, 1)] {
         let mut ledger = Ledger::checking("streams/lease", Ledger::plan());
         ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), lease(1, 63));
+        // The engine reserves every sequence up to `sequence`, and writes no new lease.
         for reserved in 0..=sequence {
             ledger.engine_reported(
                 SENDER,
@@ -168,14 +180,15 @@ fn a_lost_lease_excuses_only_the_sequences_that_it_covered() {
             );
         }
         ledger.apply_fault(SENDER, sender_record(SENDER, RECEIVER), Operator, Image::Absent);
-        ledger.exposed(SENDER, &with_digest(sequence, 4));
+        let any_digest_tag = 4;
+        ledger.exposed(SENDER, &with_digest(sequence, any_digest_tag));
         assert_eq!(ledger.finish().len(), expected_violations, "{sequence}");
     }
 }
 
 #[test]
 fn a_removed_record_excuses_the_refusals_that_it_justified_until_the_restart() {
-    // The removed record held only sequence 7.
+    // The removed record held only sequence 7, with the digest tag 7.
     for (sequence, restarts, expected_violations) in [(7, false, 0), (7, true, 1), (8, false, 1)] {
         let mut ledger = Ledger::checking("streams/refusal-true", Ledger::plan());
         ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), window(SENDER, &[7]));

@@ -1,6 +1,9 @@
 //! Tests of `streams/mail`.
 //!
 //! Each test plays the history of one mail from `SENDER`, which is also its holder, to `RECEIVER`.
+//!
+//! A mail is accounted for if it was dispatched or taken, if a carrier still has it at the end of the run
+//! (`STORED`), or if it is gone for an acceptable reason. `Fetched` means that the receiver deleted it.
 
 use super::*;
 use crate::plan::{ClockPlan, Death, NodePlan};
@@ -10,6 +13,7 @@ use crate::protections::streams::invariants::fake::{
 };
 use groundhog_engine::units::WallMs;
 
+/// Labels an arrival as coming from the relay inbox.
 const INBOX: Passage = Passage::FROM_INBOX;
 const FIRST: Answer = Answer::Verdict(VerdictKind::First);
 const REPLAY: Answer = Answer::Verdict(VerdictKind::Replay);
@@ -43,10 +47,12 @@ fn gone(why: MailGone) -> Action {
     Action::Mail(MailStep::Gone { why })
 }
 
+/// The application begins to take the mail.
 const TAKING: Action = Action::Mail(MailStep::Taking);
 const TAKEN: Action = Action::Mail(MailStep::Taken);
 const STORED: Action = Action::Mail(MailStep::Stored);
 
+/// The mail. It expires, so that a test can move the clock past its spent time.
 fn sent() -> Transaction {
     Transaction { expires: WallMs(1_000), ..sample_transaction() }
 }
@@ -63,6 +69,8 @@ fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String>
     plan.nodes =
         (0..4).map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default() }).collect();
     let mut ledger = Ledger::checking(Mail::ID, plan);
+    // Only a node that is ready counts as a possible carrier, and a restart makes it ready. Node 3 is the
+    // receiver.
     (0..=2).for_each(|carrier| ledger.restarted(carrier));
     if has_admitted {
         // The sequence and digest tag are those of `sample_transaction`.
@@ -152,6 +160,7 @@ fn mail_taken_twice_or_unaccounted_for_is_a_violation() {
 #[test]
 fn spent_mail_may_be_forgotten() {
     let spent_ms = spent(&sent()).0;
+    // Mail in custody may be refused as stale only after its spent time.
     for (wall, expected_violations) in [(spent_ms, 1), (spent_ms + 1, 0)] {
         let history = [held(THREE_CARRIERS), Delivered(FIRST), ClockAt(wall), Delivered(STALE), STORED];
         assert_eq!(violations(&history).len(), expected_violations, "{wall}");

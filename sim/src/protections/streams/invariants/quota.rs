@@ -1,8 +1,8 @@
-//! `streams/quota`: the engine charges and refuses like exact token buckets that see the admissions in lock
-//! order, except for those that were rolled back.
+//! `streams/quota`: the engine charges and refuses admissions like exact token buckets. An admission that is
+//! rolled back is refunded.
 //!
-//! The engine reads the quota's clock under the lock that serialises admissions, so it never goes back within
-//! an incarnation.
+//! A lock serialises the admissions, and the buckets see them in that order. The engine reads the quota's
+//! clock under that lock, so the readings never go back within a boot.
 //!
 //! The shared model runs the reference buckets, and provides their result for the current charge as
 //! `quota_answer`. A result is `None` for a successful charge, or else the reason for the refusal.
@@ -57,6 +57,7 @@ mod tests {
     const LIMITS: streams::Quota =
         streams::Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
 
+    /// A fake ledger that checks this invariant, after the receiver has opened its store.
     fn ledger(quota: Option<streams::Quota>) -> Ledger {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| config.quota = quota);
@@ -101,7 +102,7 @@ mod tests {
     #[test]
     fn charges_and_refusals_are_those_of_exact_buckets() {
         // The time in milliseconds and the reported result of each charge. The burst is two messages, and one
-        // more is allowed each second.
+        // more is allowed each second. Each case ends with its expected number of violations.
         type Charges<'a> = &'a [(u64, Option<&'static str>)];
         let cases: [(Charges<'_>, usize); 6] = [
             (&[(0, CHARGED), (0, CHARGED), (0, RATE_EXHAUSTED), (999, RATE_EXHAUSTED), (1_000, CHARGED)], 0),
@@ -146,6 +147,8 @@ mod tests {
         {
             let mut ledger = ledger(Some(LIMITS));
             let batch = BatchNumber(1);
+            // Call 0 is admitted in this batch. Call 1 ends while the batch is in flight, so it waits for it
+            // too.
             report_charge(&mut ledger, 0, &stream(SENDER, RECEIVER), 0, CHARGED);
             ledger.engine_reported(
                 RECEIVER,
@@ -174,12 +177,13 @@ mod tests {
         report_charge(&mut without_quota, 0, &stream(SENDER, RECEIVER), 0, CHARGED);
         assert_eq!(without_quota.finish().len(), 1);
         let mut restarted = ledger(Some(LIMITS));
-        for life in 0..2 {
+        for boot in 0..2 {
             for number in 0..2 {
                 report_charge(&mut restarted, number, &stream(SENDER, RECEIVER), 0, CHARGED);
                 end_call(&mut restarted, number, &stream(SENDER, RECEIVER));
             }
-            let next_batch = BatchNumber(2 + life);
+            // The two charges have used up the burst. Opening the store again stands for a restart.
+            let next_batch = BatchNumber(2 + boot);
             restarted.engine_reported(
                 RECEIVER,
                 Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch }),

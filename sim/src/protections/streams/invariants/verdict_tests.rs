@@ -5,6 +5,10 @@
 //! is returned.
 //!
 //! An admission is *abandoned* if its caller stops waiting for the result.
+//!
+//! A *digest tag* is the byte from which a fake digest is built. `HONEST` labels an arrival as the original
+//! copy, and `RETRANSMITTED` as a later one. An `Image` is the content of a record on the fake disk, and
+//! `Torn` means damaged. A `short_lived` transaction is spent after `SHORT_LIVED_SPENT_MS`.
 
 use super::*;
 use crate::invariants::EffectCause;
@@ -31,7 +35,7 @@ fn judged(ledger: &mut Ledger, sequence: u64, verdict: VerdictKind) {
     ledger.arrived_and_judged(RECEIVER, &sent(sequence), RETRANSMITTED, verdict);
 }
 
-/// The receiver's record after it has admitted `sent(5)`.
+/// The receiver's record after it has admitted `sent(5)`, whose digest tag is 6.
 fn record_with_sequence_5() -> Image {
     Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 6)] }
 }
@@ -77,6 +81,7 @@ fn verdicts_follow_from_what_arrived() {
         RETRANSMITTED,
         VerdictKind::Fork,
     );
+    // This jump leaves sequence 7 below the window of 32.
     judged(&mut good, 90, VerdictKind::Advance);
     judged(&mut good, 7, VerdictKind::Stale);
     assert_eq!(good.finish(), Vec::<String>::new());
@@ -141,6 +146,7 @@ fn an_abandoned_admission_counts_unless_the_disk_had_an_error() {
         if has_disk_error {
             disk_error(&mut ledger);
         }
+        // With 7 as the highest sequence, a 6 that is not in the window is late.
         judged(&mut ledger, 7, VerdictKind::Advance);
         judged(&mut ledger, 6, second_verdict);
         assert_eq!(ledger.finish().len(), usize::from(is_violation), "{has_disk_error} {second_verdict:?}");
@@ -157,6 +163,7 @@ fn after_a_restart_the_window_is_the_one_on_disk() {
     ] {
         let mut ledger = ledger();
         judged(&mut ledger, 5, VerdictKind::First);
+        // This admission is still unanswered at the crash.
         ledger.arrived(RECEIVER, &sent(6), HONEST);
         ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), image.clone());
         ledger.restarted(RECEIVER);
@@ -210,14 +217,15 @@ fn a_restored_stream_keeps_its_spent_time() {
         (SHORT_LIVED_SPENT_MS + 1, VerdictKind::Replay, 1),
     ] {
         let mut ledger = ledger();
-        let sent = short_lived(SENDER, RECEIVER, 5);
+        // The stored window already holds this transaction, so it is a replay until its stream is spent.
+        let stored = short_lived(SENDER, RECEIVER, 5);
         ledger.view.set_durable(
             RECEIVER,
-            record_of(&sent),
+            record_of(&stored),
             Image::ShortLived { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 5)] },
         );
-        ledger.arrived_at(RECEIVER, WallMs(clock_ms), &sent, RETRANSMITTED);
-        ledger.answered(RECEIVER, &sent, RETRANSMITTED, Answer::Verdict(verdict));
+        ledger.arrived_at(RECEIVER, WallMs(clock_ms), &stored, RETRANSMITTED);
+        ledger.answered(RECEIVER, &stored, RETRANSMITTED, Answer::Verdict(verdict));
         assert_eq!(ledger.finish().len(), expected_violations, "{clock_ms} {verdict:?}");
     }
 }
@@ -229,13 +237,16 @@ fn a_failed_retirement_is_rolled_back() {
     let next = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 6) };
     ledger.arrived_at(RECEIVER, WallMs(SHORT_LIVED_SPENT_MS + 1), &next, RETRANSMITTED);
     ledger.answered(RECEIVER, &next, RETRANSMITTED, Answer::FailedBatch);
-    // The clock was set back meanwhile.
+    // That admission retired the spent stream, but its batch failed. The clock has since been set back, so
+    // the restored stream is not spent, and sequence 6 advances its window.
     ledger.arrived_and_judged(RECEIVER, &next, RETRANSMITTED, VerdictKind::Advance);
     assert_eq!(ledger.finish(), Vec::<String>::new());
 }
 
 #[test]
 fn a_boot_is_judged_by_what_it_read_whatever_happens_to_the_record_later() {
+    // The node boots with sequence 5 in its record, which is then replaced. Only a restart reads the
+    // replacement. A torn record makes the stream unavailable, so it allows no verdict.
     for (replacement, restarts, verdict, expected_violations) in [
         (Image::Absent, false, VerdictKind::Replay, 0),
         (Image::Absent, false, VerdictKind::First, 1),

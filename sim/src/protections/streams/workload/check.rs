@@ -113,6 +113,7 @@ impl Plan {
         }
         let shares = [links.ordered_per_mille, links.loss_per_mille, links.duplicate_per_mille];
         ensure(shares.iter().all(|share| *share <= 1_000), "ring", SHARE_TOO_HIGH)?;
+        // `outside` lists the nodes that are not members of the ring at the start.
         let all_exist = ring.outside.iter().all(|node| node.index() < self.nodes.len());
         let is_strictly_sorted = ring.outside.is_sorted_by(|one, next| one < next);
         let problem = "a node in `outside` does not exist, is out of order, or is listed twice";
@@ -151,9 +152,11 @@ impl Plan {
     /// Checks the options of each fault, and that the nodes and records that it names are possible.
     fn check_faults(&self) -> Result<(), PlanError> {
         for fault in &self.faults {
+            // Parse the fault's `rewrite` option, if it has one, only to validate it.
             Rewrite::read(&fault.kind)
                 .map_err(|problem| PlanError::wrong(format!("fault {}", fault.id.0), problem))?;
         }
+        // These are the faults that are specific to streams.
         for (id, fault) in &self.own_faults {
             let place = format_args!("fault {}", id.0);
             let (node, records) = match fault {
@@ -182,8 +185,9 @@ mod tests {
 
     const MESSAGES_PER_STREAM: u32 = 1;
 
-    /// The validation error of a plan with these link features and burst settings, if any. A burst
-    /// uses the namespace if `envelopes` is above 0.
+    /// The validation error, if any, of a plan with these link features, whose bursts have this class and
+    /// message size. `envelopes` is the number of consecutive messages that carry the same namespace payload,
+    /// or 0 if the bursts do not use the namespace.
     fn validation_error(links: LinksPlan, class: Class, bytes: u32, envelopes: u32) -> Option<String> {
         let mut plan = benchmark_plans::admissions(
             benchmark_plans::FEWEST_NODES,

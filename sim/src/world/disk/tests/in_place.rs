@@ -3,6 +3,9 @@
 //! Each test updates one file that starts out durable and filled with [`OLD`] bytes. Writes use other byte
 //! values, so the content after a crash shows which of them survived. A crash asks a function, such as
 //! `lose_all`, whether each unflushed change (`Choice`) survives. An *image* is one resulting disk state.
+//!
+//! `PROFILES` lists the two simulated file systems, `Strict` and `Ordered`. Only `Ordered` has a journal,
+//! whose commit makes all earlier changes of names durable.
 
 use super::*;
 use crate::plan::Dice;
@@ -24,6 +27,7 @@ const NEWEST: u8 = 4;
 const INITIAL_LEN: usize = 100;
 
 const GARBAGE_SEED: u64 = 7;
+/// A limit on the number of enumerated images that no test reaches.
 const ENOUGH_IMAGES: usize = 1_000;
 
 /// A disk with one durable file of [`OLD`] bytes, opened with and without `O_DSYNC`.
@@ -90,7 +94,8 @@ const fn current_crash_model() -> CrashModel {
     CrashModel::current(0, Vec::new())
 }
 
-/// The next boot reads every file, so every difference distinguishes two crash states.
+/// Tells `crash_states` whether the next boot leaves a file unread. It reads them all, so a difference in any
+/// file makes two images distinct.
 fn nothing_unread(_: &DiskPath) -> bool {
     false
 }
@@ -151,7 +156,7 @@ fn fdatasync_commits_the_journal_only_if_the_size_changed() {
 #[test]
 fn a_bad_sector_fails_only_reads_that_touch_it() {
     let mut db = Database::with_length(DiskProfile::Strict, 3 * SECTOR_BYTES);
-    // The second sector covers bytes 512 to 1,023.
+    // The second sector covers bytes 512 to 1,023. Each read is 512 bytes long.
     db.disk.break_sector(&path(NAME), 1);
     for (offset, readable) in [(0, true), (1, false), (1_023, false), (1_024, true)] {
         let read = FileRequest::ReadAt { file: db.file, offset, length: SECTOR_BYTES };
@@ -164,6 +169,7 @@ fn an_interrupted_append_leaves_a_prefix() {
     let mut db = Database::with_length(DiskProfile::Strict, INITIAL_LEN);
     let append = Request::File(FileRequest::Append { file: db.file, bytes: vec![NEW; 1_500].into() });
     let states = db.disk.crash_states(std::slice::from_ref(&append), &nothing_unread, ENOUGH_IMAGES);
+    // `process` holds the images after a process crash. The 1,500 bytes fill up to three sectors.
     assert_eq!(states.process.images.len(), 4, "zero to three sectors");
     // The second sector is lost, so the third cannot take effect either.
     db.disk.interrupt(&append, &mut |choice| !matches!(choice, Choice::Sector { sector: 1, .. }));
@@ -190,6 +196,7 @@ fn an_interrupted_write_leaves_whole_pages_of_the_file_and_no_holes() {
         assert!(all.complete && all.images.keys().eq(sampled.images.keys()));
 
         // Reproduce each image: the file ends at its old length, at a page boundary, or at its new length.
+        // `survivors.kept` holds indices into `choices`.
         let mut lengths = Vec::new();
         for survivors in all.images.values() {
             let mut disk = db.disk.clone();
@@ -217,6 +224,7 @@ fn an_fsync_commits_other_names_only_if_its_file_has_changed() {
         !may_be_missing
     };
     let current = current_crash_model();
+    // The default model is that of older plans, in which every fsync commits the journal.
     assert!(commits_journal(&CrashModel::default(), |_| {}), "stored plans keep their rule");
     assert!(!commits_journal(&current, |_| {}));
     assert!(commits_journal(&current, |db| {
@@ -239,6 +247,7 @@ fn a_torn_append_holds_garbage_only_if_enabled() {
     };
     let plain = DiskModel::default();
     let with_garbage = DiskModel { garbage_appends: true, ..DiskModel::default() };
+    // Only `Ordered` writes the data before the size.
     assert_eq!(torn(DiskProfile::Strict, &plain), expand_runs(&[(OLD, INITIAL_LEN), (0, appended_len)]));
     assert_eq!(torn(DiskProfile::Ordered, &plain), expand_runs(&[(OLD, INITIAL_LEN), (NEW, appended_len)]));
     for profile in PROFILES {
@@ -256,6 +265,8 @@ fn evicted_pages_read_as_the_old_data() {
     // After an eviction the file keeps its new length, so the appended part reads as zeros.
     let new = expand_runs(&[(NEW, written_len)]);
     let old = expand_runs(&[(OLD, INITIAL_LEN), (0, written_len - INITIAL_LEN)]);
+    // Each row has the time at which the pages of a failed flush leave the cache, and the expected content
+    // before and after a restart.
     for (evict_failed_pages, at_once, after_restart) in [
         (Eviction::Never, &new, &new),
         (Eviction::AtRestart, &new, &old),
@@ -268,8 +279,10 @@ fn evicted_pages_read_as_the_old_data() {
         );
         db.fill(db.file, 0..written_len, NEW);
         db.flush_data(Some(DiskFault::FailedFlush.into())).unwrap_err();
+        // A second flush succeeds, but does not write the pages that failed.
         db.flush_data(NO_FAULT).unwrap();
         assert_eq!(db.visible(), at_once);
+        // The node restarts without a power failure.
         db.disk.start_life();
         assert_eq!(db.visible(), after_restart);
     }
@@ -321,6 +334,7 @@ fn a_power_failure_lists_what_it_lost() {
         (path("d/old"), Some(Bytes::new())),
     ];
     assert_eq!(db.disk.snapshot(&DiskPath::root()), expected_files.into());
+    // Nothing is unflushed any more, so a second power failure has an empty list.
     db.disk.power_failure(&mut lose_all);
     assert_eq!(db.disk.lost_operations(), []);
 }

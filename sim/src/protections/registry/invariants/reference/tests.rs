@@ -2,6 +2,8 @@
 //!
 //! The registry under test holds two ids, allows a lifetime of 50 s, and releases rejected ids. A message
 //! is named after the second at which it expires, so `call(10, ..)` is a step of message 10.
+//!
+//! A signer's certificates are numbered. Once the registry has seen one, it refuses those with lower numbers.
 
 use super::*;
 
@@ -95,6 +97,7 @@ fn an_expired_id_is_reported_and_stored_only_while_its_handler_runs() {
 #[test]
 fn a_rejection_releases_the_id_but_a_cancellation_does_not() {
     let running = [call(10, admitted_at(0), StoredIds(1))];
+    // A panic of the handler counts as a rejection.
     let panicked = ended(Some(Err(Rejection::Panicked)));
     let cancelled = ended(None);
     assert_expects(&running, call(10, panicked, StoredIds(0)), call(10, cancelled, StoredIds(0)));
@@ -116,5 +119,6 @@ fn capacity_is_checked_before_the_certificate() {
 fn a_submission_waits_for_no_other() {
     let first = call(10, admitted_at(0), StoredIds(1));
     let second = || call(11, admitted_at(0), StoredIds(2));
+    // `delay_ns` is the time that a submission spends outside its own authentication and handler.
     assert_expects(&[first], second(), Call { delay_ns: 1, ..second() });
 }

@@ -89,8 +89,10 @@ mod tests {
         violated_by(Component::References, |auditor| {
             let peer = NodeId(1);
             let capacity = 1;
+            // All frames use the same connection.
             let generation = 0;
             let mut sender = CheckedSentReferences::new(capacity, auditor.clone());
+            // The resolver is the engine's table at the receiver, which `model` checks.
             let mut resolver = Resolver::new(capacity, bugs);
             let mut model = ResolverModel::new(capacity, auditor);
             // Key 0 is last used at 26 s, so the receiver must keep it until 101 s. Key 1 may replace it only
@@ -103,6 +105,7 @@ mod tests {
                 model.check(peer, generation, &frame, now, &resolution);
                 resolution.answers.iter().for_each(|answer| sender.answered(answer, now));
             }
+            // This checks that a disconnection leaves no table behind.
             model.disconnect_all(&mut resolver);
         })
     }
@@ -110,6 +113,7 @@ mod tests {
     #[test]
     fn an_early_eviction_is_a_violation() {
         assert!(rotate_keys(Bugs::NONE).is_empty());
+        // With the bug, key 1 evicts key 0 at 101 s, while the receiver must still keep it.
         assert_eq!(rotate_keys(Bugs::NONE.with(Bug::ReferenceTableLru)), ["links/reference-tables"]);
     }
 }

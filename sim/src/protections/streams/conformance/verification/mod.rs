@@ -74,7 +74,9 @@ impl Facts {
 
 /// Verifies input on behalf of one node.
 pub struct Oracle {
+    /// Verifies the signature of a `Claim`, which is a statement that a key signs.
     domain: Domain,
+    /// The node's own account.
     account: Did,
     /// The delegator of each delegation whose signature is valid.
     delegators: FxHashMap<Delegation, Did>,
@@ -113,7 +115,7 @@ impl Oracle {
         ])
     }
 
-    /// Checks a payload's lifetime, and the seals of its origin and its hop.
+    /// Checks a payload's lifetime, and the seals of its origin and of the node that sent it last (its hop).
     fn payload_defects(&mut self, payload: &WirePayload, now: u64) -> Defects {
         let transaction = &payload.transaction;
         let claim = Claim::of_origin(transaction);

@@ -59,6 +59,8 @@ fn crashes() -> Vec<Event<'static>> {
     let crashed = |node, life, death, last_step, is_gathering, fault| {
         Event::World(World::Died { node, life, death, during: last_step, gathering: is_gathering, fault })
     };
+    // The last field of `LastStep` counts the sender records (leases) and receiver records (windows) that the
+    // step touched. `MAX_ROLES` has the highest value for both.
     let after_rename = Some(LastStep(Step::Renamed, BATCH, ONE_LEASE));
     vec![
         crashed(NODE, BOOT, Death::Process, None, false, None),

@@ -99,7 +99,7 @@ impl HostilePeer {
         *self.dice.pick(choices).expect("there is a choice")
     }
 
-    /// A draft with a new id and sequence number, and no data yet.
+    /// An unsigned transaction with a new id and sequence number, and no data yet.
     fn next_draft(&mut self, issued: WallMs) -> Draft<'static> {
         self.latest_sequence += 1;
         // Two actions may share an account, but their chunks must not mix. So the id includes the action.
@@ -124,6 +124,7 @@ impl HostilePeer {
     /// Signs a message of the action's size.
     fn sign_message(&self, draft: Draft<'_>, kind: MessageKind) -> Payload {
         let mut data = vec![0; self.message_bytes];
+        // The first byte of the data is the kind of message.
         data[0] = kind as u8;
         self.sign(draft, &data)
     }
@@ -155,6 +156,7 @@ impl StreamsWorld<'_> {
         let victim = self.account_of(to);
         let name =
             FrameName { origin: node, destination: to, class, sequence: FRAME_SEQUENCE, copy: ordinal };
+        // The tag is the simulator's metadata about the frame, which the engine never sees.
         let mut tag = FrameTag { attack: Some(action.id), ..FrameTag::new(name, self.now()) };
         let RunState { plan, hostile_peers, nodes, sending, audit, .. } = self.streams_mut();
         let peer = hostile_peers
@@ -179,7 +181,7 @@ impl StreamsWorld<'_> {
                 return self.send_as_adversary(action, to, class, tag, Some(bytes));
             }
             Hostility::Mail | Hostility::MailFields => {
-                // A task of the victim generates the mail when it takes this entry.
+                // Queue the action at the victim. A task there removes it and generates the mail.
                 return nodes[to.index()].volatile.hostile_mail.push(action.id);
             }
             Hostility::Signals => {

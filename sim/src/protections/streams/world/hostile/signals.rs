@@ -56,6 +56,7 @@ impl HostilePeer {
             (FalseSignal::EmptyTransfer, _) => _ = outbound.push(class, SmallVec::new()),
             // A victim without a reference table gets an acknowledgement in place of an answer.
             (FalseSignal::Acknowledgement, _) | (FalseSignal::DelegationAnswer, None) => {
+                // `not_in_flight` lists recent and upcoming transfer numbers that must not be acknowledged.
                 let number = self.pick(&outbound.not_in_flight(class));
                 _ = outbound.delivered(TransferId { class, number });
             }

@@ -51,6 +51,7 @@ impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> f
 
     fn observe(&self, mail: &mut &'m mut TrackedMail<Tag>, step: Step<'_>) {
         mail.history.note(&step);
+        // The result of verification: a mail reaches admission only if it is valid.
         let verdict = match step {
             Step::Rejected(error) => Some(Err(error.id())),
             Step::Admitting { message, .. } => Some(Ok(message)),

@@ -45,7 +45,7 @@ struct SimLane<'a> {
     class: Class,
     /// Whether the engine has rejected a frame and released none since.
     owes_release: AtomicBool,
-    /// Whether the engine has submitted a frame and not asked for the next one.
+    /// Whether the engine has submitted a frame for admission and not asked for the next one.
     owes_receive: AtomicBool,
 }
 
@@ -97,8 +97,10 @@ impl Transport for SimLane<'_> {
 
     /// What the frame's stream is charged to if it is new. Mail that this node is to hold has no slot.
     fn source(&self, frame: &TrackedFrame) -> Source {
+        // The engine must first learn of the connections that have opened or closed meanwhile.
         self.process.apply_connection_changes();
         let inbound = &frame.inbound;
+        // `path` is `None` unless the frame came over a connection.
         match inbound.path {
             None if inbound.is_mail => Source::SLOTLESS,
             Some(path) if !inbound.tag.out_of_band => {
@@ -147,6 +149,7 @@ impl Application<TrackedFrame> for SimLane<'_> {
         let Process { node, life, .. } = *process;
         let Admission { message, transaction, .. } = frame.admission();
         let stream = transaction.stream;
+        // The application has a bounded mailbox for each class, and drops a message that does not fit.
         let has_room =
             process.if_alive(|world| world.reserve_mailbox_space(node, stream.class)).unwrap_or(false);
         if !has_room {
@@ -211,6 +214,7 @@ impl Application<TrackedFrame> for SimLane<'_> {
                     process.if_alive(|world| world.record_mail(destination, frame.mail_id(), refused));
                 }
             }
+            // The remaining steps end an admission: any other answer, or a timeout.
             _ => process.record_admission(frame.admission(), step),
         }
     }
@@ -249,6 +253,7 @@ impl SimLane<'_> {
         match *step {
             Step::Admitting { introducer, connected, .. } => {
                 self.owes_receive.store(true, Ordering::Relaxed);
+                // The introducer, and whether the frame's connection is still open.
                 let expected = match inbound.path {
                     None if inbound.is_mail => (Introducer::Slotless, false),
                     Some(path) if !inbound.tag.out_of_band => {
@@ -290,6 +295,7 @@ impl SimLane<'_> {
     fn describe_admission(&self, inbound: &Inbound, verified: &Verified, connected: bool) -> Admission {
         let Inbound { message, tag, copy, duplicate, .. } = *inbound;
         let signed = verified.transaction();
+        // `message` is `None` for an adversary's frame.
         let origin = match message {
             // The workload's accounts are known, which saves a hash.
             Some(_) => self.process.with_world(|world| world.account_of(tag.name.origin)),
