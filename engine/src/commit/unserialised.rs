@@ -36,9 +36,11 @@ impl<S: State> Writer<S> {
                     }
                     Err(error) => Outcome::Failed(Arc::new(error)),
                 });
+                // Create the markers of new records, and delete the files of removed ones.
                 store_copy.finish_batch().await;
             }
         };
+        // Spawning fails if the machine is shutting down.
         if self.shared.host.spawn("unserialised-write", write_task).is_err() {
             return;
         }

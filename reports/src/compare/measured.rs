@@ -120,6 +120,7 @@ fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     let parse_digest = |line: &str| u64::from_str_radix(line, 16).map(u64::to_be_bytes).ok();
     let checkpoints = checkpoint_lines.lines().map_while(parse_digest).collect();
     let plan = read_text(&locate(&folder.join(PLAN))).ok();
+    // A single run stores the command that reproduces it in `repeat`.
     let command = &summary["repeat"];
     Ok(vec![Measured { checkpoints, plan, ..from_summary(&summary, command) }])
 }

@@ -33,6 +33,7 @@ pub fn nights_page(nights: &[NightlyRun]) -> String {
 pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String {
     let title = counted(nights.len() as u64, "nightly run");
     let Some(last) = nights.last() else { return page(&title, &html! { h1 { (title) } }) };
+    // `commit_words` is the abbreviated commit id.
     let last_commit = last.commit_words();
     let all_results = || nights.iter().flat_map(|night| night.scenarios.values());
     let seeds = sum_of(all_results(), |results| results.seeds);
@@ -123,6 +124,7 @@ fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     let causes = series("causes", |night| night.findings().count() as u64);
     let reached =
         series("reached", |night| night.coverage.values().filter(|times| **times > 0).count() as u64);
+    // `coverage` has an entry for each required point, with the number of times that it was reached.
     let required = series("required", |night| night.coverage.len() as u64);
     let days: Vec<&str> = nights.iter().map(NightlyRun::day).collect();
     html! {
@@ -169,6 +171,7 @@ fn largest_changes(nights: &[NightlyRun]) -> Section {
     ))
 }
 
+/// A row for each coverage point that the latest run missed, with the last run that reached it.
 fn missed_coverage(nights: &[NightlyRun]) -> Section {
     let latest_coverage = nights.last().into_iter().flat_map(|night| &night.coverage);
     let mut rows = Vec::new();
@@ -188,6 +191,7 @@ struct SeedsToDetect {
     max: u64,
 }
 
+/// A row for each of the injected bugs that have needed the most seeds to be detected.
 fn slowest_detections(nights: &[NightlyRun]) -> Section {
     let mut by_bug: BTreeMap<&str, SeedsToDetect> = BTreeMap::new();
     for (bug, seeds) in nights.iter().flat_map(|night| &night.detected_after) {

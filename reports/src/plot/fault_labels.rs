@@ -83,6 +83,7 @@ fn groups(mut labels: &[FaultLabel], column_of: impl Fn(f64) -> f64) -> Vec<(f64
     while let Some(first) = labels.first() {
         let end = column_of(first.start_ns) + (GROUP_WIDTH + 1) as f64;
         let (group, later) = labels.split_at(labels.partition_point(|label| column_of(label.start_ns) < end));
+        // List each node once, in the order of its first fault.
         let mut named_nodes = BTreeSet::new();
         let nodes = group.iter().flat_map(|label| &label.nodes).filter(|node| named_nodes.insert(**node));
         let names: Vec<String> = nodes.map(|node| format!("n{}", node.0)).collect();
@@ -135,7 +136,7 @@ mod tests {
         assert_eq!(texts(vec![(0, 1), (3, 2), (6, 3), (9, 4)]), ["n1", "n2", "n3", "n4"]);
         // Four labels in one column do not fit even then, so they become a group.
         assert_eq!(texts(vec![(0, 1), (0, 2), (0, 1), (0, 2), (50, 7)]), ["n1 n2", "n7"]);
-        // With ten crashes per column, a group of 11 columns holds 110 nodes.
+        // With ten crashes per column, a group of 11 columns holds 110 nodes, and 100 columns need 10 groups.
         let everywhere = texts((0..1_000).map(|node| (node / 10, node)).collect());
         assert_eq!((everywhere.len(), everywhere[0].as_str()), (10, "n0 +109"));
     }

@@ -1,8 +1,9 @@
 //! Records the scenario settings that were not applied as requested.
 //!
-//! [`Totals`] is a released struct and cannot gain a field. The list therefore travels through merges and
-//! shard files as a reserved entry of its `figures`, which has one span for each adjustment, with the
-//! adjustment's JSON as its label. Only this module reads that entry.
+//! [`Totals`] is a released struct and cannot gain a field. The list is therefore stored as a reserved entry
+//! of its `figures`, which merges and shard files preserve. The entry is a list of spans (labelled intervals
+//! of time), one for each adjustment. A span's label is the adjustment as JSON, and its times are unused.
+//! Only this module reads that entry.
 
 use crate::totals::{FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Figure, Shape, Span};

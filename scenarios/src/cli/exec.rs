@@ -33,6 +33,7 @@ const ACCEPTING_COMMANDS: &[&str] = &[
     "plan",
     "list",
     "explain",
+    // The hidden child process of `run --check`.
     "say-checkpoints",
 ];
 
@@ -159,6 +160,7 @@ fn names_external_program() -> bool {
     let subcommand = words.next().unwrap_or_default();
     let is_program = |word: OsString| {
         let extension = Path::new(&word).extension().unwrap_or_default().to_ascii_lowercase();
+        // A plan or a scenario is never the program. `ExternalProgram::new` fails if it finds no command.
         extension != "json" && extension != "toml" && ExternalProgram::new(&word, &[]).is_ok()
     };
     let accepts_program = ACCEPTING_COMMANDS.iter().any(|name| subcommand == *name);
@@ -204,8 +206,8 @@ pub fn add_program_options(cli: Command) -> Command {
     if !names_external_program() {
         return cli;
     }
-    // Real processes are too slow for every disk image of a database page, or for random numbers of nodes and
-    // packets.
+    // Real processes are slow, so lower the defaults. `sweep` cannot afford every disk image of a database
+    // page, and `nightly` cannot afford random numbers of nodes and packets.
     cli.mut_subcommand("sweep", |sweep| {
         sweep
             .mut_arg("depth", |depth| depth.default_value("0"))
@@ -230,6 +232,7 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
         matches = inner;
     }
     let options = ProgramOptions::from_arg_matches(matches)?;
+    // Store the options for repeat commands and child processes.
     external::record(options.to_arguments());
     let mut program = ExternalProgram::new(&options.program[0], &options.program[1..])?;
     program.allowed = options.allow;
@@ -238,8 +241,8 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     program.uses_real_clock = options.real_clock;
     if let Some(command) = &options.server {
         if has_default_seeds {
-            // Each seed starts a server and its replicas, so the other seeds would delay the result more than
-            // shrinking does.
+            // Each seed starts a server and its replicas, which is slow. Once one has failed, shrink it
+            // instead of waiting for the others.
             external::stop_at_first_violation();
         }
         let words =

@@ -27,6 +27,7 @@ impl Baselines {
         // `measured` reads every baseline in a folder. Each has one fingerprint for each seed that it lists.
         let named = folder.map(measured).transpose()?;
         for baseline in named.iter().flatten() {
+            // The metric `seeds` is the number of seeds that ran, which can exceed the number listed.
             let recorded_seeds = baseline.fingerprints.len() as u64;
             if recorded_seeds == 0 || baseline.number("seeds") != Some(recorded_seeds) {
                 let scenario = &baseline.scenario;

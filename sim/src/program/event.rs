@@ -12,10 +12,12 @@ use crate::units::{Lane, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::{NodeLookup, Reported};
 use std::fmt;
 
-/// The note that a packet was handed to the program. It is recorded only if the guarantee has a horizon.
+/// The note that a packet was handed to the program. It is recorded only if the guarantee has a *horizon*: a
+/// limited time for which a message must not be acted on again.
 pub(super) const TAKEN: &str = "packet-taken";
 
-/// The note that a challenge has asked the sender for a retry.
+/// The note that a *challenge* has asked the sender for a retry. A challenge refuses a packet and sends a
+/// token, which the retry must echo.
 pub(super) const RETRY_REQUESTED: &str = "challenge-awaits-retry";
 
 groundhog_engine::events! {
@@ -100,6 +102,7 @@ impl Subjects for MessageRoutes {
         let message = match *event {
             // The workload requests a message. This is always the message's first event.
             Event::Intended { message, node, to, .. } => {
+                // Programs have no lanes, so every route uses lane 0.
                 self.routes.insert(message, Subject { origin: node, destination: to, lane: Lane(0) });
                 Some(message)
             }

@@ -1,8 +1,8 @@
 //! The trait for writing a program's invariants.
 //!
 //! A [`Judge`] reads the events of a run and reports through a [`Found`]: violations, and the *cases* that it
-//! checked or had to skip. [`judged`] wraps it as an [`Invariant`], which keeps the counts and the nodes'
-//! declarations on its behalf.
+//! checked or had to skip. [`judged`] wraps it as an [`Invariant`], which keeps the counts on its behalf.
+//! The wrapper also stores what the nodes have declared: their abilities, and their names for messages.
 
 use super::Abilities;
 use super::prelude::*;

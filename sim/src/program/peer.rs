@@ -197,6 +197,7 @@ impl Peer {
     pub fn act(&self, packet: Packet) {
         self.node.alive(|world| {
             self.record_decision(world, &packet, None);
+            // The sender may retry even an accepted message, if the program declares `retries`.
             retries::after_decision(world, &packet, Verdict::Accepted);
             transport::packet_decided(world, self.id(), packet, Verdict::Accepted);
         });

@@ -36,6 +36,8 @@ impl World {
     /// The node's disk, to modify it as an operator would. Changes take no simulated time and record no
     /// events.
     pub fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
+        // The inspection of crash points caches the states that a disk could be left in, which may now
+        // change.
         self.invalidate_probe_cache();
         &mut self.disks[node.index()]
     }
@@ -58,6 +60,7 @@ impl World {
     /// # Panics
     /// If the node is down.
     pub fn crash_for_fault(&mut self, fault_index: usize, node: NodeId, crash_kind: Death, down_us: u64) {
+        // `survival` decides which of the node's unflushed changes survive this crash.
         self.end_incarnation(crash_kind, down_us, self.survival(fault_index, node));
     }
 

@@ -121,6 +121,7 @@ impl Node {
             let key: u8 = stored.record.storage_key["number ".len()..].parse().expect("our key");
             let value = u64::from_le_bytes(stored.record.value[..].try_into().expect("our value"));
             numbers.values.insert(key, value);
+            // A record's generation is the number of the batch that wrote it.
             restored.push((key, stored.generation));
         }
         let commit = GroupCommit::open(&machine.host(), store, numbers, restored, bugs).expect("running");
@@ -151,6 +152,7 @@ impl Node {
     /// Reads a key in a transition that writes nothing.
     fn read_key(&self, key: u8) -> Ticket<Option<u64>> {
         let ticket = self.commit.transact(|numbers, staging| {
+            // Delay the result until the value that it reads is durable.
             staging.depend_on(key);
             numbers.values.get(&key).copied()
         });

@@ -16,6 +16,7 @@ async fn sequences_begin_at_one_and_a_restart_skips_the_rest_of_the_block() {
     let mut node = Node::start().await;
     assert_eq!(node.issue(1).await, (1, 1));
     assert_eq!(node.issue(3).await, (2, 4));
+    // Only the first of these restarts skips a block, because the others follow no issued sequence.
     for _ in 0..3 {
         node.restart().await;
     }
@@ -27,6 +28,7 @@ async fn sequences_begin_at_one_and_a_restart_skips_the_rest_of_the_block() {
 #[tokio::test]
 async fn leased_sequences_are_issued_without_waiting_for_the_disk() {
     let node = Node::start().await;
+    // Lease the sequences 1 to 1,000.
     node.issue(1).await;
     run_until_idle().await;
     node.machine.take_disk_log();
@@ -46,6 +48,7 @@ async fn leased_sequences_are_issued_without_waiting_for_the_disk() {
 #[tokio::test]
 async fn a_lease_that_is_not_durable_issues_nothing() {
     let node = Node::start().await;
+    // Each operation of the lease's write fails once.
     for operation in ["create", "write", "flush", "rename", "flush directory"] {
         node.machine.fail(operation, ANY_PATH, DiskErrorKind::NoSpace);
         let error = node.guard.issue(ONE_SEQUENCE).await.unwrap_err();
@@ -63,6 +66,7 @@ async fn a_damaged_lease_record_stops_issuing_but_not_receiving() {
     node.restart().await;
     assert_eq!(node.guard.issue(ONE_SEQUENCE).await, Err(IssueError::Unreadable));
     assert_eq!(node.receive(ALICE, 1).await, "accept");
+    // The damaged record is not replaced, so another restart does not help.
     node.restart().await;
     assert_eq!(node.guard.issue(ONE_SEQUENCE).await, Err(IssueError::Unreadable));
 }
@@ -94,7 +98,9 @@ async fn a_lease_that_could_not_be_read_is_read_again_by_each_call() {
     let (a, b) = futures_util::future::join(node.issue(1), node.issue(1)).await;
     assert_eq!([a.min(b), a.max(b)], [(1_001, 1_001), (1_002, 1_002)]);
     let counters = node.guard.counters();
+    // The two concurrent calls issued a sequence each, and the call before them failed.
     assert_eq!((counters.issued, counters.not_issued["unreadable"]), (2, 1));
     node.restart().await;
+    // Those calls made their new lease durable, so the restart skips the rest of its block.
     assert_eq!(node.issue(1).await, (2_001, 2_001));
 }

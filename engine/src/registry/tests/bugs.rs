@@ -3,6 +3,9 @@
 //! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
 //! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
 //! finish.
+//!
+//! Each test starts at the Unix second `START_S`, and a `message` has expired `PAST_EXPIRY_MS` later. The
+//! registry *reserves* a message's id before it calls the handler.
 
 use super::*;
 use crate::bugs::{Bug, Bugs};
@@ -47,6 +50,7 @@ fn concurrent_duplicates_are_handled_if_the_reservation_is_late() {
             server.advance_ms(100);
             server.submit(message(1));
         });
+        // Without the bug, the second copy is refused while the handler of the first still runs.
         let without_bug = "already-received accept already-received; 1 handled";
         assert_eq!(concurrent, ["accept accept already-received; 2 handled", without_bug], "{bug:?}");
     }
@@ -75,6 +79,7 @@ fn capacity_bugs_stay_full_misreport_duplicates_or_evict() {
     let expired = with_one_entry(Bug::NeverMakesRoom, |server| {
         server.submit(message(1));
         server.advance_ms(PAST_EXPIRY_MS);
+        // The first message has expired, so its entry should make room for this one, which is still valid.
         server.submit(Submission { expires_at_s: START_S + 90, ..message(2) });
     });
     assert_eq!(expired, ["accept full; 1 handled", "accept accept; 2 handled"]);
@@ -93,6 +98,7 @@ fn capacity_bugs_stay_full_misreport_duplicates_or_evict() {
 
 #[test]
 fn limit_bugs_misread_zero_and_negative_capacities() {
+    // A negative capacity should refuse every message, and a capacity of 0 should select the default.
     let one_message = |server: &Server| server.submit(message(1));
     assert_eq!(
         with_and_without(Bug::NegativeIsUsual, with_capacity(-1), one_message),
@@ -126,6 +132,7 @@ fn reserving_before_authentication_lets_a_forgery_block_the_real_message() {
 fn certificate_bugs_check_or_advance_the_number_too_early() {
     // The arguments are the message id and the certificate number.
     let with_certificate = |id, number| Submission { certificate: Some(number), ..message(id) };
+    // The third submission is a duplicate and also has an old certificate. It must be refused as a duplicate.
     let duplicate = with_and_without(Bug::CertificateBeforeDuplicate, RegistryConfig::default(), |server| {
         server.submit(with_certificate(1, 1));
         server.submit(with_certificate(2, 2));
@@ -138,6 +145,7 @@ fn certificate_bugs_check_or_advance_the_number_too_early() {
         server.submit(message(1));
         server.submit(with_certificate(2, 2));
         server.advance_ms(PAST_EXPIRY_MS);
+        // Message 1 has expired, so there is room for this one.
         server.submit(Submission { expires_at_s: START_S + 90, ..with_certificate(3, 1) });
     });
     assert_eq!(refused, ["accept full old-certificate; 1 handled", "accept full accept; 2 handled"]);
@@ -151,6 +159,7 @@ fn lifetime_bugs_handle_expired_messages() {
         server.submit(expired);
     });
     assert_eq!(unchecked, ["accept accept; 2 handled", "expired expired; 0 handled"]);
+    // This message is valid when it arrives, but expires while it is authenticated.
     let slow = with_and_without(Bug::LifetimeCheckedOnce, RegistryConfig::default(), |server| {
         server.submit(Submission { authentication_ms: PAST_EXPIRY_MS, ..message(1) });
         server.advance_ms(PAST_EXPIRY_MS);

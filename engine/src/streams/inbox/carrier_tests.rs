@@ -34,6 +34,7 @@ fn mail_is_kept_in_order_until_it_is_fetched() {
         "a duplicate is ignored"
     );
     assert_eq!((stored_numbers(&carrier, ALICE), stored_numbers(&carrier, BOB)), (vec![1, 2, 3], vec![]));
+    // Three mails of 10 bytes each are stored.
     assert_eq!((carrier.used_bytes(), carrier.len()), (30, 3));
     assert!(carrier.remove(ALICE, &digest(2)));
     assert!(!carrier.remove(ALICE, &digest(2)), "it was already removed");
@@ -55,6 +56,7 @@ fn mail_is_kept_for_its_lifetime_and_not_longer() {
 #[test]
 fn the_65th_mail_of_an_inbox_displaces_and_reports_the_oldest() {
     let mut carrier = Carrier::new(CONFIG);
+    // An inbox holds 64 mails.
     for number in 0..64 {
         assert_eq!(carrier.hold(ALICE, digest(number), &mail_of_length(10), WallMs(0)), Ok(vec![]));
     }
@@ -77,7 +79,7 @@ fn a_carrier_at_its_budget_refuses_new_mail_and_evicts_nothing() {
     assert_eq!(carrier.hold(BOB, digest(2), &mail_of_length(401), WallMs(0)), Err(refused));
     assert_eq!(carrier.hold(BOB, digest(2), &mail_of_length(400), WallMs(0)), Ok(vec![]));
     assert_eq!((stored_numbers(&carrier, ALICE), stored_numbers(&carrier, BOB)), (vec![1], vec![2]));
-    // Losing an inbox frees its bytes.
+    // `lose` discards a whole inbox and returns the digests of its mail. That frees its bytes.
     assert_eq!(carrier.lose(ALICE), vec![digest(1)]);
     assert_eq!((carrier.used_bytes(), carrier.lose(ALICE)), (400, vec![]));
 }
@@ -88,6 +90,7 @@ fn the_eviction_bug_silently_drops_the_oldest_mail() {
     let bugs = Bugs::NONE.with(Bug::RelayInboxEvicts);
     let mut carrier = Carrier::new(CarrierConfig { bugs, ..CONFIG });
     carrier.hold(ALICE, digest(1), &mail_of_length(600), WallMs(0)).unwrap();
+    // Only one of the two mails fits into the budget, so Alice's is evicted. The result does not report it.
     assert_eq!(carrier.hold(BOB, digest(2), &mail_of_length(600), WallMs(1)), Ok(vec![]));
     assert_eq!((stored_numbers(&carrier, ALICE), stored_numbers(&carrier, BOB)), (vec![], vec![2]));
 }
@@ -97,6 +100,7 @@ fn a_copy_on_another_carrier_keeps_the_original_expiry() {
     let mut first = Carrier::new(CONFIG);
     let mut second = Carrier::new(CONFIG);
     first.hold(ALICE, digest(1), &mail_of_length(10), WallMs(5)).unwrap();
+    // The mail arrived at 5 ms and has a lifetime of 100 ms. The second carrier is given that expiry.
     let until = first.keeps_until(ALICE, &digest(1));
     assert_eq!((until, first.keeps_until(BOB, &digest(1))), (Some(WallMs(105)), None));
     second.hold_until(ALICE, digest(1), &mail_of_length(10), WallMs(105)).unwrap();

@@ -84,6 +84,7 @@ impl ReferenceNamespace {
     /// # Errors
     /// [`NamespaceError::Name`].
     pub fn open(name: &str, epoch: Epoch) -> Result<Self, NamespaceError> {
+        // The namespace takes over both the replay check and the quota's message limit from the engine.
         let namespace = Namespace::new(name, Delegates { replay: true, message_limit: true })?;
         Ok(Self { namespace, epoch, origins: IndexMap::default() })
     }
@@ -189,6 +190,7 @@ impl ReferenceSender {
     /// # Errors
     /// [`NamespaceError::Name`].
     pub fn open(name: &str, incarnation: u64) -> Result<Self, NamespaceError> {
+        // A sender uses only the namespace's prefix, so it takes over no checks.
         let namespace = Namespace::new(name, Delegates::default())?;
         Ok(Self { namespace, incarnation, next_number: 0 })
     }

@@ -90,6 +90,7 @@ fn a_delegation_is_sent_by_reference_only_during_its_lease() {
         !is_reference(&sender.slot(&delegation(1), at_ms(lease_ends_ms + 1))),
         "the lease starts at the stamp, not at the answer"
     );
+    // Of the four calls to `slot`, only the third had a lease.
     assert_eq!(*sender.counters(), SenderCounters { referenced: 1, inlined: 3, disclaimed: 0 });
 }
 
@@ -145,6 +146,7 @@ fn a_miss_drops_the_frame_but_the_other_delegation_is_learned() {
     let mut receiver = ReceivedReferences::default();
     let (missed, answers) = receiver.receive(sender.frame(&payload, at_ms(2)), at_ms(3));
     let miss = Miss { digest: DelegationDigest::of(&origin) };
+    // The origin's delegation, which proves the transaction, misses. That of the hop was sent inline.
     assert_eq!(missed.unwrap_err(), FrameError::ReferenceMiss { proof: Proof::Transaction, miss });
     let hop = DelegationDigest::of(&payload.seal.delegation);
     assert_eq!(answers.as_slice(), [Answer::Known { digest: hop, stamp: at_ms(2) }]);
@@ -267,6 +269,7 @@ fn run_over_link(frame_plans: &[FramePlan], receiver: &mut ReceivedReferences) -
 }
 
 fn frame_plans() -> impl Strategy<Value = Vec<FramePlan>> {
+    // Most pauses are short. A few are long enough for leases and the retention time to end.
     let pause_ms = prop_oneof![30 => 0u64..300, 1 => 0u64..90_000];
     // Include both very short and nearly maximal transit times.
     let transit_ms =
@@ -311,7 +314,8 @@ fn busy_link() -> Vec<FramePlan> {
     };
     (0..1_200u64)
         .map(|n| match n % 4 {
-            // From frame 8 on, every fourth frame uses delegation 0 and is slow. Frame 0 gets its lease.
+            // From frame 8 on, every fourth frame uses delegation 0 and is slow. Frame 0 is fast, so that
+            // the sender gets a lease for that delegation.
             0 if n > 4 => FramePlan { pause_ms: 400, transit_ms: TWO_DELIVERY_BOUNDS_MS - 1, ..quick },
             _ => FramePlan { pause_ms: 200, delegation: n, ..quick },
         })
@@ -382,6 +386,7 @@ fn tables_respect_their_configured_capacity() {
     let mut sender = SentReferences::new(sender_capacity);
     let mut receiver = ReceivedReferences::new(receiver_capacity, Bugs::NONE);
     let is_known = |answer: Option<Answer>| matches!(answer, Some(Answer::Known { .. }));
+    // The receiver stores one delegation and disclaims the others. The sender keeps only two of the three.
     assert!(is_known(send_and_answer(&mut sender, &mut receiver, &delegation(1), at_ms(1))));
     assert!(!is_known(send_and_answer(&mut sender, &mut receiver, &delegation(2), at_ms(2))));
     assert!(!is_known(send_and_answer(&mut sender, &mut receiver, &delegation(3), at_ms(3))));

@@ -16,11 +16,12 @@ use crate::streams::error::TakeError;
 use crate::streams::record::CUSTODY_MAX_ENTRIES;
 use crate::streams::window::Digest;
 
-/// Selects the counter for an entry that leaves custody.
+/// Selects the counter to increment when an entry leaves custody.
 pub(super) type DepartureCounter = fn(&mut CustodyCounters) -> &mut u64;
 
 impl Tables {
-    /// Removes every spent entry from memory and returns them. The custody limit bounds their number.
+    /// Removes every spent entry from memory and returns them. The custody limit bounds their number. A
+    /// [`HeldDelivery`] is one entry together with its stream.
     pub fn expire_custody(&mut self, now: WallMs, staging: &mut Staging<'_, Self>) -> Vec<HeldDelivery> {
         // The custody index is ordered by spent time.
         let expired: Vec<_> = self.custody.iter().take_while(|held| now > held.entry.spent).collect();
@@ -59,6 +60,7 @@ impl Tables {
         if let Some(key) = key {
             staging.depend_on(key);
         }
+        // The outcome names the stream's record even if the stream is not in the table.
         let record = key.unwrap_or_else(|| RecordId::new(Table::Receiver, stream).key).name;
         self.increment_counter(|counters| &mut counters.custody.not_in_custody, staging);
         let error = TakeError::NotInCustody { stream: *stream, sequence };

@@ -7,6 +7,9 @@
 //!
 //! A single run is written as a pair of its seed and the index of its scenario among the targets. `spec` is
 //! the seed list, and `spec.seeds` is the value of `--seeds`, which is `None` in a time-limited run.
+//!
+//! The *backlog* lists what earlier nightly runs had no time for. A scenario is *long* if one seed has so
+//! many events that it could take the time of many others. A *shard* is one machine's part of a nightly run.
 
 use super::costs::{self, Item, Pace};
 use super::phases::Worker;

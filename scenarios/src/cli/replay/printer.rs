@@ -150,6 +150,7 @@ impl Printer {
         }
         format!(
             "{}\n{}",
+            // The head is the event's time, node and kind.
             event_line(&line.head(), &self.names.description(line), self.width),
             self.format_violations(line.broken.iter())
         )

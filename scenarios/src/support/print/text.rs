@@ -30,11 +30,12 @@ pub fn colour() -> bool {
 /// Whether a write to standard output has failed.
 static STDOUT_FAILED: AtomicBool = AtomicBool::new(false);
 
-/// Writes escaped text to standard output. A closed pipe is ignored. Other errors are reported once, and
-/// change the exit status through [`final_exit`].
+/// Writes text to standard output, with its control characters escaped. A closed pipe is ignored. Other
+/// errors are reported once, and change the exit status through [`final_exit`].
 pub fn out(text: &str) {
     // Asking for the colour setting costs a system call, and most text has no escape sequence.
-    let text = escape(text, text.contains('\x1b') && colour());
+    let keeps_colours = text.contains('\x1b') && colour();
+    let text = escape(text, keeps_colours);
     let mut output = std::io::stdout().lock();
     if let Err(error) = output.write_all(text.as_bytes()).and_then(|()| output.flush())
         && error.kind() != std::io::ErrorKind::BrokenPipe

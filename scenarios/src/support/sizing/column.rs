@@ -3,6 +3,9 @@
 //! The user's text, such as `refused%`, is parsed into a [`Selector`]. Which metrics exist is known only
 //! after a run, so the selector is then resolved against measured [`Metrics`]. The resulting [`Column`] reads
 //! the value from any trial.
+//!
+//! A [`Metric`] is a count of events, a gauge (the peak use of a limit), a *level* (a size without a limit),
+//! a rate or a time.
 
 use super::metrics::{Metric, Metrics, metric_name};
 use crate::support::names;
@@ -104,7 +107,8 @@ impl Selector {
 /// *counter*, such as `losses`, holds one count per name, such as `losses.partition`.
 fn zero_counter_or_error(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
     let counters: BTreeSet<&str> = samples.iter().flat_map(|metrics| metrics.counters()).collect();
-    // Runs omit the names that a counter never counted, so take the possible ones from the glossary.
+    // Runs omit the names that a counter never counted, so take the possible ones from the glossary of
+    // `groundhog explain`.
     let terms = names::all_terms();
     let mut possible_names = Vec::new();
     for counter in &counters {
@@ -172,6 +176,7 @@ impl Column {
         const MEASURED_TIME_METRICS: [&str; 7] =
             ["offered", "goodput", "delivered", "undelivered", "refused", "refused-messages", "backlog"];
         let base_name = self.name.split('.').next().unwrap_or_default();
+        // The overall latency percentiles are named `p` and a number.
         let is_overall_latency = base_name.trim_end_matches(|c: char| c.is_ascii_digit()) == "p";
         match self.aggregate {
             Aggregate::Mean => self.unit != Unit::Number && !MEASURED_TIME_METRICS.contains(&base_name),
@@ -188,6 +193,7 @@ impl Column {
         };
         let ratio = |dividend: f64, divisor: f64| (divisor > 0.0).then(|| dividend / divisor);
         match (metric, self.unit) {
+            // A count is a percentage of the messages that were offered.
             (Metric::Count { count, messages, .. }, Unit::Percent) => ratio(100.0 * count, messages),
             (Metric::Count { count, seconds, .. }, Unit::PerSecond) => ratio(count, seconds),
             // `most` is the peak use.

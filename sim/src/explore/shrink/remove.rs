@@ -1,6 +1,7 @@
 //! Shrinking passes that remove things: the time after the failure, items unrelated to it, groups of items,
 //! and finally single ones. An *item* is an action or a fault. The passes start from `search.best`, the
-//! smallest failing plan so far, and `search.best_run`, its result.
+//! smallest failing plan so far, and `search.best_run`, its result. `search.try_any` runs candidate plans. If
+//! one still fails, it becomes the new best, and its index is returned.
 //!
 //! Removing a crash renumbers the node's later incarnations (boots, `Life` in the code), so a fault aimed at
 //! one of them might never trigger. Each candidate is therefore tried both with adjusted incarnation numbers
@@ -22,7 +23,8 @@ const MAX_ITEMS_FOR_COSTLY_PASSES: usize = 24;
 /// Up to this many items, most are needed, so removing groups first does not save runs.
 const MAX_ITEMS_WITHOUT_CHUNKS: usize = 8;
 
-/// The first chunk size in a plan with few items.
+/// The first chunk size in a plan with few items. A *chunk* is a group of consecutive items that are removed
+/// together.
 const SMALL_CHUNK_SIZE: usize = 4;
 
 /// How long a run continues past the time of the violation after a removal.
@@ -66,7 +68,8 @@ fn candidates_without(plan: &Plan, run: &CandidateResult, removed: &SortedSet<It
     // A run continues past `end_us` while its backlog drains. If the violation comes in that time, an item
     // could seem necessary only because it prolongs the run, so move the end past the violation.
     let run_end = run.covered;
-    if let Some(violation) = &run.broken
+    let target_violation = &run.broken;
+    if let Some(violation) = target_violation
         && SimTime::from_us(plan.end_us) < violation.at
         && violation.at < run_end
         && !removed.is_empty()
@@ -143,6 +146,7 @@ pub(super) fn coarse_pass(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 /// assuming that the failure needs about one of each. Faults go first, because every crash starts a process.
 fn remove_in_few_runs(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let faults = all_faults(&search.best);
+    // After the faults come the kinds of action, the most numerous first.
     for group in std::iter::once(faults).chain(actions_by_kind(&search.best).into_iter().rev()) {
         while keep_half(search, &group)? {}
     }
@@ -245,6 +249,7 @@ fn remove_chunks_once(search: &mut Search<'_>, size: usize) -> Result<bool, OutO
             let chunk_start = chunk_end.saturating_sub(size);
             let removed = items[chunk_start..chunk_end].iter().copied().collect();
             candidates.extend(candidates_without(&search.best, &search.best_run, &removed));
+            // A chunk can give two candidates, which then have the same start.
             chunk_starts.resize(candidates.len(), chunk_start);
             chunk_end = chunk_start;
         }

@@ -119,6 +119,7 @@ pub fn names(is_wanted: impl Fn(Class) -> bool) -> Vec<&'static str> {
 
 /// The kernel's name for a call. strace prints a number for one that is newer than itself.
 pub fn kernel_name(printed: &str) -> &str {
+    // 0x1cf is the number of `setxattrat`.
     if printed == "syscall_0x1cf" { "setxattrat" } else { printed }
 }
 

@@ -6,6 +6,9 @@
 //!
 //! Each crash is sampled from its own random stream, a [`Dice`]. With steady traffic, its time and node are
 //! chosen in advance, and are in `dice.aim`.
+//!
+//! A *hub* is a node on which the workload concentrates its traffic. An *open* is a node's reading of its
+//! store at boot. `draft.roll` samples the value of a key.
 
 use super::Draft;
 use super::adjust::LONGER_CHAOS;
@@ -125,6 +128,7 @@ pub(super) fn recent_replays(draft: &Draft) -> u32 {
 /// Reports the keys for downtime and replays if no fault uses them. Swarm testing is exempt, because it
 /// switches off the crashes of some seeds on purpose.
 pub(super) fn check_down_time(draft: &Draft) {
+    // `levels` holds the swarm level of each kind of fault.
     let is_swarm = !draft.levels.is_empty();
     if !draft.uses_down_time && !is_swarm {
         draft.report_unused(
@@ -141,8 +145,8 @@ fn add_commit_crashes(draft: &mut Draft) {
     draft.dice("deck", 0).shuffle(&mut combinations);
     let hubs: Vec<NodeId> = draft.hubs.iter().map(|hub| hub.node).collect();
     let assignments = hubs.iter().copied().cycle().zip(combinations.into_iter().cycle());
-    let streams = draft.each_fault(&CRASHES.in_commit, "in-commit");
-    for (mut dice, (hub, combination)) in streams.into_iter().zip(assignments) {
+    let dice_per_crash = draft.each_fault(&CRASHES.in_commit, "in-commit");
+    for (mut dice, (hub, combination)) in dice_per_crash.into_iter().zip(assignments) {
         let CommitCrash { crash_kind, table, step } = combination;
         let node = dice.aim.and_then(|aim| aim.node).unwrap_or(hub);
         // A node of the steady traffic writes only one of the two tables, so accept either.
@@ -160,9 +164,10 @@ fn add_commit_crashes(draft: &mut Draft) {
 /// and the kind of that second crash.
 fn sample_crash_in_open(draft: &Draft, first: CommitCrash, dice: &mut Dice) -> Option<(Awaited, Death)> {
     // A record's marker is an empty file that is created after the record's rename. The next open writes a
-    // marker only if the crash came between the two. That state is rare, so usually crash again during the
-    // open.
+    // marker only if the crash came between the two. That state is rare, so make the most of it by usually
+    // crashing again during the open.
     let leaves_unmarked_record = first.crash_kind == Death::Process && first.step == Step::Renamed;
+    // Swarm testing can scale this probability, or switch these crashes off.
     let swarm_intensity = draft.intensity(&CRASHES.in_open_per_mille);
     let mut in_open_per_mille = swarm_intensity.share(draft.roll(&CRASHES.in_open_per_mille, dice));
     if leaves_unmarked_record {

@@ -6,6 +6,9 @@
 //! A [`Series`] is all the occurrences of one kind of fault or burst. It is *placed* if, with steady traffic,
 //! its occurrences fall within the measured time. A key can differ between seeds, so lengths are computed
 //! from the `bounds` of its distribution, which `Scenario::draw` returns.
+//!
+//! A series has a count. If it also has a `period_ms`, the count is a *rate*: that many occurrences in each
+//! period. The *fault period* is the first part of a run, in which faults occur.
 
 use super::Series;
 use super::keys::{SeriesKeys, Target};
@@ -51,6 +54,7 @@ impl Series<'_> {
     /// The time needed for all occurrences, if no two may overlap at the same node or link. A rate needs time
     /// for only one.
     fn needed_us(&self, sender_count: u64) -> u64 {
+        // If each occurrence affects only one sender, different senders can have one at the same time.
         let senders_take_turns = match self.group.subject {
             Subject::Burst => self.target() != Target::AllSenders,
             _ => self.target() == Target::Senders,
@@ -213,6 +217,7 @@ impl Draft {
             );
             self.chaos_us += added_us;
             self.end_us += added_us;
+            // Keep one downtime at the end of the fault period for the last restart.
             self.restart_margin_us = Some(down_us);
         } else {
             self.restart_margin_us = Some(0);

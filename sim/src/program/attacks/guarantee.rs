@@ -1,7 +1,8 @@
 //! Generates the replays that test a stated guarantee, in addition to the workload's ordinary replays.
 //!
-//! With group scope, a packet is redirected to a node other than its receiver. With a horizon, it is replayed
-//! to its receiver shortly before the horizon ends.
+//! A guarantee with *group scope* says that only one of all the nodes acts on a message. To test it, a packet
+//! is redirected to a node other than its receiver. A guarantee with a *horizon* holds only for that time. To
+//! test it, a packet is replayed to its receiver shortly before the horizon ends.
 //!
 //! The replays are added to a [`Draft`], the plan under construction, whose period with faults ends at
 //! `chaos_us`. [`Dice`] is a seeded random stream.
@@ -15,11 +16,12 @@ use crate::program::{Act, RecordedPacket, ReplayMode};
 use crate::units::NodeId;
 use serde::Serialize;
 
-/// Three replays of one packet test whether each refusal extends the horizon again.
+/// The number of replays of one packet if the horizon restarts at each copy (`HorizonStart::LastSeen`).
+/// Several are needed to test that each refusal restarts it.
 const RENEWING_REPLAYS: usize = 3;
 
 /// Generates replays of another `load.replays` packets. A long horizon extends the run beyond the period with
-/// faults.
+/// faults. Each of `routes` is a sender and a receiver, with the bursts of messages between them.
 pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, routes: &[RouteBursts]) {
     let horizon_us = guarantee.horizon_ms * 1_000;
     if guarantee.scope == Scope::Node && horizon_us == 0 {

@@ -2,6 +2,8 @@
 //!
 //! [`Accepted`] is the plain rule. [`AcceptedAsGuaranteed`] adds the exceptions: challenges and refusals that
 //! the guarantee permits, reasons that the program declares, and refusals that a shared server explains.
+//!
+//! A *challenge* refuses a packet and sends a token to its sender, which then retries with that token.
 
 use super::forgery_log::{FORGERY_HINT, ForgeryLog};
 use super::server_requests::ServerRequests;
@@ -114,6 +116,7 @@ impl AcceptedAsGuaranteed {
             (_, Some(NodeEvent::Acted { message, node, .. })) => {
                 let Some(route) = self.pending.get(&message).copied() else { return };
                 self.boots.entry(node).or_default().accepted_senders.insert(route.sender);
+                // With group scope, an act by any node settles the message.
                 if node == route.receiver || self.guarantee.scope == Scope::Group {
                     self.pending.remove(&message);
                 }
@@ -203,9 +206,11 @@ impl AcceptedAsGuaranteed {
                 found.checked();
                 self.check_challenge(route, refusal, found);
             }
+            // The program has declared this reason, or a fault hit a request to the shared server.
             _ if found.is_expected(node, why) || self.server_requests.excuses(node, message) => {
                 found.skipped()
             }
+            // Another replica may have recorded the message at the server, and has not decided it yet.
             _ if self.server_requests.has_rival_request(node, message) => self.postponed.push(refusal),
             _ => {
                 found.checked();

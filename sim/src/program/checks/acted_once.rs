@@ -1,8 +1,10 @@
 //! Checks `program/acted-once`: no message is acted on twice.
 //!
-//! The checker keeps the latest act on each message, and a second act violates the invariant unless the
-//! guarantee's horizon has passed. Two more maps serve that check: when a node *took* a packet from its
-//! inbox, which starts the horizon, and when the packet arrived, which narrows down the cause of a violation.
+//! The checker keeps the latest act on each message, and a second act violates the invariant. A guarantee
+//! can limit this to a *horizon*, the time after which a node may forget a message.
+//!
+//! The checker also records when a node *took* a packet from its inbox, because that starts the horizon. It
+//! records when the packet arrived too, because that narrows down the cause of a violation.
 
 use crate::program::event::TAKEN;
 use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
@@ -131,6 +133,7 @@ impl ActedOnce {
         // The violation is at this node, but its cause is whatever made the earlier node forget its act.
         found.did_wrong(node, text);
         let subject = earlier.subject(message, found);
+        // With a horizon, a clock fault can be the cause too, by making an entry expire early.
         found.explain(if horizon_ms > 0 { subject.with_clocks(earlier.at) } else { subject });
     }
 

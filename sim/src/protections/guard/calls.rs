@@ -48,7 +48,8 @@ pub(super) struct Call {
     pub connection: Connection,
     /// When the call began, on the receiver's monotonic clock.
     pub started: MonotonicNs,
-    /// The most signatures that the node makes or verifies before it can judge this message.
+    /// The most signatures that the node makes or verifies before it can judge this message. This bounds how
+    /// long its processors can delay the verdict.
     pub max_signature_operations: u64,
 }
 
@@ -137,6 +138,7 @@ impl ObservedGuard {
 
     /// Judges a message without verifying a signature. Only probes do this.
     pub async fn judge(&self, message: Message) -> Verdict {
+        // `shown` is the kind of counter that the sender declares.
         let Message { from, sequence, stamped, shown } = message;
         let call = Call {
             provenance: Provenance { message: None, signer: from, is_forged: false },

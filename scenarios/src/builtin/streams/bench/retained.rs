@@ -1,5 +1,7 @@
 //! `groundhog bench retained`: whether an admission costs more if a node retains many streams.
 //!
+//! A stream is *retained* while it occupies the receiver's table, even if it has no more traffic.
+//!
 //! Each sample is the difference between two runs, one with twice the admissions, so setup costs cancel out.
 
 use super::world::timed_run;
@@ -23,7 +25,7 @@ use std::time::Duration;
 /// The benchmark fails if an admission with many streams costs more than this, relative to one with few.
 const MAX_RATIO_PER_MILLE: u64 = 1_200;
 
-/// Streams that the timed admissions are spread over.
+/// Streams that the timed admissions are spread over: four neighbours send to the receiver in four classes.
 const ACTIVE_STREAMS: u32 = 16;
 
 /// Simulated time for opening the retained streams.
@@ -61,6 +63,7 @@ struct AdmissionCost {
 
 /// Runs the benchmark.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
+    // `?` passes on the outer error. The inner one is the failure of a benchmark run.
     let costs = match exit_on_interrupt(&current_command_line(), || arguments.median_costs())? {
         Ok(costs) => costs,
         Err(failure) => return Ok(print_failures(&[failure.repeat(current_command_line())], arguments.json)),
@@ -145,7 +148,8 @@ fn plan(retained: u32, admissions: u32) -> Plan {
         action.id = ActionId(id);
         action.at_us += SETUP_US;
     }
-    // Each message of the flood comes from a new account, and so opens a stream.
+    // Each message of the flood comes from a new account, and so opens a stream. `keys` is the number of the
+    // attacker that owns the accounts.
     let flood = Entry::of(&json!({
         "do": "flood", "to": RECEIVER, "class": "storage", "keys": 0, "count": retained, "every_us": 100, "bytes": 64,
     }));
@@ -153,9 +157,10 @@ fn plan(retained: u32, admissions: u32) -> Plan {
     // The flood arrives through one connection slot, so raise its guaranteed streams (`floor`) to hold them.
     let slots = SlotLimits { slots: 64, floor: 16_384, pool: 0, inbox: 0, self_share: 0 };
     plan.config.change(|config: &mut Config| config.slots = Some(slots));
-    // The quiet end of the run moves back by as much as the messages did.
+    // `quiesce_us` is the time by which the traffic is over, so delay it as much as the messages.
     plan.quiesce_us += SETUP_US;
-    // Metrics scan the whole store once per time slice. A long idle tail puts all traffic in the first slice.
+    // Metrics divide a run into time slices, and scan the whole store once per slice. That would add a cost
+    // for each retained stream. A long idle tail avoids it by putting all traffic in the first slice.
     plan.end_us = plan.quiesce_us * 1_000;
     plan
 }

@@ -44,7 +44,8 @@ pub fn load_failure(
     } else if let Some(cut) = &outcome.cut {
         (Exit::Incomplete, command, format!("the run was stopped early: {cut:?}"))
     } else {
-        // `Slow` is the verdict for any metric that misses its expected value.
+        // `Slow` is the verdict for any metric that misses its expected value. Without a mismatch, `?` returns
+        // `None`.
         (Exit::Slow, command, mismatch?)
     };
     Some(Failure::new(exit, subject, format!("{load}: {message}")).repeat(current_command_line()))
@@ -80,6 +81,7 @@ impl RampOptions {
             }
             Ok(points)
         };
+        // The first `?` is for an error of `exit_on_interrupt` itself, and the second for one of a run.
         let points = exit_on_interrupt(&current_command_line(), run_series)??;
         Ok((folder, points))
     }

@@ -4,6 +4,10 @@
 //! The `match` in [`TrueRefusal`]'s `event` has the rule for each reason. Some false refusals cannot be
 //! avoided, and count as tolerated deviations. Refusals that depend on state which the history lacks are left
 //! to `guard/verdict`.
+//!
+//! A [`Decision`] is one verdict, with what the history knew about its message. A message is *overtaken* if
+//! a higher sequence of its sender came first. A *legacy* sender keeps its counter only in memory.
+//! *Inherited* records are those that the scenario puts in a node's store before it starts.
 
 use super::history::{Decision, FILTER_CAPACITY, History};
 use super::records::GuardRecord;
@@ -110,9 +114,12 @@ impl Judge for TrueRefusal {
                 return found.tolerated("refused-late-after-restart");
             }
             "floor" if may_have_left_filter && decision.is_accepted_or_pending => true,
+            // A new message that the raised floor excludes is mistaken for a copy.
             "floor" if may_have_left_filter => return found.tolerated("taken-for-copy"),
             "not-durable" => decision.disk_failed,
             "quarantined" => {
+                // `damaged_at` is the ready time of the latest boot that read the record damaged. A sender is
+                // also quarantined when it upgrades to a durable counter.
                 let this_boot_read_damage = decision.damaged_at == Some(decision.ready_at);
                 this_boot_read_damage || decision.may_be_in_upgrade_quarantine
             }

@@ -106,6 +106,7 @@ impl Forgery {
             Self::MalformedName => {
                 let name = envelope.from.to_string();
                 let too_long = format!("{name}00");
+                // A name is `0x` followed by two hexadecimal digits for each byte.
                 let without_prefix = &name["0x".len()..];
                 let too_short = &name[..name.len() - 2];
                 envelope.from = one_of(dice, &[without_prefix, too_short, &too_long[..], ""]).into();
@@ -136,6 +137,7 @@ impl Forgery {
             Self::OtherPurpose => {
                 use Purpose::{Delegation, ForkEvidence, HeldMail, Payload, Transaction};
                 let purpose = one_of(dice, &[Transaction, Payload, Delegation, ForkEvidence, HeldMail]);
+                // Build the statement of an envelope, with only the purpose changed.
                 let body = sha256(&[&[kind], &payload]);
                 let statement = Statement::new(purpose, NETWORK, &body, [sequence.0, stamped.0]);
                 envelope.signature = keys.sign(crypto, &statement);

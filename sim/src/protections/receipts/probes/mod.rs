@@ -4,6 +4,11 @@
 //! numbers often differ from recent ones in a single bit. The prober only chooses the input, and the
 //! reference model checks the engine's response. After the random probes, scripted cases test introduction
 //! replies and the limits.
+//!
+//! An *attempt* is one transmission of a message, and its *window* is the time that the sender waits for the
+//! receipt. An *introduction* establishes identity on first contact. Its first message, the *opening*, is
+//! answered with a *notice* instead of a receipt. The *device* is the application and transport that the
+//! engine calls, and a [`Script`] specifies what its handler does with a message.
 
 mod backlog;
 mod device;
@@ -81,7 +86,8 @@ pub(super) async fn run(peer: Peer, config: Config) {
     introduction::check_replies(&prober.peer);
     introduction::check_invitation_limit(&prober.peer);
     backlog::check_limit(&prober.peer).await;
-    // Last, so that an entry which the probes have leaked makes a table fill early.
+    // The flood fills the engine's tables. It comes last, so that an entry which the engine has leaked during
+    // the probes makes a table fill early.
     if config.faults.probe_floods == 1 {
         prober.flood().await;
     }
@@ -225,6 +231,7 @@ impl Prober {
     fn send(&mut self, to: Did, id: MessageId, cancel_after: Option<Duration>) {
         let kind = kind_of(id);
         let awaits_receipt = kind != Kind::Opening && self.config.reads_receipts(self.peer.id());
+        // Skip a repeated send without a receipt, which the model could not tell from the first.
         if !awaits_receipt && !self.sends_without_receipt.insert((to, id)) {
             return;
         }

@@ -1,4 +1,4 @@
-//! The wire format of a client's submission.
+//! The wire format of a *submission*: one copy of a signed message, as a client sends it to a registry node.
 
 use crate::units::{Life, NodeId};
 use bytes::Bytes;
@@ -17,13 +17,15 @@ pub(crate) struct Submission {
     pub number: u64,
     /// The last second in which the message is valid.
     pub expires_at_s: u32,
-    /// The number of the author's certificate.
+    /// The number of the author's certificate. The registry refuses a certificate that is older than one
+    /// that it has seen from this author.
     pub certificate: u64,
     /// The author's signature.
     pub signature: Signature,
     /// The client connection that carries this copy.
     pub connection: u64,
-    /// Whether it is for the registry that releases the ids of rejected messages.
+    /// Selects the receiver's registry: true for the one that forgets the id of a message that its handler
+    /// rejects, so that the message can be submitted again.
     pub releases_rejected: bool,
 }
 
@@ -32,7 +34,8 @@ pub(crate) struct Submission {
 const AUTHOR_SHIFT: u32 = 48;
 const BOOT_SHIFT: u32 = 32;
 
-/// The four 64-bit words of a message's id, named after the random choice that each one makes.
+/// The four 64-bit words of a message's id. The id is a hash, so the simulated nodes use its words as random
+/// numbers. Each variant is named after the choice that its word decides.
 #[derive(Clone, Copy)]
 pub(super) enum IdWord {
     Forgery = 0,

@@ -50,6 +50,7 @@ impl<'a> NamespacePayload<'a> {
 /// The sending and receiving sides of the namespace in one incarnation.
 #[derive(Debug)]
 pub struct NamespaceModel {
+    /// Reports a violation if a value of the engine differs from the model's.
     auditor: Auditor,
     /// The epoch that received payloads must name.
     epoch: Epoch,
@@ -93,6 +94,7 @@ impl NamespaceModel {
             return Err("too-many-origins");
         }
         let acted = self.acted.entry(origin).or_default();
+        // The pairs are ordered, so the last is the highest number of the latest incarnation.
         let (latest_incarnation, highest_number) = acted.last().copied().unwrap_or_default();
         if incarnation < latest_incarnation {
             // The sender has restarted since it sent this payload.
@@ -120,7 +122,8 @@ mod tests {
     fn act_on(numbers: &[u64]) -> Vec<&'static str> {
         violated_by(Component::Namespace, |auditor| {
             let epoch = Epoch([1; 16]);
-            let mut model = NamespaceModel::new(epoch, 1, auditor);
+            let own_incarnation = 1;
+            let mut model = NamespaceModel::new(epoch, own_incarnation, auditor);
             for &number in numbers {
                 let data = NamespacePayload { epoch, incarnation: 1, number, content: b"" }.encode();
                 model.check_received(Did([2; 20]), &data, &Ok(Bytes::new()));

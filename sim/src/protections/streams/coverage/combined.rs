@@ -95,17 +95,17 @@ impl Combined {
     /// Counts the points whose conditions hold at `node`. `event_conditions` are those that hold only for the
     /// current event: a crash or a refusal.
     fn count(&mut self, node: NodeId, event_conditions: Conditions, now: &Now<'_>) {
-        let node = self.nodes.at(node);
+        let state = self.nodes.at(node);
         let is_recent = |arrival: Option<SimTime>| arrival.is_some_and(|time| now.at.0 - time.0 <= RECENT_NS);
-        if !is_recent(node.last_honest_arrival) {
+        if !is_recent(state.last_honest_arrival) {
             return;
         }
         let mut met = event_conditions;
         for (condition, holds) in [
-            (SKEW, is_recent(node.last_skewed_arrival)),
-            (LANES, now.stalls.iter().any(|(fault, _)| node.blocking_stalls.contains(fault))),
-            (FLOOD, is_recent(node.last_flood_arrival)),
-            (CUSTODY, node.is_custody_stalled),
+            (SKEW, is_recent(state.last_skewed_arrival)),
+            (LANES, now.stalls.iter().any(|(fault, _)| state.blocking_stalls.contains(fault))),
+            (FLOOD, is_recent(state.last_flood_arrival)),
+            (CUSTODY, state.is_custody_stalled),
         ] {
             if holds {
                 met |= condition;
@@ -155,7 +155,7 @@ impl Monitor for Combined {
     reads!(World { FrameSent Died } Seen { Arrived Answered Dispatched });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        // This monitor reads every frame, which most scenarios need not pay for.
+        // This monitor reads every frame, which is slow. Run it only if the plan has a flood and a crash.
         plan.actions.iter().any(|action| matches!(action.act, Act::Flood(_)))
             && plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. }))
     }
@@ -164,6 +164,7 @@ impl Monitor for Combined {
         match *event {
             Event::Seen(Observed::Arrived { node, message, wall, transaction, passage, .. }) => {
                 // Honest traffic is a message of the workload that is neither an attacker's replay nor mail.
+                // `passage` describes how the frame reached the node.
                 let is_honest = message.is_some() && passage.copy != REPLAYED && !passage.is_from_inbox();
                 let origin = now.names.node(&transaction.stream.origin);
                 self.note_arrival(node, wall, origin, is_honest, now);
@@ -193,7 +194,7 @@ impl Monitor for Combined {
                 if has_batch_in_progress {
                     self.count(node, CRASH, now);
                 }
-                // Only custody is durable.
+                // Custody is durable, so its stall survives the crash. The other conditions are reset.
                 let state = self.nodes.at(node);
                 *state = NodeConditions {
                     is_custody_stalled: state.is_custody_stalled,

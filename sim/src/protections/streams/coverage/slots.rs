@@ -24,9 +24,11 @@ impl Monitor for Slots {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
+            // Quotas are kept in memory, so each boot starts without records.
             Event::World(World::Booted { node, .. }) => self.at(node).quota_streams = Default::default(),
             Event::Engine { node, event: Report::Own(EngineEvent::Quota { stream, charge, .. }), .. } => {
                 let streams = &mut self.at(node).quota_streams[stream.class.index()];
+                // Only a charge that succeeds counts, and only the first of each stream.
                 let is_new = charge.refused.is_none() && streams.insert(stream);
                 let max_records = now.plan.config.quota.map_or(usize::MAX, |quota| quota.records as usize);
                 // More streams than records can have been charged only if a record was evicted.

@@ -3,7 +3,10 @@
 //!
 //! The simulated world derives from each frame what its admission must be charged (a `DueCharge`). This
 //! monitor compares that with the charge that the engine reports, and checks that exactly the admitted
-//! transactions are charged. The message limit is *delegated* for a namespace that applies the limit itself.
+//! transactions are charged.
+//!
+//! A quota limits both messages and bytes. The message limit is *delegated* for a namespace that applies the
+//! limit itself.
 
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::DueCharge;
@@ -15,6 +18,7 @@ pub type QuotaCharges = PerNode<bool>;
 
 /// Describes how the reported charge differs from the one that is due, if it does.
 fn check_charge(node: NodeId, payer: &StreamKey, charge: &QuotaCharge, now: &Now<'_>) -> Option<String> {
+    // Without a due charge for this node, there is nothing to compare.
     let due = now.due_charges.get(node).copied().flatten();
     let DueCharge { payer: due_payer, data_bytes, is_delegated } = due?;
     let name = || now.names.stream(&due_payer);
@@ -36,6 +40,7 @@ impl Monitor for QuotaCharges {
     reads!(Seen { Arrived } Engine { Quota Transition LinkLocal });
 
     fn begin(&mut self, plan: &Plan) -> bool {
+        // The monitor runs only if the plan has a quota.
         plan.config.quota.is_some()
     }
 
@@ -56,6 +61,7 @@ impl Monitor for QuotaCharges {
             }
             EngineEvent::Transition { stream, decision: Decision::Verdict { verdict, .. }, .. }
             | EngineEvent::LinkLocal { stream, decision: Decision::Verdict { verdict, .. }, .. } => {
+                // The verdict ends the admission. Any charge was reported before it.
                 let is_charged = *self.at(node);
                 (is_charged != verdict.admits()).then(|| {
                     let action = if is_charged { "charged" } else { "did not charge" };
@@ -84,8 +90,8 @@ mod tests {
     use groundhog_engine::host::observe::TransitionNumber;
     use groundhog_engine::units::MonotonicNs;
 
-    /// The violations of admitting 10 bytes of data, if the engine charges these bytes with this limit, or
-    /// nothing.
+    /// The violations of admitting 10 bytes of data, whose message limit is not delegated. `charged` is the
+    /// number of bytes and the limit that the engine reports, or `None` if it reports no charge.
     fn violations_of_charge(charged: Option<(u64, MessageLimit)>) -> Vec<String> {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| config.quota = Some(specified::QUOTA));

@@ -17,6 +17,7 @@ impl Monitor for RefusalEnds {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Seen(Observed::Answered { node, .. }) = event else { return };
+        // What the slot model concludes from this answer.
         let slot_finding = now.told;
         let Some(SlotFinding::Refused(refused)) = slot_finding else { return };
         let SlotLimits { floor, inbox, self_share, .. } = now.limits;
@@ -28,11 +29,13 @@ impl Monitor for RefusalEnds {
             Introducer::Slot(_) => (floor, "floor"),
             Introducer::Inbox => (inbox, "share"),
             Introducer::Own => (self_share, "share"),
+            // A sender without a slot has no guaranteed share.
             Introducer::Slotless => return,
         };
         // A share is guaranteed only if the table has room for all shares, besides its damaged records.
         let shares_fit = u64::from(now.plan.config.stream_capacity) >= sum_of_shares(&now.limits);
         let is_below_share = max_unspent < u64::from(share);
+        // Damaged records matter only for a refusal that would otherwise be a violation.
         let is_decidable = shares_fit && !(is_below_share && now.bad_records_crowd_shares(*node));
         findings.checked_if(is_decidable);
         if is_decidable && is_below_share {
@@ -56,6 +59,10 @@ mod tests {
     use groundhog_engine::streams::slots::SlotLimits;
     use groundhog_engine::streams::window::VerdictKind;
     use groundhog_engine::units::WallMs;
+
+    // `short_lived(origin, destination, sequence)` is a transaction that is spent after
+    // `SHORT_LIVED_SPENT_MS`. Each arrives as `RETRANSMITTED`, so that the rules for new, in-order traffic do
+    // not apply to it.
 
     /// The origin of the stream that these tests admit first.
     const OLD_ORIGIN: u16 = 0;
@@ -84,13 +91,15 @@ mod tests {
 
     #[test]
     fn a_slot_may_refuse_only_while_unspent_streams_fill_its_floor() {
+        // Two streams fill the floor up to and including their spent time.
         assert_eq!(violations_after_refusal_at(SHORT_LIVED_SPENT_MS, 2), 0);
         assert_eq!(
             violations_after_refusal_at(SHORT_LIVED_SPENT_MS + 1, 2),
             1,
             "the earlier streams are spent"
         );
-        assert_eq!(violations_after_refusal_at(2, 1), 1, "one stream of two");
+        let before_spent_ms = 2;
+        assert_eq!(violations_after_refusal_at(before_spent_ms, 1), 1, "one stream of two");
     }
 
     #[test]
@@ -131,6 +140,7 @@ mod tests {
         }
     }
 
+    /// The introducer for the slot with this index.
     fn slot(index: u16) -> Introducer {
         serde_json::from_value(serde_json::json!({ "Slot": index })).expect("an introducer")
     }
@@ -199,6 +209,7 @@ mod tests {
         }
     }
 
+    /// The same transaction, but spent one minute later.
     fn longer_lived(mut transaction: Transaction) -> Transaction {
         transaction.expires = transaction.expires.plus_ms(60_000);
         transaction

@@ -50,11 +50,14 @@ mod tests {
         ] {
             let mut ledger = Ledger::checking(id, Ledger::plan());
             let node = NodeId(2);
+            // The node crashes and starts boot 1, which must add no violation.
             ledger.restarted(node.0);
             let life = ledger.life(node.0);
+            // An arbitrary panic message.
             let message = "a window with no top";
             ledger.event(&Event::World(World::Panicked { node, life, message }));
             ledger.event(&Event::World(World::ThreadStarted { node, life, task }));
+            // Each invariant sees both events, and reports only its own.
             assert_eq!(ledger.finish(), [expected]);
         }
     }

@@ -28,11 +28,13 @@ impl Signers {
     #[inline]
     pub(super) fn event(&mut self, event: &Event<'_>, numbers: &Interner) {
         match *event {
+            // The engine has reserved a sequence for the message.
             Event::Seen(Observed::ReserveAnswered { message, life, refusal: None, .. }) => {
                 self.unsent.insert(message, life);
             }
             Event::Seen(Observed::Exposed { message, node, life, .. }) => {
                 self.reserved_in = self.unsent.remove(&message).unwrap_or(life);
+                // `numbers.stream()` is the number that the model has given to this event's stream.
                 let signers = self.streams.at(numbers.stream());
                 let signers = signers.get_or_insert(StreamSigners { first: node, has_second: false });
                 signers.has_second |= signers.first != node;

@@ -89,6 +89,7 @@ const SETTLE_US: u64 = 1_000_000;
 
 /// Makes the run long enough for traffic that lasts `traffic_us`.
 fn set_duration(plan: &mut Plan, traffic_us: u64) {
+    // `quiesce_us` starts the quiet period at the end of the run.
     plan.quiesce_us = OPEN_US + traffic_us;
     plan.end_us = plan.quiesce_us + SETTLE_US;
 }
@@ -182,6 +183,7 @@ mod tests {
         // faults.
         let frames = u64::from(NODES) * u64::from(MESSAGES_PER_NODE);
         assert_eq!(outcome.events, 2 * u64::from(NODES) + 2 * frames + 1);
+        // The network alone carries only frames, so no message counts as requested or dispatched.
         assert_eq!((outcome.intended, outcome.dispatched), (0, 0));
     }
 

@@ -41,8 +41,9 @@ pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId],
     if requested == 0 || spokes.is_empty() {
         return;
     }
-    // The flood's length is computed from the scenario's lowest values instead of the sampled ones, so that
-    // the flood's swarm level does not move the episodes.
+    // The flood's length is its number of accounts (`flood_keys`) times the interval between them. Use the
+    // scenario's lowest values instead of the sampled ones, so that the episodes do not move when swarm
+    // testing scales the flood.
     let lowest_value = |key: &Key| {
         let (lowest, _) = draft.scenario.draw(key).bounds();
         lowest.unsigned_abs()
@@ -50,7 +51,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId],
     let flood_us =
         lowest_value(&ADVERSARIES.flood_keys).saturating_mul(lowest_value(&ADVERSARIES.flood_every_us));
     let length_us = (flood_us / requested).max(MIN_EPISODE_US);
-    // All episodes must end within the fault period.
+    // All episodes must end within the fault period. If some do not fit, the user is advised to lengthen it.
     let max_episodes = (draft.chaos_us - 1 - start_us) / length_us;
     let episodes = draft.limit_and_report(&EPISODES.flood_episodes, requested, max_episodes, LONGER_CHAOS);
     if episodes > 0 {
@@ -77,7 +78,8 @@ pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId],
 fn align_mail_fetch(draft: &mut Draft<'_>, victim: NodeId, sender: NodeId, fetch_us: u64) {
     let Some(mail) = draft.config.mail else { return };
     let Some(crash_us) = fetch_us.checked_sub(mail.drain_every_us + OFFLINE_US) else { return };
-    // The absence must not cover the start of the flood.
+    // The victim restarts one interval before `fetch_us`. If that interval is short, it could still be down
+    // when the flood starts.
     if mail.drain_every_us < OFFLINE_US {
         return;
     }

@@ -4,6 +4,10 @@
 //! part that predicts it: admission, answers, handlers or sends. An *answer* is a receipt, or the notice that
 //! an introduction's opening has arrived. A call that differs from the prediction is a violation. The model
 //! uses the node's monotonic clock, so its deadlines also hold during drifts and pauses.
+//!
+//! A *device* is the application and transport around one engine. A node has one engine for the workload,
+//! and may have a second for probes; an [`Instance`] says which. When the engine gives up on handling a
+//! message, it must *audit* that by reporting it to the application.
 
 mod admission;
 mod answering;
@@ -180,7 +184,7 @@ impl DeviceModel {
 
     /// Compares one call with the model, and applies it.
     fn check(&mut self, config: &Config, call: &Call, now: Duration) -> CheckResult {
-        // An abandonment must be audited before any other call.
+        // If the engine has given up on a message, it must audit that before any other call.
         if !matches!(call, Call::Audit { .. }) {
             self.handlers.check_no_audit_pending()?;
         }
@@ -282,6 +286,7 @@ impl DeviceModel {
             ));
         }
         Ok(match expected {
+            // Recording a new attempt in a full table evicts an old one.
             Ok(Received::Recorded) if was_seen_table_full => Some(SEEN_EVICTED),
             Err(Dropped::NotBound) => Some(UNBOUND_DROPPED),
             Err(Dropped::IntroductionRateExhausted) => Some(RATE_LIMITED),
@@ -299,6 +304,8 @@ impl DeviceModel {
         message: &engine::Message,
         now: Duration,
     ) -> Result<Received, Dropped> {
+        // An ordinary message needs a connection that proves its sender. An introduction cannot have one, and
+        // is rate-limited instead.
         if message.kind == Kind::Ordinary {
             if let Sender::Claimed(_) = from {
                 return Err(Dropped::NotBound);

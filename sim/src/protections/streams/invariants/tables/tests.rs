@@ -5,6 +5,10 @@
 //!
 //! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. An
 //! *open* is the reading of the store at boot.
+//!
+//! `short_lived(origin, destination, sequence)` is a transaction that is spent after `SHORT_LIVED_SPENT_MS`.
+//! A `Reservation` builds the report that the engine has reserved one sequence for sending.
+//! `ledger.finish()` returns the violations.
 
 use super::*;
 use crate::protections::streams::Config;
@@ -18,10 +22,10 @@ use groundhog_engine::streams::TableUse;
 use groundhog_engine::streams::events::Decision;
 use groundhog_engine::streams::slots::CapacityLimit;
 
-/// The `full_share` of a stream that is admitted.
+/// The `full_share` argument of [`decide`] for a stream that is admitted.
 const ADMITTED: Option<u32> = None;
 
-/// The right report of a node that has one stream.
+/// The correct `reported_streams` for [`with_one_stream`].
 const CORRECT_USAGE: Option<u32> = Some(1);
 
 const SHARE_OF_TWO: u32 = 2;
@@ -39,6 +43,7 @@ fn opened(self_share: u32) -> Ledger {
     ledger
 }
 
+/// Reports that a transaction arrives by the node's own signalling, when its clock shows `wall_ms`.
 fn arrive(ledger: &mut Ledger, sent: &Transaction, wall_ms: u64) {
     ledger.arrived_through(RECEIVER, WallMs(wall_ms), sent, HONEST, Introducer::Own);
 }
@@ -70,6 +75,7 @@ fn decide(ledger: &mut Ledger, sent: &Transaction, full_share: Option<u32>) {
 }
 
 /// The receiver has admitted one short-lived stream, and reported that it has `reported_streams` streams.
+/// With `None`, it has left out that report.
 fn with_one_stream(self_share: u32, reported_streams: Option<u32>) -> Ledger {
     let mut ledger = opened(self_share);
     arrive(&mut ledger, &short_lived(SENDER, RECEIVER, 1), 0);
@@ -81,6 +87,7 @@ fn with_one_stream(self_share: u32, reported_streams: Option<u32>) -> Ledger {
     ledger
 }
 
+/// The number of violations after a stream of another sender is admitted or refused, as in [`decide`].
 fn violations_after_second_stream(mut ledger: Ledger, full_share: Option<u32>) -> usize {
     arrive(&mut ledger, &short_lived(OTHER_SENDER, RECEIVER, 1), 0);
     decide(&mut ledger, &short_lived(OTHER_SENDER, RECEIVER, 1), full_share);
@@ -177,6 +184,7 @@ fn a_result_names_the_record_that_it_was_computed_from() {
         );
         let transition = 0;
         let batch = 1;
+        // The result of the reservation is released, and claims to depend on this record and batch.
         ledger.result_released(RECEIVER, transition, &[(named_record, batch)]);
         assert_eq!(ledger.finish().len(), expected_violations);
     }

@@ -3,6 +3,9 @@
 //!
 //! An action is an [`Act`] with a time and a node. Each specifies the resources that it uses: its keys, its
 //! connection, and the number and rate of its frames.
+//!
+//! The *ring* is an optional overlay that routes messages between its member nodes. Without it, only the
+//! plan's links connect nodes.
 
 mod burst;
 mod flood;
@@ -53,7 +56,7 @@ pub enum Act {
     /// Out-of-band connection signalling: one control message from each of `count` accounts. The messages use
     /// no connection, and their streams are charged to the node's own share.
     Signalling {
-        /// The party that owns the accounts, as in [`Flood::keys`].
+        /// The number of the attacker that owns the accounts, as in [`Flood::keys`].
         keys: u32,
         /// The number of accounts.
         count: u32,
@@ -61,7 +64,7 @@ pub enum Act {
         every_us: u64,
     },
     /// The node is stopped and its disk is restored from a backup. The next incarnation signs again the
-    /// sequence numbers that were used since the backup, as a second runtime would.
+    /// sequence numbers that were used since the backup.
     PutBack {
         /// When the backup is taken.
         taken_us: u64,
@@ -123,7 +126,7 @@ pub struct FrameName {
     pub class: Class,
     /// Its sequence.
     pub sequence: u64,
-    /// The copy number, from 0.
+    /// Which transmission of the message it is, counted from 0.
     pub copy: u32,
 }
 

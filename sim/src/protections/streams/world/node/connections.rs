@@ -3,6 +3,9 @@
 //! The world queues connection changes, because it must not call the engine while it is locked. The node
 //! applies them before each admission. On a ring, where connections change often, a task also applies them
 //! immediately.
+//!
+//! A [`Process`] is one boot of a simulated node. `world.volatile(node)` is the state that the node loses
+//! when it crashes.
 
 use super::Process;
 use crate::protections::streams::event::Freed;
@@ -18,7 +21,7 @@ use std::sync::{MutexGuard, PoisonError};
 #[derive(Debug, Default)]
 pub struct Connections {
     open: SortedMap<NodeId, OpenConnection>,
-    /// Includes closed connections, whose frames may still be queued.
+    /// Every connection of this boot. Closed ones are kept, because their frames may still be queued.
     registrations: SortedMap<(NodeId, LinkGeneration), Registration>,
 }
 
