@@ -44,8 +44,8 @@ pub fn load_failure(
     } else if let Some(cut) = &outcome.cut {
         (Exit::Incomplete, command, format!("the run was stopped early: {cut:?}"))
     } else {
-        // `Slow` is the verdict for any metric that misses its expected value. Without a mismatch, `?` returns
-        // `None`.
+        // `Slow` is the verdict for any metric that misses its expected value. Without a mismatch, `?`
+        // returns `None`.
         (Exit::Slow, command, mismatch?)
     };
     Some(Failure::new(exit, subject, format!("{load}: {message}")).repeat(current_command_line()))
