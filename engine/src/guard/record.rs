@@ -5,6 +5,9 @@
 //! absent. Values are encoded with postcard.
 //!
 //! A peer's value decodes to a [`Row`], and the rows of one peer are merged into a [`Remembered`].
+//!
+//! A peer's *regime* is its kind of counter. An `Unproven` counter may reset, and a `Durable` one never does.
+//! A peer `Migrates` if it has declared a durable counter, but messages from its old one may still be fresh.
 
 use super::regime::Regime;
 use crate::bugs::{Bug, Bugs};
@@ -30,7 +33,7 @@ pub fn peer_key(did: &Did) -> Arc<str> {
     spelled_key(std::str::from_utf8(&did.to_hex()).expect("hex digits are UTF-8"))
 }
 
-/// The storage key that earlier releases used: the DID as the peer spelled it.
+/// The storage key that earlier releases used: the DID (account id) as the peer spelled it, in any case.
 pub fn spelled_key(did: &str) -> Arc<str> {
     [PEER_PREFIX, did].concat().into()
 }
@@ -119,6 +122,7 @@ impl Remembered {
             Some(Row::Current { regime: Regime::Unproven, highest }) => {
                 self.highest_unproven = self.highest_unproven.max(Some(highest));
             }
+            // A migrating peer's record already holds a sequence of its new, durable counter.
             Some(Row::Current { regime, highest }) => {
                 self.highest_durable = self.highest_durable.max(Some(highest));
                 self.is_migrating |= regime == Regime::Migrates;
@@ -265,8 +269,8 @@ mod tests {
             let in_order = merge(rows.iter());
             let reversed_and_repeated = merge(rows.iter().rev().chain(&rows));
             prop_assert_eq!(in_order, reversed_and_repeated);
-            // Another record never turns a block from true to false, and lowers the floor only together with
-            // a quarantine.
+            // Another record never lifts a quarantine or makes the peer supported again (`true > false`). It
+            // lowers the floor only together with a quarantine.
             let with_extra_row = in_order.and(extra_row);
             prop_assert!(with_extra_row.must_wait(NO_BUGS) >= in_order.must_wait(NO_BUGS));
             prop_assert!(with_extra_row.is_unsupported(NO_BUGS) >= in_order.is_unsupported(NO_BUGS));

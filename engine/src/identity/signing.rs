@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 
-/// How a node signs and verifies. Keys, DIDs and their order are the same under both.
+/// How a node signs and verifies. Keys, their DIDs (account ids) and the order of those are the same
+/// under both variants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Crypto {
@@ -91,7 +92,7 @@ impl Statement {
     }
 }
 
-/// A public key: an account's or a delegatee's.
+/// A public key: an account's, or that of a *delegatee*, which signs on behalf of an account.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PublicKey(pub [u8; 32]);
 

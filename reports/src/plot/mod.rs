@@ -92,7 +92,7 @@ pub(crate) struct Plot {
     y_axis: Axis,
     /// Height of the plotting area in pixels.
     height: u32,
-    /// A caption for each row of an [`Axis::rows`].
+    /// A caption for each row, if the vertical axis is divided into rows by [`Axis::rows`].
     row_captions: Vec<String>,
     bands: Vec<Band>,
     /// Shown above the plotting area, in order of time.
@@ -119,7 +119,8 @@ impl Plot {
 /// Collects the charts of one HTML report as `.svg` files.
 #[derive(Default)]
 pub(crate) struct Charts {
-    /// Prefix for the names of the next files: the scenario, in a report of several.
+    /// The prefix for the names of the next files. In a report of several scenarios, it is the name of the
+    /// current one.
     pub prefix: String,
     /// File names and contents.
     pub files: Vec<(String, String)>,

@@ -74,6 +74,7 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     ];
     sections.extend(totals.figures.iter().filter_map(|(id, total)| metric_section(id, total)));
     for section in &mut sections {
+        // A latency covers only the delivered messages, so its note mentions the others.
         if let Some(excluded) = overview::excluded_messages_note(totals, section.id) {
             section.note = format!("{excluded} {}", section.note).trim_end().to_owned();
         }
@@ -195,7 +196,8 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
     if cases::covers_metric(id) || overview::covers_metric(id, figure) || INTERNAL_METRICS.contains(&id) {
         return None;
     }
-    // These built-in tables have a single row, so its key means nothing.
+    // These built-in tables have a single row, so its key means nothing. A table's unit names its keys, so a
+    // `RECOVERY` table that has a unit has meaningful keys.
     let is_single_row = id == FOOTPRINT || (id == RECOVERY && figure.unit.is_empty());
     let section = match &figure.shape {
         // Limits share one table, and time series appear only in charts.
@@ -231,6 +233,7 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
 
 fn format_cell(cell: &Cell) -> String {
     match cell {
+        // A limit of 0 means that there is none, so only the peak is shown.
         Cell::Count(number) | Cell::Limit(LimitUse { most: number, limit: 0 }) => count(*number),
         Cell::Limit(LimitUse { most, limit }) => format!("{} of {}", count(*most), count(*limit)),
         Cell::Longest { ns: 0 } => "-".to_owned(),
@@ -318,12 +321,14 @@ mod tests {
         let shape = Shape::Counts([("one", 3), ("other", 1)].into());
         let total = FigureTotal { figure: Figure::new("", "things", shape), seed: None };
         let first_row = |id| metric_section(id, &total).expect("counts have a table").text_rows().remove(0);
+        // Only "verdicts" is in `PARTITIONS`, so only its row has a third column, the share.
         assert_eq!(first_row("leases"), ["one", "3"]);
         assert_eq!(first_row("verdicts").len(), 3);
     }
 
     #[test]
     fn every_size_is_counted_in_exactly_one_range() {
+        // Each pair is a size and how often it occurred.
         let sizes =
             BTreeMap::from([(0, 2), (1, 5), (2, 4), (3, 3), (4, 3), (5, 1), (64, 9), (65, 1), (u32::MAX, 1)]);
         let rows: Vec<String> =
@@ -331,6 +336,7 @@ mod tests {
         let expected =
             ["0 2", "1 5", "2 4", "3\u{2013}4 6", "5\u{2013}8 1", "33\u{2013}64 9", "65\u{2013}128 1"];
         assert_eq!(rows[..7], expected);
+        // The eighth row holds `u32::MAX`.
         assert_eq!(rows.len(), 8);
     }
 }

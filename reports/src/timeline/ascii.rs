@@ -38,6 +38,7 @@ pub fn max_columns(width: usize) -> usize {
 
 /// The number of lines that a row takes.
 pub fn height_of(row: &Row, nodes: &[NodeId], width: usize) -> usize {
+    // Draw the row on a scratch canvas with all nodes running, and count its lines.
     let mut canvas = Canvas::new(nodes, width);
     let down_nodes = BTreeSet::new();
     canvas.draw_step(&row.step(&down_nodes));
@@ -81,6 +82,7 @@ impl<'n> Canvas<'n> {
             self.draw_header();
         }
         match step.place {
+            // A violation of an invariant spans the whole width.
             Place::Broken(invariant) => {
                 // Show the time unless the previous row did.
                 if self.last_time != Some(step.at) {
@@ -132,7 +134,8 @@ impl<'n> Canvas<'n> {
         format!("{seconds:>TIME_WIDTH$}")
     }
 
-    /// A row with the lifelines of all running nodes.
+    /// A line with the lifelines of all running nodes. `down` holds the nodes that have crashed and not
+    /// booted again.
     fn lifelines(&self, down: &BTreeSet<NodeId>) -> Vec<char> {
         let mut cells = vec![' '; self.width];
         for (index, _) in self.nodes.iter().enumerate().filter(|(_, node)| !down.contains(node)) {
@@ -266,6 +269,7 @@ mod tests {
         };
         let diagram = SequenceDiagram { nodes: nodes.to_vec(), ..SequenceDiagram::default() };
         let timeline = Timeline::new(diagram, selection.parts(&rows, &Default::default()), Vec::new());
+        // `story` is the diagram without the rows that were filtered out.
         render(timeline.story(), width)
     }
 
@@ -320,6 +324,7 @@ mod tests {
         let diagram = picture(&rows, &[NodeId(0), NodeId(1)], 60);
         let line =
             |word| diagram.lines().find(|line| line.contains(word)).expect("the row is shown").to_owned();
+        // The first character after the time is node 0's lifeline. Node 0 is down while node 1 "works".
         assert!(!line("works")[TIME_WIDTH..TIME_WIDTH + 1].contains('|'), "{diagram}");
         assert!(line("rests")[TIME_WIDTH..TIME_WIDTH + 1].contains('|'), "{diagram}");
     }

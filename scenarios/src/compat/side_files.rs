@@ -10,11 +10,13 @@ use groundhog_sim::plan::{Plan, Regression};
 use serde::Deserialize;
 use std::path::Path;
 
+/// The format number as it is written in a plan's JSON.
 #[derive(Deserialize)]
 struct PlanHeader {
     format: u32,
 }
 
+/// The content of a regression case's `NAME.toml`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CorpusSideFile {
@@ -50,7 +52,8 @@ pub fn parse_plan(path: &Path, text: &str) -> Result<Plan, String> {
 
 /// Copies the invariant, date and reason from the text of a regression case's side file into `plan`.
 fn apply_corpus_side_file(side_file: &str, plan: &mut Plan) -> Result<(), Box<dyn std::error::Error>> {
-    // A plan may share its name with the scenario that it was generated from. Only a scenario has `nodes`.
+    // `NAME.toml` may instead be the scenario that the plan was generated from, which is ignored. Only a
+    // scenario has the key `nodes`.
     if side_file.parse::<toml::Table>()?.contains_key("nodes") {
         return Ok(());
     }

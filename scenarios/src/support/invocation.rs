@@ -29,7 +29,7 @@ pub fn subcommands() -> impl Iterator<Item = &'static Command> {
 
 /// The program as it was called: by cargo, by a path, or by its name, so that a command works when pasted.
 pub fn program() -> String {
-    // `cargo run` sets this variable.
+    // `cargo run` sets this variable. It names another package if a third party has built its own binary.
     if let Some(package) = std::env::var_os("CARGO_PKG_NAME") {
         return if package == env!("CARGO_PKG_NAME") { ALIAS } else { CARGO_RUN }.to_owned();
     }
@@ -69,7 +69,7 @@ pub fn passed_options(options: &[&str]) -> String {
     for argument in command.get_arguments() {
         let id = argument.get_id().as_str();
         let name = argument.get_long().unwrap_or_default();
-        // --profile is short for a --set.
+        // `--profile` is an abbreviation of a `--set`, so it is included whenever `set` is requested.
         let is_wanted = options.contains(&name) || (name == "profile" && options.contains(&"set"));
         if !is_wanted || matches.value_source(id) != Some(ValueSource::CommandLine) {
             continue;
@@ -93,6 +93,7 @@ pub fn quote(word: &str) -> String {
     let mut quoted = String::new();
     for (index, character) in word.char_indices() {
         if character == '\'' {
+            // Close the quotes, add an escaped quote, and open them again.
             quoted += r"'\''";
         } else if starts_command(&word[index..]) {
             // Output escapes characters that a terminal or CI runner would act on, which would change the

@@ -18,6 +18,7 @@ pub struct Promise {
     pub(crate) first: u64,
     /// The highest valid sequence number.
     pub(crate) last: u64,
+    // Each of the following fields is explained at the builder method that sets it.
     pub(crate) wraps: bool,
     /// The limit set by [`Promise::ahead`], or `u64::MAX` if there is none.
     pub(crate) ahead: u64,
@@ -254,6 +255,7 @@ impl Promise {
     pub(crate) fn may_start_at(&self, position: u64) -> bool {
         let skipped = position - self.first;
         let is_within_jump_limit = skipped < self.ahead || self.ahead == u64::MAX;
+        // If numbers wrap, `max_lag` is a quarter of the range, and a sender starts in the first quarter.
         skipped <= self.max_lag() && is_within_jump_limit
     }
 

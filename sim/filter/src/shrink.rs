@@ -16,6 +16,7 @@ const MAX_OFFERS: usize = 100_000;
 /// Runs sequences that might fail in the same way.
 pub(crate) struct Shrinker<'a, 'm, 'f> {
     promise: &'a Promise,
+    /// Creates a fresh filter for each run.
     make: &'a MakeFilter<'m, 'f>,
     /// Attempts per candidate. More than one if the filter is nondeterministic.
     runs_per_candidate: usize,
@@ -54,7 +55,7 @@ fn steps_of(failure: &Failure) -> Vec<Step> {
 }
 
 impl Shrinker<'_, '_, '_> {
-    /// Adopts the candidate if it fails in the same way.
+    /// Adopts the candidate if it fails in the same way, and returns whether it did.
     fn try_adopt(&mut self, steps: &[Step]) -> bool {
         for _ in 0..self.runs_per_candidate {
             self.offers_spent += steps.len();
@@ -107,7 +108,8 @@ impl Shrinker<'_, '_, '_> {
         lowered_senders || lowered_positions || lowered_epochs || lowered_times || self.renumber()
     }
 
-    /// Renumbers items in order of arrival, which works if the filter ignores the order of numbers.
+    /// Renumbers items in order of arrival, which works if the filter ignores the order of numbers. Returns
+    /// whether the result was adopted.
     fn renumber(&mut self) -> bool {
         let mut arrival_order = Vec::new();
         let steps = self.map_items(|_, item| {
@@ -122,7 +124,7 @@ impl Shrinker<'_, '_, '_> {
     }
 
     /// Moves each value towards the next lower one in multiples of `unit`, alone or together with all higher
-    /// values.
+    /// values. The lowest value moves towards `minimum`. Returns whether any changed.
     fn lower_field(&mut self, field: Field, minimum: u64, unit: u64) -> bool {
         let mut values = self.values(field);
         let mut index = 0;
@@ -130,7 +132,8 @@ impl Shrinker<'_, '_, '_> {
         while let Some(value) = values.get(index).copied() {
             let next_lower = if index == 0 { minimum } else { values[index - 1] };
             let gap_units = value.saturating_sub(next_lower) / unit;
-            // Times may merge, but distinct messages must stay distinct.
+            // Two times may become equal. Equal values in another field could turn two different items into
+            // duplicates, so those stay at least one unit apart.
             let must_stay_distinct = index > 0 && field != Field::Time;
             let max_units = if must_stay_distinct { gap_units - 1 } else { gap_units };
             if self.try_lower(field, value, max_units, unit) {

@@ -7,6 +7,9 @@ use crate::sequences::{MAX_FILLED, MAX_SCANNED_WINDOW};
 ///
 /// `highest_position` is the highest position that was offered, and `longest_tested_jump` the limit on jumps
 /// that was in effect. That is below the promised limit if the filter is too slow for longer jumps.
+///
+/// A *position* is a sequence number before any wraparound. A *jump* is the distance from the highest
+/// accepted position to a higher one. The valid numbers are `promise.first..=promise.last`.
 pub(crate) fn untested(promise: &Promise, highest_position: u64, longest_tested_jump: u64) -> Vec<String> {
     let is_window = matches!(promise.memory, Memory::Window(_));
     let (Memory::Window(size) | Memory::Capacity(size, _)) = promise.memory;
@@ -26,6 +29,7 @@ pub(crate) fn untested(promise: &Promise, highest_position: u64, longest_tested_
         (promise.wraps, &format!("items more than {} behind", format_number(promise.max_lag()))),
         (is_window && size > 1 && !promise.starts_empty, "accepting numbers below the first one received"),
         (is_window && size > MAX_SCANNED_WINDOW, "every position in the window (sampled)"),
+        // A filter with a capacity instead of a window is a log. A large one is never filled.
         (!is_window && size > MAX_FILLED, "a full log"),
         (promise.may_refuse_one_in.is_some(), "which new items are refused"),
         (promise.lifetime.is_none(), "expiry"),
@@ -75,6 +79,7 @@ mod tests {
     #[test]
     fn the_readme_shows_the_summary_of_a_plain_window() {
         let summary = summary(Promise::window(64));
+        // By default, a promise covers the numbers up to 2^62 - 1.
         assert!(summary.contains("numbers above 2^62 - 1"), "{summary}");
         assert!(include_str!("../README.md").replace('\n', " ").contains(&summary), "{summary}");
     }
@@ -92,7 +97,10 @@ mod tests {
     #[test]
     fn tested_properties_are_not_listed() {
         let promise = Promise::window(2).numbers(0..=u64::MAX).starts_empty().senders(2);
-        let summary = summary(promise.lifetime(10, 1).future_timestamps(5).renews());
+        let lifetime_ms = 10;
+        let clock_unit_ms = 1;
+        let summary = summary(promise.lifetime(lifetime_ms, clock_unit_ms).future_timestamps(5).renews());
+        // The list omits what this promise adds, such as expiry, renewal and several senders.
         let expected = "not tested: wraparound, refusing expired items, timestamps more than 5 ms ahead, more than 2 senders, restarts";
         assert!(summary.contains(expected), "{summary}");
     }

@@ -21,6 +21,7 @@ impl ReferenceCustody {
         // whether the record still holds this one.
         for (_, delivery) in self.deliveries_mut(change.node) {
             let stream = interner.key(delivery.stream);
+            // The act either removes the record of the delivery's stream, or only edits it.
             let is_forgotten = change.forgets(change.node, stream, Table::Receiver);
             let is_damaged = change.changes_records() && change.targets_record(stream, Table::Receiver);
             if is_forgotten && !change.while_it_runs {

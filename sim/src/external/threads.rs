@@ -32,7 +32,7 @@ impl Status {
 
     fn parse(text: &str) -> Option<Self> {
         let field = |name: &str| text.split_once(name)?.1.split_whitespace().next();
-        // These fields are near the end.
+        // The counts of context switches are near the end, so search for them backwards.
         let switches = |name: &str| text.rsplit_once(name)?.1.split_whitespace().next()?.parse::<u64>().ok();
         Some(Self {
             process: field("\nTgid:")?.parse().ok()?,
@@ -47,6 +47,7 @@ impl Status {
 pub struct Threads {
     /// The process that Groundhog started: strace, or the program if tracing is off.
     leader: u32,
+    /// Whether the program runs under strace, whose output reveals its threads.
     is_traced: bool,
     /// The threads of the program and of its descendants.
     known: SortedSet<u32>,
@@ -65,7 +66,8 @@ impl Threads {
     }
 
     /// Whether there was an instant during this call at which every thread was blocked. One scan could miss a
-    /// thread that wakes another and then blocks, so two must agree.
+    /// thread that wakes another and then blocks, so two must agree. If a thread ran between them, its count
+    /// of context switches differs.
     pub fn are_asleep(&mut self) -> bool {
         let Some(first_scan) = self.scan() else { return false };
         // Skip the status of the leader, which may be strace.
@@ -134,6 +136,7 @@ mod tests {
         // The thread is called "State: R", which must not be taken for its state.
         let text = "Name:\tState: R\nState:\tS (sleeping)\nTgid:\t41\nPid:\t42\nvoluntary_ctxt_switches:\t7\n\
             nonvoluntary_ctxt_switches:\t2\n";
+        // The context switches are the sum of both kinds, 7 + 2.
         assert_eq!(Status::parse(text), Some(Status { process: 41, state: 'S', context_switches: 9 }));
         assert_eq!(Status::parse("Name:\tx\n"), None);
     }

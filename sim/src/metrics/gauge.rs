@@ -48,6 +48,7 @@ impl Readings {
         self.extend_to(self.slices.index(now));
         let value = self.current.entry(node).or_default();
         *value = change(*value);
+        // Raise the peak of the current slice to this value, if it is lower.
         self.slices.raise(&mut self.peaks, now, *value);
     }
 
@@ -82,6 +83,7 @@ pub(super) fn add_figures(gauges: ByName<Readings>, figures: &mut ByName<Figure>
         figures.insert(id, Figure::new(gauge.title, gauge.unit, Shape::Limit { used, over_time }));
     }
     if !samples.is_empty() {
+        // `Shape::Longest` holds named time series of the highest value in each slice.
         figures.insert(GAUGE_SAMPLES, Figure::new("Gauge samples", "", Shape::Longest(samples)));
     }
 }

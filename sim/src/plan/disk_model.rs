@@ -123,7 +123,7 @@ impl Percentiles {
         self.points().map(|point| point.latency_ns).max()
     }
 
-    /// The latency at a quantile.
+    /// The latency at `quantile`, which is out of [`QUANTILES`]. `minimum_ns` is the latency at quantile 0.
     ///
     /// The reciprocal of the latency is interpolated linearly, which gives a Pareto tail. Interpolating the
     /// latency itself would let one outlying maximum dominate the mean.
@@ -143,6 +143,7 @@ impl Percentiles {
             low_quantile = high_quantile;
             low_ns = high_ns;
         }
+        // The quantile is above every percentile that is set, so the highest one applies.
         low_ns
     }
 

@@ -104,7 +104,7 @@ impl InjectedNondeterminism {
         matches!(self.kind, Nondeterminism::MapBefore | Nondeterminism::MapInside)
     }
 
-    /// Whether the map's order swaps this pair of messages.
+    /// Whether the map's order swaps a pair of messages. `pair` is any number that identifies the pair.
     pub fn swaps(&self, pair: u64) -> bool {
         let order = self.map_order.get_or_init(new_hash_map_order);
         let position = |key: u64| order.iter().position(|other| *other == key);

@@ -16,9 +16,10 @@ use crate::units::{FaultId, Life, NodeId};
 /// entry.
 const KEPT_PER_MILLE: [u16; 8] = [0, 0, 100, 500, 500, 500, 900, 1_000];
 
-/// The same for [`survives`], which decides each change independently. With a fair coin alone, only the first
-/// few changes of a long ordered chain would ever survive. Some crashes must lose little, and some nearly
-/// everything.
+/// The same for [`survives`], which decides each change independently.
+///
+/// Some changes survive only if all earlier ones do. With a fixed share of one half, only the first few of
+/// those would ever survive. The other entries make some crashes lose little, and some nearly everything.
 const INDEPENDENTLY_KEPT_PER_MILLE: [u16; 4] = [500, 500, 900, 100];
 
 impl World {
@@ -60,7 +61,7 @@ impl Survival {
     }
 
     /// Numbers `choices` after those decided so far, and returns a function that decides whether each
-    /// survives.
+    /// survives. `purpose` selects the random stream, which is used only if the plan lists no survivors.
     fn decider(&mut self, purpose: Purpose, choices: Vec<Choice>) -> impl FnMut(Choice) -> bool + use<'_> {
         let first_number = self.decided;
         self.decided += choices.len();
@@ -82,10 +83,12 @@ impl Survival {
 
     /// Applies none, part or all of another operation that is in flight at the crash.
     pub(super) fn resolve_in_flight(&mut self, disk: &mut Disk, call: &DiskCallMeta) {
+        // Listed survivors leave nothing to chance: they decide each part of the operation.
         if self.survivors.is_some() {
             return self.interrupt(disk, &call.request);
         }
-        // Not applied, partly applied and fully applied are equally likely.
+        // Not applied, partly applied and fully applied are equally likely. The random value is keyed by the
+        // call's identity.
         match call.identity(self.seed).draw(Purpose::DiskUnderWay).below(3) {
             0 => {}
             1 => self.interrupt(disk, &call.request),
@@ -137,6 +140,7 @@ fn surviving_versions(seed: u64, node: NodeId, life: Life, pending: Vec<Choice>)
     const ANY_VERSION_SURVIVES: u64 = 0;
     const NEWEST_VERSION_SURVIVES: u64 = 1;
     const WHICH_VERSION_SURVIVES: u64 = 2;
+    // Each earlier length of a file adds its index to this word.
     const FIRST_EARLIER_LENGTH: u64 = 3;
 
     // Group the changes by the unit that they overwrite: a name, a file's length or a sector. A unit's key is
@@ -196,6 +200,8 @@ mod tests {
             assert!(kept.iter().eq(&writes[..kept.len()]), "one version, with those before it");
             outcomes[kept.len()] += 1;
         }
+        // The mean of `KEPT_PER_MILLE` is about 44%, so about 2,250 seeds lose every write. About 1,300
+        // keep the newest one.
         assert!(outcomes[0] > 1_500 && outcomes[64] > 1_000, "{outcomes:?}");
         assert!(outcomes.iter().all(|count| *count > 0), "{outcomes:?}");
     }

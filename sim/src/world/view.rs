@@ -3,7 +3,8 @@
 //!
 //! Each node's *store* is a directory with one file per record. An empty *marker* file beside each record
 //! reveals if the record is lost. A file is *visible* if a read would return it now, whether or not it is
-//! durable. The *fault record* ([`NodeRecord`]) holds what faults did to a node and what it read.
+//! durable. The *fault record* ([`NodeRecord`]) holds what faults did to a node and what it read. An
+//! [`Effect`] is one thing that a fault did. Effects are numbered in the order in which they happened.
 
 use super::disk::Disk;
 use super::lifecycle::NodeState;
@@ -149,6 +150,7 @@ impl View for DiskView<'_> {
 
     fn effects_on(&self, node: NodeId, file: FileId<'_>, since: Life) -> Vec<Effect> {
         let Some(faults) = self.fault_record(node) else { return Vec::new() };
+        // Return early in the common case that no fault has affected this disk.
         if !self.disk(node).has_effects() {
             return Vec::new();
         }
@@ -172,6 +174,7 @@ impl View for DiskView<'_> {
     }
 
     fn loaded_record(&self, node: NodeId, name: RecordName) -> LoadedRecord {
+        // Prefer what the node really read. If no read was recorded, use what it would read now.
         let loaded = self
             .fault_record(node)
             .and_then(|faults| faults.reads.loaded_record(name, self.disk(node), self.root));
@@ -202,6 +205,7 @@ impl View for DiskView<'_> {
     fn delayed_until(&self, from: NodeId, to: NodeId) -> Option<SimTime> {
         let node_delay = |node| self.fault_record(node).and_then(|faults| faults.delays.until());
         let link_delay = self.link_delays.and_then(|delays| delays.until(from, to));
+        // `None` is less than any time, so this is the latest end of any of the three delays.
         node_delay(from).max(node_delay(to)).max(link_delay)
     }
 

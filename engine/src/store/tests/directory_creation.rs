@@ -13,7 +13,7 @@ async fn try_open(machine: &Arc<TestMachine>) -> Result<(FileStore, Scan), OpenE
     FileStore::open(&machine.host(), root(), StoreConfig::default()).await
 }
 
-/// Runs an open that is made to fail at the given operation.
+/// Runs an open that is made to fail at the given operation, and clears the log for the next open.
 async fn fail_open(
     machine: &Arc<TestMachine>,
     operation: &'static str,
@@ -44,7 +44,8 @@ fn parent_directory() -> DiskPath {
 
 // The phases of an open, as they appear in the log.
 const LOCK_AND_LIST: &[&str] = &["lock directory root", "list root"];
-/// The lock fails because the directory is missing, so the open tries to remove its parent.
+/// The lock fails because the directory is missing. The parent may be empty and not durable, so the open
+/// tries to remove it before it creates both.
 const FIND_MISSING: &[&str] = &["lock directory root", "remove directory data"];
 const REMOVE_BOTH: &[&str] = &["remove directory root", "remove directory data"];
 const CREATE_BOTH: &[&str] = &["create directory data", "create directory root"];
@@ -85,6 +86,7 @@ async fn a_failed_recreation_is_repeated_by_the_next_open() {
         ("create directory", parent_directory()),
     ] {
         let machine = TestMachine::new();
+        // The first open leaves empty directories behind. The second fails while it recreates them.
         fail_open(&machine, "flush directory", &DiskPath::root(), DiskErrorKind::Io).await;
         fail_open(&machine, operation, &path, DiskErrorKind::PermissionDenied).await;
         let log = open_empty(&machine).await;
@@ -118,12 +120,14 @@ async fn a_directory_with_any_store_file_is_not_recreated() {
 async fn a_foreign_file_is_never_removed() {
     let machine = TestMachine::new();
     open_empty(&machine).await;
+    // The foreign file is in the store's directory.
     machine.put(&root().join("readme"), b"mine");
     let expected = [LOCK_AND_LIST, &["remove directory root"], FLUSH_PATH].concat();
     assert_eq!(open_empty(&machine).await, expected, "the removal is refused, so the directory stays");
 
     let machine = TestMachine::new();
     open_empty(&machine).await;
+    // The foreign file is in the parent, so the attempt to remove the parent fails.
     machine.put(&parent_directory().join("readme"), b"mine");
     let expected = [LOCK_AND_LIST, REMOVE_BOTH, CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat();
     assert_eq!(open_empty(&machine).await, expected, "the store's own directory holds nothing");
@@ -138,6 +142,7 @@ async fn a_failed_open_releases_the_lock() {
         [("list", root()), ("remove directory", root()), ("flush directory", parent_directory())]
     {
         fail_open(&machine, operation, &path, DiskErrorKind::Io).await;
+        // This open would fail if the previous one still held the lock.
         open_empty(&machine).await;
     }
 }
@@ -148,6 +153,7 @@ async fn an_empty_store_on_real_files_can_be_reopened() {
     for _ in 0..3 {
         let (store, scan) = disk.open().await;
         assert!(scan.records.is_empty());
+        // The recreated directory must still be locked against a second open.
         assert!(matches!(disk.try_open(super::super::CAPACITY_BYTES).await, Err(OpenError::Locked { .. })));
         store.close();
     }

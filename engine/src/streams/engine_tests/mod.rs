@@ -50,7 +50,7 @@ const CONTENT: u8 = 0;
 /// Gives a transaction another digest than [`CONTENT`] does, so that reusing a sequence is a fork.
 const OTHER_CONTENT: u8 = 1;
 
-/// The introducer of [`TestNode::admit`].
+/// The introducer of [`TestNode::admit`], to which its new streams are charged. The slot is arbitrary.
 const DEFAULT_INTRODUCER: Introducer = slot(3);
 
 /// The destination of the sequences that a [`TestNode`] reserves.
@@ -204,6 +204,7 @@ impl TestNode {
 
     /// Removes the injected failures that have not fired.
     fn clear_disk_failures(&self) {
+        // Each call removes one failure, and returns false if none was left.
         while self.machine.take_failure() {}
     }
 
@@ -227,6 +228,7 @@ impl TestNode {
 
     /// Starts an admission. `link` is the open connection that delivered the transaction, if any.
     fn admit_over(&self, link: Option<&Link>, introducer: Introducer, transaction: Transaction) -> Admitting {
+        // The witness signs the evidence of any fork. `receiver()` is the test node's own signer.
         let arrival = Arrival { introducer, link, witness: &receiver() };
         self.streams.admit(&fixtures::verified(transaction, self.config.bugs), arrival)
     }

@@ -1,5 +1,8 @@
 //! A durable boot counter, from which a namespace can derive an epoch that never repeats.
 //!
+//! A *namespace* is an application with its own replay protection. Its *epoch* distinguishes one boot of its
+//! node from all others. The counter's value is called the *incarnation*.
+//!
 //! The file `epoch` holds the counter as eight big-endian bytes, followed by a CRC-32. Each boot replaces the
 //! file atomically, by writing a temporary file and renaming it.
 
@@ -24,7 +27,8 @@ pub async fn next_incarnation(host: &Host, directory: &DiskPath, bugs: Bugs) -> 
         return Ok(1);
     }
     ignore_error_kind(DiskErrorKind::AlreadyExists, host.create_directory(directory).await)?;
-    // Also if the directory existed: an earlier boot may have crashed before making it durable.
+    // Flush the parent even if the directory existed. An earlier boot may have created it and crashed before
+    // making it durable.
     if let Some(parent) = directory.parent() {
         host.flush_directory(&parent).await?;
     }
@@ -46,7 +50,8 @@ async fn read_counter(host: &Host, path: &DiskPath) -> Result<u64, DiskError> {
     decode(&content?).ok_or_else(|| damaged_counter_error(path))
 }
 
-/// The error for an unusable counter. `operation` is worded to complete the error's message.
+/// The error for an unusable counter. `operation` is a verb phrase, because the error's message puts it
+/// before the path.
 fn damaged_counter_error(path: &DiskPath) -> DiskError {
     DiskError { kind: DiskErrorKind::Io, operation: "trust the damaged boot counter in", path: path.clone() }
 }
@@ -98,6 +103,7 @@ mod tests {
     async fn next_after(content: &[u8]) -> Result<u64, DiskError> {
         let machine = TestMachine::new();
         let directory = DiskPath::new("namespace");
+        // A first boot creates the directory and the file, which is then overwritten.
         assert_eq!(next_incarnation(&machine.host(), &directory, Bugs::NONE).await, Ok(1));
         machine.put(&directory.join("epoch"), content);
         next_incarnation(&machine.host(), &directory, Bugs::NONE).await

@@ -1,5 +1,8 @@
 //! Delegation references: a delegation is sent inline over a link once, and afterwards as its digest.
 //!
+//! A *delegation* lets another key sign for an account. A frame carries two: one for its transaction's
+//! signature, and one for the signature of the hop that sends it.
+//!
 //! The *delivery bound* is the longest time that the transport takes to deliver a frame. A reference
 //! *resolves* if the receiver still has its delegation, and *misses* otherwise.
 //!
@@ -11,10 +14,11 @@
 //! echoes the stamp. That grants a *lease*: for a fixed time after the stamp, the sender may send the digest
 //! instead. The receiver keeps a delegation for one lease plus two delivery bounds after its last use.
 //!
-//! This is long enough, because the use that granted the lease came no earlier than the stamp, a reference is
-//! sent at most one lease after the stamp, and it arrives within two delivery bounds. If the table is full
-//! and no entry may be evicted yet, the receiver *disclaims* the new delegation, and the sender keeps sending
-//! it inline.
+//! This is long enough. The receiver stored the delegation no earlier than the stamp. A reference is sent at
+//! most one lease after the stamp, and arrives within two delivery bounds after that.
+//!
+//! If the receiver's table is full and no entry may be evicted yet, the receiver *disclaims* the new
+//! delegation, and the sender keeps sending it inline.
 //!
 //! A table belongs to one direction of one connection, and ends with it. Resolve frames on
 //! arrival, before they are queued in their lane, so that queueing time cannot make a reference miss.

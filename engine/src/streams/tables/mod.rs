@@ -120,7 +120,9 @@ pub(super) struct Tables {
     receivers: StreamMap<Box<ReceiverStream>>,
     /// The number of receiver streams of each introducer.
     charges: Charges,
+    /// The receiver streams by the time at which they are spent, to find those that can be retired.
     spent_index: SpentIndex,
+    /// The custody entries of all receiver streams together.
     custody: CustodyIndex,
     /// `None` if there is no quota.
     quota: Option<OriginQuota>,
@@ -156,8 +158,9 @@ impl Tables {
         }
     }
 
-    /// If the stream is missing from the table because its record is bad, counts and returns the refusal,
-    /// with the record's name. With [`Bug::BadRecordFailsTheStore`], any bad record refuses every stream.
+    /// Refuses a stream whose record is bad: counts the refusal, and returns it with the record's name.
+    /// Returns `None` for any other stream. With [`Bug::BadRecordFailsTheStore`], one bad record refuses
+    /// every stream.
     fn refuse_if_unavailable(
         &mut self,
         table: Table,
@@ -264,7 +267,7 @@ impl Tables {
         records
     }
 
-    /// When nothing that a stream admitted can be delivered any more.
+    /// The time after which nothing that a stream admitted can be delivered.
     #[cfg(test)]
     pub(super) fn spent_time(&self, stream: &StreamKey) -> Option<WallMs> {
         self.receivers.get(stream).map(|receiver| receiver.spent)

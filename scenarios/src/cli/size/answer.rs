@@ -5,6 +5,9 @@
 //! to whether it passed; its *decisive* verdicts are those of the confirmation, if there was one. A
 //! [`Boundary`] is a passing (`good`) value next to a failing (`bad`) one, and its good value is the answer.
 //! A [`Check`] is one requirement, resolved to a metric.
+//!
+//! The *confirmation* repeats trials after the search, with more seeds or a longer run. A trial's
+//! `length_settings` are the settings that made it longer. A search's `by_settings` are its values of `--by`.
 
 use super::experiment::{Experiment, Values, assignments};
 use super::trials::{SearchTrials, Trial};
@@ -16,7 +19,7 @@ use crate::support::sizing::search::{Boundary, Finding, Phase, Verdicts};
 use groundhog_reports::{adjustment_lines, counted};
 use serde::Serialize;
 
-/// A peak that grows by less than this in a longer run is noise.
+/// A peak that grows by less than this amount, in its own unit, in a longer run is noise.
 const MIN_GROWTH: f64 = 10.0;
 
 /// How a search ended.
@@ -168,7 +171,8 @@ impl Analysis<'_> {
             (_, Some(Boundary { good, bad })) => {
                 let extreme = if good < bad { "highest" } else { "lowest" };
                 let failed = self.search.failing_trial(bad);
-                // A value can also fail only by its confidence bound, or lie within the safety margin.
+                // A value can count as bad although its measurements met every requirement. Either its
+                // confidence bound did not, or it lies within the safety margin.
                 let failure_was_observed =
                     failed.fails_clearly() || self.checks.iter().any(|check| !check.holds(&failed.metrics));
                 // It is not certain either if a later trial of the same value passed.
@@ -204,7 +208,8 @@ impl Analysis<'_> {
                 "{interval}. The answer is the safe end, which holds with 99% confidence over {seeds}."
             ));
         }
-        // A worst case has no confidence bound. Its answer may instead keep a margin, in which values passed.
+        // A worst-case requirement, which one bad seed can violate, has no confidence bound. Its answer may
+        // keep a safety margin instead. That shows as a value between `good` and `bad` that passed.
         let between = good.min(bad) + 1..good.max(bad);
         let has_margin = self.trials.iter().any(|trial| trial.passed() && between.contains(&trial.value));
         let margin = if has_margin { " It keeps a margin from the last value that passed." } else { "" };
@@ -231,7 +236,8 @@ impl Analysis<'_> {
         };
         match (status, boundary) {
             (_, Some(boundary)) => Some(describe(self.search.failing_trial(boundary.bad))),
-            // The direction is unknown, and the two ends of the range can fail for different reasons.
+            // Without a passing value, it is unknown whether higher or lower values are better. The two ends
+            // of the range can fail for different reasons, so describe both.
             (Status::NonePass, _) => {
                 let failed = || self.trials.iter().filter(|trial| !trial.passed());
                 let ends =
@@ -347,6 +353,7 @@ impl Analysis<'_> {
             |trial: &&Trial| trial.phase == Phase::Search && trial.value == long.value && trial.passed();
         let short = self.trials.iter().find(is_short_counterpart)?;
         let relative_load_increase = long.metrics.messages / short.metrics.messages - 1.0;
+        // Look only at metrics that can bind, which means that their exhaustion can explain a failure.
         for (name, metric) in short.metrics.iter().filter(|(name, _)| bottleneck::can_bind(name, self.checks))
         {
             let (before, after) = match (metric, long.metrics.get(name)) {
@@ -383,6 +390,7 @@ impl Analysis<'_> {
         if metrics.messages <= 0.0 {
             return Some(format!("No message was offered at {value}. Lengthen the load."));
         }
+        // A column is sparse if it is a percentile with too few samples above it.
         let name = &self.checks.iter().find(|check| check.column.is_sparse(metrics))?.column.name;
         Some(format!(
             "At {value}, fewer than ten samples are above {name}. Lengthen the load or raise --seeds."

@@ -2,8 +2,10 @@
 //!
 //! A target's *share* is the number of seeds that it runs out of every 1,000. They are spread evenly: a share
 //! of 100 selects seeds 9, 19, 29 and so on. The selection depends only on the seed, so a series can be
-//! split. A target that would get no seed also runs the first one, as does every target in a time-limited
-//! series.
+//! split.
+//!
+//! A target whose share selects no seed of the series runs the first one anyway. A time-limited series may
+//! end after its first seed, so every target runs that seed.
 
 /// The denominator of a share.
 const PER_THOUSAND: u128 = 1_000;
@@ -81,6 +83,7 @@ mod tests {
         let runs = runs(&[1_000, 100], 0, 2_000);
         let second_target_seeds: Vec<u64> =
             runs.iter().filter(|(_, target)| *target == 1).map(|(seed, _)| *seed).collect();
+        // A share of 100 selects every tenth seed: 9, 19, 29 and so on.
         assert_eq!(second_target_seeds, (0..200).map(|nth| nth * 10 + 9).collect::<Vec<_>>());
         assert_eq!(runs.iter().filter(|(_, target)| *target == 0).count(), 2_000);
         assert!(runs.is_sorted());
@@ -107,6 +110,7 @@ mod tests {
     fn a_series_stops_at_the_largest_seed_and_an_unbounded_one_starts_with_every_target() {
         assert_eq!(runs(&[1_000, 1_000], u64::MAX, 1), [(u64::MAX, 0), (u64::MAX, 1)]);
         let endless = Seeds { first: 2, count: None }.runs(vec![1_000, 100]);
+        // Each pair is a seed and a target. Target 1 runs seed 2 only because it is the first.
         assert_eq!(endless.take(4).collect::<Vec<_>>(), [(2, 0), (2, 1), (3, 0), (4, 0)]);
     }
 }

@@ -59,6 +59,7 @@ mod tests {
 
     #[test]
     fn only_our_colours_pass_and_only_if_enabled() {
+        // The first sequence is Groundhog's red, and the second would clear the screen.
         assert_eq!(escape("\x1b[1;31m\x1b[2J", true), "\x1b[1;31m\\u001b[2J");
         assert_eq!(escape("\x1b[1;31m", false), "\\u001b[1;31m");
     }

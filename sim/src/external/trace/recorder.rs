@@ -38,7 +38,7 @@ pub struct Batch {
     /// For each accepted TCP connection, by the port at its other end: the number of operations before the
     /// last write to it.
     pub reply_positions: SortedMap<u16, usize>,
-    /// The path of an allowed socket of another program, if one was used.
+    /// The path of a socket that leads to another program, if the user has allowed it and it was used.
     pub outside_server: Option<String>,
 }
 
@@ -50,6 +50,7 @@ pub struct Recorder {
     pub(super) root: PathBuf,
     /// The name of the standard output's pipe. A subprocess may use descriptor 1 for something else.
     pub(super) stdout: PathBuf,
+    /// The paths outside the node's disk that the program may change.
     pub(super) allowed: AllowedPaths,
     /// The contents that the trace implies.
     pub(super) directory: Directory,
@@ -58,7 +59,8 @@ pub struct Recorder {
     pub sockets: Sockets,
     pub(super) shared_memory: SharedMemory,
     pub(super) batch: Batch,
-    /// For each thread in a flush, the length of the batch when the call began.
+    /// For each thread in a flush, the length of the batch when the call began. The flush is certain to cover
+    /// only the operations before that index.
     pub(super) flush_starts: SortedMap<u32, usize>,
     /// The files opened with `O_TMPFILE`, by their placeholder paths. The reference expires with the last
     /// descriptor.
@@ -76,7 +78,8 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// `directory` holds the initial contents of `root`, and `port` is the value of `{port}`.
+    /// `directory` holds the initial contents of `root`, and `port` is the port that replaces the placeholder
+    /// `{port}` in the program's command line.
     pub fn new(
         root: PathBuf,
         directory: Directory,
@@ -132,12 +135,14 @@ impl Recorder {
 
     /// The first path at which the real directory differs from what the trace implies.
     pub fn unexplained_change(&mut self) -> Result<Option<String>, String> {
+        // Only the side effect is needed: it adds the changes made through mappings to `directory`.
         self.take_operations()?;
         Ok(self.directory.first_difference(&self.root))
     }
 
     /// Handles a line that reports the start of a call, its end, or both.
     fn record_call(&mut self, call: &Call<'_>) -> Result<(), String> {
+        // `task` is the calling thread's state, such as its working directory and open files.
         let task = self.tasks.apply(call)?;
         let class = calls::class(call.name);
         // First, the calls whose start matters.
@@ -161,6 +166,7 @@ impl Recorder {
         }
         match (class, result.number()) {
             (Class::Modelled(model), Ok(number)) => self.apply_modelled(model, &task, call, result, number),
+            // The simulator has no model of this call, so the run may have to end as INCOMPLETE.
             (Class::Incomplete(condition), Ok(_)) => self.check_unmodelled(condition, &task, call),
             // A failed call has no effect, except that a non-blocking `connect` continues, and a refused one
             // is counted.
@@ -202,7 +208,8 @@ impl Recorder {
         }
     }
 
-    /// Fails if a successful call that is not modelled meets `condition`.
+    /// Fails if a successful call that is not modelled meets `condition`. Each `index` selects the argument
+    /// that names the changed file.
     fn check_unmodelled(&self, condition: Condition, task: &Task, call: &Call<'_>) -> Result<(), String> {
         match condition {
             Condition::Changes(Subject::Path(index)) => {

@@ -1,5 +1,5 @@
-//! Permits sockets between the processes of one node. A connection to anything else reaches state that
-//! survives every crash.
+//! Permits sockets between the processes of one node. A connection to anything else ends the run, because it
+//! reaches state that a simulated crash cannot affect.
 //!
 //! These handlers of the [`Recorder`] remember the addresses that the node has bound, and check each
 //! destination against them. For the gate, the proxy between replicas and a shared server, they also note
@@ -38,6 +38,7 @@ impl Address {
         if value.text.contains("AF_NETLINK") || value.text.contains("AF_UNSPEC") {
             return Ok(Self::Kernel);
         }
+        // `path` reads the quoted string in the address, which for an IP address is the host.
         let name = value.path()?;
         if value.text.contains("sun_path=@") {
             return Ok(Self::Abstract(name));
@@ -76,7 +77,7 @@ impl fmt::Display for Address {
 /// The sockets of one boot. Each is known by its name in the trace, such as `socket:[7]`.
 #[derive(Default)]
 pub struct Sockets {
-    /// The value of `{port}`.
+    /// The port that replaces the placeholder `{port}` in the program's command line.
     reserved_port: Option<u16>,
     /// The latest address of each socket that was bound.
     bound: SortedMap<PathBuf, Address>,
@@ -186,8 +187,8 @@ impl Recorder {
         if let Address::Path(path) = &address {
             match self.path_on_disk(path) {
                 Some(file) => _ = self.sockets.files.insert(file),
-                // A socket file elsewhere must be allowed, because parallel runs would take it from each
-                // other.
+                // A socket file elsewhere is refused unless its path is allowed, because parallel runs would
+                // compete for the same file.
                 None => self.check_creation(path)?,
             }
         }

@@ -43,6 +43,7 @@ impl Restarts {
         }
         let unfinished_ns = self.starting_since.values().map(|since| end.0 - since.0);
         let longest_ns = unfinished_ns.fold(self.longest_ns, u64::max);
+        // The table has a single row, whose key 0 is not shown. The metric has no unit.
         let rows = [(0, vec![Cell::Count(self.count), Cell::Longest { ns: longest_ns }])].into();
         let table = Shape::Table { columns: &["restarts", "longest"], rows };
         Some(Figure { note: NOTE, ..Figure::new("Recovery time", "", table) })

@@ -1,4 +1,6 @@
 //! The scenario keys of the disk model. They extend `[machines]`, whose public struct cannot gain fields.
+//!
+//! In `section!`, each key is written as `name = default, allowed range;`.
 
 use super::Draft;
 use crate::plan::disk_model::{DiskModel, Eviction, Percentiles};
@@ -52,7 +54,7 @@ crate::section! {
 
 /// Samples the model; `None` if every key has its default.
 pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
-    // Each key has its own random stream, named after its path.
+    // `roll` samples a key's value. Each key has its own random stream (`dice`), named after its path.
     let sample_key = |key: &Key| draft.roll::<u32>(key, &mut draft.dice(key.path, 0));
     let sample_as_ns = |key| u64::from(sample_key(key)) * 1_000;
     let keys = &DISK_MODEL;
@@ -78,6 +80,7 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
             max_ns: sample_as_ns(&keys.flush_directory_max_us),
         },
         garbage_appends: sample_key(&keys.garbage_appends) == 1,
+        // The key's value is the index of one of its three names.
         evict_failed_pages: Eviction::ALL[sample_key(&keys.evict_failed_pages) as usize],
         // The engine's default is stored as `None`, so that it does not force a model into the plan.
         concurrent_files: NonZeroUsize::new(sample_key(&keys.concurrent_files) as usize)

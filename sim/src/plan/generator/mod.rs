@@ -8,6 +8,9 @@
 //! [`generate`] creates a [`Draft`], lets the protection add its configuration, workload and faults, and then
 //! adds the clocks and machines. The *fault period* is the first `time.chaos_ms` of the run. A [`Dice`] is a
 //! random stream, named by a *purpose* string and an index.
+//!
+//! A *burst* is an action that sends a series of messages. In a scenario with steady traffic, each fault and
+//! burst is *aimed*: its time and target are chosen in advance, so that it affects the measured traffic.
 
 pub(crate) mod adjust;
 pub mod clocks;
@@ -44,7 +47,8 @@ const AT_SERVER_PER_MILLE: u64 = 750;
 /// The share of the other node faults that strike a hub.
 const AT_HUB_PER_MILLE: u64 = 700;
 
-/// The index of the random stream from which a count is sampled. The counted items use the indices from 0.
+/// The index of the random stream from which a count is sampled. The counted items have the same purpose and
+/// use the indices from 0, so this one cannot collide with them.
 const COUNT_STREAM_INDEX: u64 = u64::MAX;
 
 /// A plan under construction, with the state that its generators share.
@@ -70,8 +74,8 @@ pub struct Draft {
     pub near: Vec<(NodeId, NodeId)>,
     /// The sender of each burst. Faults affect these nodes more often than others.
     pub busy: Vec<NodeId>,
-    /// The nodes that are added to the scenario's. Each entry is the node whose cores and clock it copies, or
-    /// its own id if it is independent.
+    /// One entry for each node that is added beyond the scenario's number. The entry names the node whose
+    /// cores and clock the added node copies. An independent node names itself.
     pub more: Vec<NodeId>,
     /// The actions. They get their ids at the end, in order of time.
     pub actions: Vec<Action>,
@@ -214,7 +218,8 @@ impl Draft {
         Span { from_us, until_us }
     }
 
-    /// Picks a node that has traffic: usually the server if there is one, and otherwise a hub.
+    /// Picks a node that has traffic. An aimed fault gets its target. Any other usually gets the server if
+    /// there is one, and otherwise a hub.
     pub fn busy_node(&self, dice: &mut Dice) -> NodeId {
         if let Some(node) = dice.aim.and_then(|aim| aim.node) {
             return node;
@@ -237,6 +242,7 @@ impl Draft {
     /// first.
     pub fn draw_faults(&mut self) {
         if self.hubs.is_empty() {
+            // The keys in `AT_HUBS` have no effect without a hub. `ADD_HUBS` is the advice for the user.
             self.report_unused(dependencies::AT_HUBS, dependencies::ADD_HUBS);
         }
         crashes::add_faults(self);
@@ -270,6 +276,7 @@ pub(crate) fn generate_with_levels(
 ) -> Plan {
     assert!((2..=super::MAX_NODES as u32).contains(&scenario.nodes), "{} nodes", scenario.nodes);
     let protection = scenario.protection;
+    // The protection may replace some keys for this seed. Keep the original to report the differences.
     let requested = scenario;
     let scenario = protection.scenario(scenario, seed);
     let mut dice = Dice::new(seed, "time", 0);
@@ -322,7 +329,8 @@ fn finish(mut draft: Draft) -> Plan {
     crashes::check_down_time(&draft);
     draft.own.adjustments = draft.adjustments.into_inner().unwrap_or_else(PoisonError::into_inner).into();
 
-    // Number the actions and sort the faults in order of time.
+    // Number the actions and sort the faults in order of time. A fault that waits for something other than
+    // a time sorts as if it began at 0.
     let Draft { scenario, seed, levels, mut actions, mut faults, .. } = draft;
     actions.sort_by_key(|action| (action.at_us, action.node));
     for (action, index) in actions.iter_mut().zip(0..) {
@@ -356,6 +364,7 @@ fn finish(mut draft: Draft) -> Plan {
         own: draft.own,
     };
     plan.renumber_faults();
+    // Lengthen the run if the nodes may still be working at its end.
     let work_finished_us = plan.protection.at_rest_us(&plan);
     plan.end_us = plan.end_us.max(work_finished_us).min(MAX_RUN_US);
     plan

@@ -3,6 +3,10 @@
 //! [`ObservedReceipts`] reports the calls into the engine, and [`ObservedDevice`] the engine's calls back to
 //! the device. Each becomes a [`Call`]. These are observations, not events, so they change neither the
 //! timeline nor the fingerprint.
+//!
+//! A *device* is the application around an engine: it writes frames and handles messages. An *opening* is
+//! the first message of an introduction, which establishes identity on first contact. A *probe* is a direct
+//! call to an engine with input that honest nodes rarely produce.
 
 use super::wire;
 use crate::program::Peer;
@@ -40,7 +44,7 @@ pub(super) struct ObservedCall {
 /// Reports the calls of one engine to the invariants.
 #[derive(Clone)]
 pub(super) struct Observer {
-    /// Each call clones this, which is cheaper than cloning the peer.
+    /// The node's handle to the simulator. It is in an `Arc` because each call clones the observer.
     peer: Arc<Peer>,
     instance: Instance,
 }
@@ -292,6 +296,7 @@ struct PendingWrite {
 }
 
 impl PendingWrite {
+    /// Sets the result. This consumes the write, so `drop` reports it at once.
     fn complete(mut self, is_written: bool) {
         self.result = if is_written { WriteResult::Written } else { WriteResult::Failed };
     }

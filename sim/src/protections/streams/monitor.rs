@@ -41,7 +41,8 @@ pub trait Monitor: Send {
 }
 
 /// Implements [`Monitor::reads`] from a list of event variants, grouped by their enum:
-/// `reads!(World { Booted Ready } Seen { Answered })`.
+/// `reads!(World { Booted Ready } Seen { Answered })`. `World` events come from the simulated world, and
+/// `Seen` events are observed outside the engine.
 macro_rules! reads {
     ($($set:ident { $($event:ident)+ })*) => {
         fn reads(&self) -> $crate::ledger::mask::EventMask {
@@ -81,6 +82,7 @@ pub struct Found {
     pub(super) excused: u64,
     /// The total of each tolerated deviation, by id.
     pub(super) deviations: BTreeMap<&'static str, u64>,
+    /// The numbers of checked and skipped cases.
     pub(super) cases: CaseCounts,
     /// How often each coverage point was reached. It is boxed, so that the fields that every event touches
     /// share cache lines with those of the other monitors.

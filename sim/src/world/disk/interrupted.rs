@@ -27,14 +27,16 @@ impl Disk {
         self.interruption_choices(&Request::Basic(request.clone()))
     }
 
-    /// Like [`Disk::apply_partly`], for any kind of request. The operation takes a number even if it has no
-    /// effect, so that the choices of the next one get identities of their own.
+    /// Like [`Disk::apply_partly`], for any kind of request. Each choice contains its operation's number.
+    /// The operation therefore uses up a number even if it has no effect, so that the next one has different
+    /// choices.
     pub(crate) fn interrupt(&mut self, request: &Request, choose: Choose<'_>) {
         let choices = self.interruption_choices(request);
         let Some((file, bytes)) = request.payload() else {
             // It writes no data, so it is atomic and has at most one choice.
             let takes_effect = choices.into_iter().any(choose);
             if takes_effect {
+                // `execute` advances `latest_operation` itself. `None` means that no fault applies.
                 let _ = self.execute(request, None);
             } else {
                 self.latest_operation += 1;
@@ -79,8 +81,8 @@ impl Disk {
         let Ok(inode) = self.writable_inode(file) else { return Vec::new() };
         let inode_number = self.inodes[inode].number;
         let unit_bytes = if self.page_prefixes { PAGE } else { SECTOR };
-        // The choices of an append must not depend on other appends in flight, so they assume an offset. With
-        // pages, that is the offset at which the append spans the most pages.
+        // The real offset of an append depends on which other appends in flight take effect. Its choices must
+        // not, so they assume a fixed offset. With pages, that is the one at which it spans the most pages.
         let assumed_append_offset = if self.page_prefixes { PAGE - 1 } else { 0 };
         let offset = write_offset(request).unwrap_or(assumed_append_offset);
         let end = offset.saturating_add(bytes.len() as u64);

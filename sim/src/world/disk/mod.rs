@@ -197,6 +197,7 @@ impl Disk {
             history: History::default(),
         };
         disk.root = disk.new_inode(EntryKind::Directory);
+        // The root directory is its own parent.
         disk.add_durable_name(&DiskPath::root(), disk.root, disk.root);
         for path in &config.directories {
             disk.add_durable(path, None);
@@ -239,6 +240,7 @@ impl Disk {
     /// Prepares for a new boot: closes old handles and locks, and remounts a read-only file system as
     /// writable.
     pub fn start_life(&mut self) {
+        // This closes the handles and locks, and leaves the pending changes as they are.
         self.process_crash();
         self.read_only = false;
         if self.eviction == Eviction::AtRestart {
@@ -287,7 +289,8 @@ impl Disk {
             let freed = self.inodes.remove(inode);
             self.used_bytes -= freed.allocated_bytes;
             self.history.forget_file(freed.number);
-            if freed.file.is_none() {
+            let was_directory = freed.file.is_none();
+            if was_directory {
                 self.drop_entries_of(inode);
             }
         }

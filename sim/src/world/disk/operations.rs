@@ -111,6 +111,7 @@ impl Disk {
         request: &Request,
         fault: Option<&OpFault>,
     ) -> Result<DiskAnswer, DiskError> {
+        // A plan can restrict a fault to a list of operations. An empty list restricts nothing.
         let no_filter = [];
         let applies =
             |fault: &OpFault| request.is_affected_by(fault.kind, &no_filter, self.is_dsync(request));
@@ -128,6 +129,7 @@ impl Disk {
         let lowercased = self.with_lowercase_paths(original);
         let request = lowercased.as_ref().unwrap_or(original);
         self.latest_operation += 1;
+        // If too many name changes are pending, this writes back the older ones, as a kernel would.
         self.limit_pending_names();
         let outcome = match fault.map(|fault| fault.kind) {
             Some(DiskFault::Error) => Err(DiskErrorKind::Io),
@@ -228,6 +230,7 @@ impl Disk {
         if options.truncate {
             let operation = self.latest_operation;
             self.content_mut(inode).set_len(operation, 0);
+            // The truncation also removes any damage that a fault had done to the file.
             self.record_truncation(inode, 0);
             self.update_used_bytes(inode);
         }
@@ -314,9 +317,9 @@ impl Disk {
         if from == to {
             return Ok(DiskAnswer::Done);
         }
-        let from = self.entry_id(from.as_str());
-        let to = self.get_or_create_entry(to, directory);
-        self.change_names(inode, from, Some(to));
+        let from_entry = self.entry_id(from.as_str());
+        let to_entry = self.get_or_create_entry(to, directory);
+        self.change_names(inode, from_entry, Some(to_entry));
         Ok(DiskAnswer::Done)
     }
 

@@ -13,6 +13,7 @@ use crate::program::prelude::*;
 /// Checks that no message is acted on twice, and counts the coverage points.
 #[derive(Debug, Default)]
 pub(super) struct ActedOnce {
+    /// Follows the events, and sums up each acceptance or refusal of a message as a [`Decision`].
     pub history: SharedHistory,
 }
 
@@ -25,12 +26,15 @@ impl ActedOnce {
         let elapsed_ns = found.at.0 - earlier.arrived_at.0;
         // The guard measures its waits on the monotonic clock, which can have advanced by this much.
         let monotonic_ns = clocks.most_elapsed_ns(elapsed_ns);
-        // How far the wall clock can have fallen behind the monotonic clock.
+        // How far the wall clock can have fallen behind the monotonic clock: the time that the wall clock
+        // lost, plus the time that the monotonic clock gained.
         let lost_ns = clocks.lost_ms.saturating_mul(1_000_000).saturating_add(monotonic_ns - elapsed_ns);
         // After damage or an upgrade, only a quarantine protects the earlier messages. Otherwise the guard
         // keeps their sequences until the sender expires as idle.
         let was_damaged_since = decision.damaged_at > Some(earlier.at);
+        // `earlier_lives` is the most boots for which a node runs a legacy release before it upgrades.
         let has_upgrades = config.earlier_lives > 0;
+        // `inherits` is whether the node may have started with old, possibly unusable records of the sender.
         let forgets_after_quarantine =
             was_damaged_since || has_upgrades || config.inherits(decision.node, decision.signed.sender);
         let remembered_ns = if forgets_after_quarantine {
@@ -38,11 +42,13 @@ impl ActedOnce {
         } else {
             config.limits.max_peer_age_ms * 1_000_000
         };
+        // If the clock was set while the message waited, the guard may have read a time at which it was
+        // fresh.
         let is_fresh = decision.arrived_ms <= decision.signed.stamped_ms + config.limits.max_age_ms
             || decision.was_clock_set;
         let may_have_forgotten = monotonic_ns >= remembered_ns;
-        // The guard remembers a message for this much longer than it is fresh, so a smaller loss excuses
-        // nothing.
+        // A quarantine lasts as long as a message can stay fresh. The guard remembers a message for this much
+        // longer, so a smaller loss of time excuses nothing.
         let safety_margin_ns = remembered_ns - config.limits.quarantine_ns();
         is_fresh && may_have_forgotten && lost_ns > safety_margin_ns
     }
@@ -70,7 +76,9 @@ impl Judge for ActedOnce {
         }
         let Some(earlier) = decision.previous_acceptance else { return };
         let record_version = self.history.config.record_version(node, life);
-        // A guard reads its store only when it starts, so a lost record matters only after a restart.
+        // `record` is the node's record of the sender. It has lost the sequence if a fault has destroyed the
+        // content that covered it. A guard reads its store only when it starts, so that matters only after a
+        // restart.
         if life > earlier.life && record.has_lost(found.view, earlier.life, signed.sequence, record_version) {
             found.tolerated("acted-again-after-rollback");
         } else if self.is_fresh_again(&decision, earlier, found) {

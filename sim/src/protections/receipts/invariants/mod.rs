@@ -3,6 +3,10 @@
 //!
 //! Most invariants read the [`note`]s that devices record. [`MatchesModel`] instead compares every call of an
 //! engine with a reference model.
+//!
+//! A *device* is a node that runs the receipts engine. A sender makes several *attempts* to deliver a
+//! message, and each has a *window* in which its receipt counts. An *introduction* establishes identity on
+//! first contact. Its first message, the *opening*, waits for no receipt.
 
 mod answers;
 mod attempts;
@@ -117,7 +121,8 @@ const fn model_point(id: &'static str, says: &'static str) -> Point {
     Point { id, says, scenarios: &["receipts-limits"], per_thousand_seeds: 100 }
 }
 
-/// A limit that is reached both with a small value and with its default.
+/// A coverage point for reaching a limit. One scenario must reach it with a small value, and the other with
+/// the default.
 const fn limit_point(id: &'static str, says: &'static str) -> Point {
     Point { scenarios: &["receipts-limits", "receipts-defaults"], ..model_point(id, says) }
 }
@@ -228,8 +233,8 @@ impl Timing {
         self.longest_window_ms() * 1_000_000
     }
 
-    /// The index into [`RETRY_DELAYS`] of the delay after an attempt, counted from 1. The last attempt has
-    /// none.
+    /// The index into [`RETRY_DELAYS`] of the delay after an attempt. `attempt` counts from 1. The last
+    /// attempt has no delay.
     fn retry_index_after(&self, attempt: u32) -> Option<usize> {
         if attempt >= self.attempts.get() {
             return None;
@@ -246,7 +251,8 @@ impl Timing {
     }
 }
 
-/// Deadlines allow one part in this many for the work between a timer and the event that shows it.
+/// A deadline has a slack of its wait divided by this, for the work between a timer and the event that shows
+/// it.
 const SLACK_DIVISOR: u64 = 100;
 
 /// Whether more time has passed since `since` than a wait of `wait_ns` can have taken on the node's clock.

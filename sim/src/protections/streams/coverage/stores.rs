@@ -57,6 +57,7 @@ impl Monitor for Stores {
             Event::World(World::Booted { node, .. }) => self.nodes.at(node).missing.clear(),
             Event::World(World::Died { node, .. }) => {
                 let retiring_batches = std::mem::take(&mut self.nodes.at(node).retiring_batches);
+                // The crash has interrupted a batch that retires streams.
                 found.reached_if(!retiring_batches.is_empty(), Point::RetirementCut);
             }
             Event::World(World::OpenFailed { node, .. }) => self.nodes.at(node).count_effect(event, found),
@@ -79,6 +80,7 @@ impl Monitor for Stores {
             // A receiver admits a transaction. `passage` describes how it arrived.
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) if answer.admits() => {
                 if passage.is_from_inbox() {
+                    // Full custody had stalled the mail, and removing the store has let it through again.
                     let ends_stall = std::mem::take(&mut self.nodes.at(node).was_removed_while_custody_full);
                     found.reached_if(ends_stall, Point::CustodyReset);
                 }
@@ -134,7 +136,8 @@ impl NodeStore {
 
 /// The coverage point of `act`, if `event` is its expected effect.
 fn point_of_effect(act: &StoreAct, event: &Event<'_>) -> Option<Point> {
-    // The reason that the node reported. Two effects have none, and get a label of their own.
+    // The reason that the node reported. Two effects have none, and get a label of their own: "nothing" if
+    // the node opened an empty store, and "unmarked" if it had to recreate a marker.
     let reason = match event {
         Event::World(World::OpenFailed { reason, .. }) => *reason,
         Event::Engine { event: Report::Own(EngineEvent::Unrestorable { reason, .. }), .. } => *reason,
@@ -148,6 +151,7 @@ fn point_of_effect(act: &StoreAct, event: &Event<'_>) -> Option<Point> {
     Some(match (act, reason) {
         (StoreAct::RemoveRecord { .. }, "missing") => Point::RecordRemoved,
         (StoreAct::Rename { .. }, "misfiled") => Point::RecordRenamed,
+        // The store does not recognise a file name in upper case, so the record seems to be missing.
         (StoreAct::UpperCase { .. }, "missing") => Point::RecordInUpperCase,
         (StoreAct::Swap { .. }, "misfiled") => Point::RecordsSwapped,
         (StoreAct::Truncate { .. }, "undecodable") => Point::RecordTruncated,

@@ -16,8 +16,8 @@ pub(crate) const CHUNK_AFTER_COMPLETION: &str = "already-complete";
 /// An event of a node's transport or application, other than an admission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkEvent {
-    /// The namespace acted on a payload or refused it. `payload` identifies it by origin and content,
-    /// regardless of the transaction that carried it.
+    /// The namespace, an application with its own replay protection, acted on a payload or refused it.
+    /// `payload` identifies it by origin and content, regardless of the transaction that carried it.
     Acted {
         /// The message that carried it; `None` for an adversary's.
         message: Option<MessageId>,
@@ -62,7 +62,7 @@ pub enum LinkEvent {
         pending: u32,
         /// The number of incomplete messages that have expired since the previous chunk.
         expired: u32,
-        /// The number of tombstones that were evicted early since the previous chunk.
+        /// The number of tombstones that were evicted before their expiry, since the previous chunk.
         overflowed: u32,
     },
     /// A transaction was admitted and not dispatched: the application's mailbox was full.

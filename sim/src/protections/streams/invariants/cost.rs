@@ -5,6 +5,8 @@
 //!
 //! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. A
 //! batch *gathers* changes until it *closes*, and is then *in flight* until it is durable or fails.
+//!
+//! Each `check` method returns an error that describes a violation.
 
 use super::budget_refusals::BudgetRefusals;
 use super::prelude::*;
@@ -60,6 +62,7 @@ pub struct NodeCost {
     last_disk_answer_at: SimTime,
     /// Whether a batch may have reached its limit, which justifies refusals as overloaded.
     was_full: bool,
+    /// Checks that a batch fails without a disk error only if it may exceed the store's byte budget.
     budget_refusals: BudgetRefusals,
 }
 
@@ -94,8 +97,9 @@ impl NodeCost {
             EngineEvent::LinkLocal { .. } => self.gathering.transitions += 1,
             _ => {}
         }
-        let size = self.gathering.records.len() + self.unsettled.len();
-        self.was_full |= self.gathering.transitions >= BATCH_LIMIT || size >= BATCH_LIMIT as usize;
+        // The unsettled records count too, because the next batch may have to write them again.
+        let record_count = self.gathering.records.len() + self.unsettled.len();
+        self.was_full |= self.gathering.transitions >= BATCH_LIMIT || record_count >= BATCH_LIMIT as usize;
         Ok(())
     }
 
@@ -115,6 +119,7 @@ impl NodeCost {
             if !gathering.records.remove(&record) && !self.unsettled.contains(&record) {
                 unchanged_record = Some(record);
             }
+            // A record that this boot has not changed yet exists if the boot restored it from the store.
             let was_restored =
                 || now.store(node).is_some_and(|store| store.open.restored.contains_key(&record));
             let existed = self.record_exists.insert(record, bytes.is_some()).unwrap_or_else(was_restored);
@@ -214,6 +219,7 @@ impl NodeCost {
                 }
                 CommitEvent::BatchDurable { .. } => {
                     self.unsettled.clear();
+                    // The results are due at the instant at which the directory flush completed.
                     if std::mem::take(&mut self.is_flushed) && self.last_disk_answer_at < now.at {
                         return Err(format!(
                             "delayed the results of a batch that was durable at {}",
@@ -224,7 +230,8 @@ impl NodeCost {
                 CommitEvent::BatchFailed { .. } => {
                     self.gathering = Gathering::default();
                     self.is_flushed = false;
-                    // The failed batch did not create or remove these records after all.
+                    // It is unknown which of these records and their markers exist. Treating them as new
+                    // allows the next batch to create their markers.
                     self.record_exists.extend(self.unsettled.iter().map(|record| (*record, false)));
                     self.budget_refusals.batch_failed(node, now)?;
                 }
@@ -292,7 +299,9 @@ mod tests {
         let life = Life(0);
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
         ledger.event(&Event::World(World::Ready { node, life }));
+        // The admission gives batch 1 its first record, so the batch is due at once.
         ledger.engine_reported(RECEIVER, first_admission());
+        // By default, each event advances the fake ledger's time, which would count as a delay.
         ledger.stop_time();
         ledger.wait_us(delay_us);
         let value_bytes = 100;
@@ -332,6 +341,7 @@ mod tests {
     #[test]
     fn only_a_full_batch_justifies_an_overloaded_refusal() {
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
+        // No batch has any entry yet. `RECEIVER` is node 3, and how the transaction arrived is irrelevant.
         ledger.answered(RECEIVER, &first_transaction(), RETRANSMITTED, Answer::Refused(OVERLOADED));
         assert_eq!(ledger.finish(), ["node 3 refused a call as overloaded before a batch had 65536 entries"]);
     }

@@ -25,7 +25,7 @@ impl RelayUnchanged {
     fn check_dispatch(&self, node: NodeId, transaction: &Transaction, now: &Now<'_>, findings: &mut Found) {
         let search_end = self.search_ends.get(&DigestKey::of(&transaction.digest)).copied();
         let destination = search_end.or_else(|| now.names.node(&transaction.stream.destination));
-        // An account that belongs to no node cannot be compared.
+        // `names.node` finds the node that owns an account. An account of no node cannot be compared.
         let Some(destination) = destination else { return findings.skipped() };
         findings.checked();
         if destination != self.accounts.of(node) {
@@ -48,8 +48,8 @@ impl RelayUnchanged {
             };
             let belongs_to_another =
                 now.names.node(owner).is_some_and(|owner| owner != self.accounts.of(node));
-            // The model numbers a record once an event at this node names it, which means that the stream's
-            // route ended here.
+            // The record is legitimate if this node was the end of the stream's route, as for held mail or a
+            // search. Only then does an event at this node name the record, which gives it a number.
             let has_ended_here = || now.numbers.of_name(node, record).is_some();
             if belongs_to_another && !has_ended_here() {
                 let stream = now.names.stream(stored.key());
@@ -114,13 +114,15 @@ mod tests {
 
     #[test]
     fn a_relay_holds_records_of_its_own_streams_only() {
+        // Node 1 (`SENDER`) sends one message to node 3 (`RECEIVER`) through the relay.
         let mut plan = plan_of_a_burst(SENDER, RECEIVER, 1);
         plan.actions[0].act.change(|act: &mut Act| {
             let Act::Send(burst) = act else { unreachable!("the plan is one burst") };
             burst.via = Some(NodeId(RELAY));
         });
 
-        // The relay may have records of the streams that it sends or receives itself.
+        // The relay may have records of the streams that it sends or receives itself. In each image, only
+        // `ends` matters: it is the stream's origin and destination.
         let mut ledger = Ledger::checking(RelayUnchanged::ID, plan.clone());
         ledger.view.set_durable(
             RELAY,
@@ -134,7 +136,8 @@ mod tests {
         );
         assert_eq!(ledger.finish(), Vec::<String>::new());
 
-        // The destination may dispatch the transaction, but the relay may not.
+        // The destination may dispatch the transaction, but the relay may not. The sample transaction is
+        // sequence 41 from `SENDER` to `RECEIVER`.
         let mut ledger = Ledger::checking(RelayUnchanged::ID, plan.clone());
         ledger.dispatched(RECEIVER, &sample_transaction());
         assert_eq!(ledger.finish(), Vec::<String>::new());
@@ -144,6 +147,7 @@ mod tests {
         let expected = "node 2 ran n1->n3/application#41, which was signed for another node";
         assert_eq!(ledger.finish(), [expected]);
 
+        // The relay may not have the receiver's record.
         let mut ledger = Ledger::checking(RelayUnchanged::ID, plan);
         ledger.view.set_durable(
             RELAY,

@@ -13,6 +13,7 @@ const FILE_REASONS: [&str; 3] = ["unreadable", "misfiled", "missing"];
 /// Checks each report of a bad record.
 #[derive(Default)]
 pub struct Restore {
+    /// The boot and the record of each node's latest report.
     last_reported: PerNode<Option<(Life, RecordName)>>,
 }
 
@@ -58,6 +59,7 @@ mod tests {
     fn violations(reports: &[(RecordName, &'static str)]) -> usize {
         let mut ledger = Ledger::checking(Restore::ID, Ledger::plan());
         for &(record, reason) in reports {
+            // `Image::Generation` is such a file. Its version number does not matter.
             ledger.view.set_durable(RECEIVER, record, Image::Generation(1));
             ledger.engine_reported(
                 RECEIVER,
@@ -69,6 +71,7 @@ mod tests {
 
     #[test]
     fn the_reason_must_match_the_value() {
+        // "unreadable" concerns the file, so it is not compared with the value.
         assert_eq!(violations(&[(record(1), "undecodable"), (record(2), "unreadable")]), 0);
         assert_eq!(violations(&[(record(1), "invalid-window")]), 1);
         assert_eq!(violations(&[(record_name(SNAPSHOT_KEY), "shared-snapshot")]), 0);
@@ -77,6 +80,7 @@ mod tests {
 
     #[test]
     fn records_are_reported_once_and_in_order() {
+        // The name of `record(1)` sorts before that of `record(2)`.
         assert_eq!(violations(&[(record(1), "missing"), (record(1), "missing")]), 1);
         assert_eq!(violations(&[(record(2), "missing"), (record(1), "missing")]), 1);
     }

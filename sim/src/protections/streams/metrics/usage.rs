@@ -33,6 +33,7 @@ pub struct Usage {
 impl Usage {
     fn record(&mut self, node: NodeId, used: TableUse, now: &Now<'_>) {
         let TableUse { streams, fullest_slot, pool, inbox, own, custody } = used;
+        // In the order of `LIMITS`.
         let used = [fullest_slot, pool, inbox, own, streams, custody];
         let slice = self.current_slice(now);
         *slice = max_each(*slice, used);
@@ -72,7 +73,9 @@ impl Monitor for Usage {
         // Extend the series to the end of the run.
         self.current_slice(now);
         let SlotLimits { floor, pool, inbox, self_share, .. } = now.limits;
+        // A table is limited both by the sum of all shares and by its own capacity.
         let table = now.limits.max_streams().min(now.plan.config.stream_capacity.into());
+        // One connection can use its own floor and the whole pool.
         let busiest_connection = floor + pool;
         let custody = now.plan.tuning.custody_entries.get() as u64;
         // In the order of `LIMITS`.

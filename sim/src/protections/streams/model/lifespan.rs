@@ -50,7 +50,7 @@ impl Lifespans {
         *self.highest_clock_since_boot.at(node) = WallMs::default();
     }
 
-    /// The latest reading at an admission of the node's current incarnation.
+    /// The highest wall clock reading at an admission of the node's current incarnation.
     pub(crate) fn latest_since_boot(&self, node: NodeId) -> WallMs {
         self.highest_clock_since_boot.get(node).copied().unwrap_or_default()
     }
@@ -97,6 +97,7 @@ impl Lifespans {
 
     /// Whether the node may have retired the record. A record with unknown contents may be arbitrarily old.
     pub fn may_be_retired(&self, node: NodeId, record: Option<RecordNumber>) -> bool {
+        // An unknown spent time defaults to 0, which any clock reading at an admission has passed.
         self.is_past(node, record.and_then(|record| self.of(record)).unwrap_or_default())
     }
 }
@@ -107,7 +108,8 @@ mod tests {
     use crate::protections::streams::invariants::fake::transaction;
 
     fn expiring(class: Class, expires: u64) -> Transaction {
-        // Only the class and the expiry matter.
+        // Only the class and the expiry matter, so the origin, destination, sequence and digest are
+        // arbitrary.
         let mut transaction = transaction(1, 3, 0, 0);
         transaction.stream.class = class;
         transaction.expires = WallMs(expires);
@@ -133,7 +135,8 @@ mod tests {
         lifespans.accepted(known, &expiring(Class::E2e, 2_000));
         lifespans.accepted(known, &expiring(Class::E2e, 1_000));
         assert!(!lifespans.may_be_retired(node, Some(unknown)), "no clock was read");
-        // Setting the clock back to 1 ms cannot undo a retirement.
+        // Each pair is the clock at an admission, and whether the record may then be retired. Setting the
+        // clock back to 1 ms cannot undo a retirement.
         for (wall, retired) in [(5_000, false), (5_001, true), (1, true)] {
             lifespans.arrived(node, WallMs(wall));
             assert_eq!(lifespans.may_be_retired(node, Some(known)), retired, "{wall}");

@@ -23,8 +23,8 @@ pub enum RecordState {
     /// No fault has changed it.
     #[default]
     Kept,
-    /// It may or may not hold the delivery. Only [`ReferenceCustody::event`] sets this, which is kept for
-    /// compatibility.
+    /// It may or may not hold the delivery. The simulator never sets this. Only [`ReferenceCustody::event`]
+    /// does, and that method remains for compatibility.
     Unsure,
     /// A fault has changed it, and the version that the node restored does not hold the delivery.
     Gone,
@@ -74,8 +74,8 @@ impl Delivery {
     pub fn may_be_held(&self, life: Life, now: WallMs) -> bool {
         let failed_batch_may_be_on_disk = self.failed_in.is_some_and(|failed_in| failed_in < life);
         let may_have_entered_unobserved = self.unanswered || failed_batch_may_be_on_disk;
-        // `taken` may refer to the record from before a fault, so it rules out a later, unobserved entry only
-        // if the record is intact.
+        // Mail that was taken cannot enter custody again, because its record marks it as a replay. If a fault
+        // has changed the record, it can, and so `taken` does not rule out an unobserved entry.
         let is_possible = match self.memory {
             RecordState::Kept => (self.dispatched || may_have_entered_unobserved) && !self.taken,
             RecordState::Unsure => (self.dispatched && !self.taken) || may_have_entered_unobserved,
@@ -100,7 +100,8 @@ impl Delivery {
 
     /// Applies the answer that incarnation `life` gave to the mail's latest arrival.
     fn note_answer(&mut self, life: Life, answer: Answer) {
-        // An engine that is shutting down returns `Unscheduled` instead of a result.
+        // An engine that is shutting down returns `Unscheduled` instead of a result, so the arrival stays
+        // pending.
         self.pending = matches!(answer, Answer::Unscheduled);
         match answer {
             Answer::Verdict(verdict) if verdict.dispatches() => {
@@ -136,11 +137,13 @@ pub struct ReferenceCustody {
 }
 
 impl ReferenceCustody {
-    /// Updates the model from an arrival, an answer, or a step of the application taking mail.
+    /// Updates the model from an arrival, an answer, or a step of the application taking mail. `numbers`
+    /// holds the indices of the stream and the transaction that the event names.
     #[inline]
     pub(crate) fn observe(&mut self, event: &Event<'_>, numbers: &Interner) {
         match event {
             Event::Seen(Observed::Arrived { node, wall, transaction, passage, .. }) => {
+                // `passage` describes how the transaction arrived. `at` creates an entry if it is missing.
                 if !passage.is_from_inbox() {
                     *self.other_way.at(numbers.transaction()) = true;
                     return;
@@ -151,6 +154,7 @@ impl ReferenceCustody {
                     let first_wall = *wall;
                     Delivery { stream, spent, first_wall, ..Delivery::default() }
                 });
+                // If the previous arrival is still pending, it counts as never answered.
                 delivery.unanswered |= delivery.pending;
                 delivery.wall = *wall;
                 delivery.pending = true;

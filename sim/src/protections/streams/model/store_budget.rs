@@ -7,7 +7,7 @@ use super::prelude::*;
 
 /// An upper bound on a new record with one digest and one custody entry.
 const MAX_NEW_RECORD_BYTES: u64 = 256;
-/// An upper bound on the framing that a record's file adds.
+/// An upper bound on the bytes that a record's file holds in addition to the value.
 const MAX_FRAME_BYTES: u64 = 404;
 /// The most that one request adds to a store.
 const MAX_GROWTH_BYTES: u64 = MAX_NEW_RECORD_BYTES + MAX_FRAME_BYTES;
@@ -24,6 +24,7 @@ struct NodeBudget {
     pending_requests: u64,
     /// The most requests that were pending at once, which bounds the size of a batch.
     peak_requests: u64,
+    /// `None` until the node has reported its budget.
     budget_bytes: Option<u64>,
 }
 

@@ -1,4 +1,8 @@
 //! Tests of ring arithmetic, views and routing.
+//!
+//! As in Chord, each node has a 160-bit *position* on a ring. An `Order` lists all nodes by position. A
+//! `View` is what one member knows of the ring: its predecessor, its next few successors, and its *fingers*.
+//! A finger is the first member at or after a half of the ring away, a quarter, an eighth and so on.
 
 use super::*;
 use crate::units::NodeId;
@@ -28,6 +32,7 @@ fn ring_of(positions: &[u8]) -> Order {
 
 #[test]
 fn distances_are_exact_across_a_carry_and_a_wraparound() {
+    // `Distance::power(n)` is 2^n, and the ring has `BITS` = 160 bits. A carry crosses from `low` to `high`.
     let last = position(u32::MAX, u128::MAX);
     let before_carry = position(0, u128::MAX);
     for (from, distance, to) in [
@@ -69,9 +74,11 @@ fn a_member_owns_the_positions_after_its_predecessor_up_to_its_own() {
 
 #[test]
 fn a_view_has_the_nearest_on_either_side_and_a_finger_for_each_power_of_two() {
+    // The node ids are:  0  1   2   3   4    5    6
     let order = ring_of(&[0, 16, 32, 64, 128, 200, 250]);
     let mut view = View::default();
-    // Node 0 reaches everyone. Its fingers are at 128, 64 and 32; the one at 16 is its first successor.
+    // The closure returns whether a node is reachable, and node 0 reaches everyone. Its fingers are at the
+    // positions 128, 64 and 32. The node at 16 is left out, because it is the first successor.
     view.refresh(&order, NodeId(0), SUCCESSORS, |_| true);
     assert_eq!(view.predecessor, Some(NodeId(6)));
     assert_eq!(view.successors(), [1, 2, 3].map(NodeId));
@@ -84,7 +91,8 @@ fn a_view_has_the_nearest_on_either_side_and_a_finger_for_each_power_of_two() {
     assert_eq!(view.successors(), [2, 4, 5].map(NodeId));
     assert_eq!(view.fingers, [NodeId(4)]);
 
-    // Data for an absent node's position is held by the known members that follow it.
+    // Data for an absent node's position is held by the known members that follow it. Node 0 knows itself
+    // and nodes 2, 4 and 5.
     let holders = view.holders_of(&order, NodeId(0), order.position(NodeId(3))).take(3);
     assert_eq!(holders.collect::<Vec<_>>(), [4, 5, 0].map(NodeId), "node 3 is absent");
     let holders = view.holders_of(&order, NodeId(0), order.position(NodeId(6))).take(3);

@@ -50,6 +50,7 @@ impl StreamsWorld<'_> {
         let plan = Arc::clone(&self.streams().plan);
         let action = &plan.actions[index as usize];
         let node = action.node;
+        // These actions repeat `count` times. Each repetition schedules the next.
         if let Act::Send(Burst { count, every_us, .. })
         | Act::Flood(Flood { count, every_us, .. })
         | Act::Signalling { count, every_us, .. }
@@ -72,17 +73,20 @@ impl StreamsWorld<'_> {
                 let tag = FrameTag::new(name, self.now());
                 self.send_as_adversary(action, to, lane.unwrap_or(name.class), tag, recorded);
             }
+            // A flood with a hostility sends invalid input of that kind instead of ordinary transactions.
             Act::Flood(flood) => match plan.hostilities.get(&action.id) {
                 Some(hostility) => self.run_hostile_action(action, ordinal, flood, *hostility),
                 None => self.send_flood_transaction(action, ordinal, flood),
             },
             Act::Signalling { keys, .. } => self.deliver_signalling(action, ordinal, *keys),
+            // The first repetition closes the connection, and the second opens it again.
             Act::Reconnect { peer, after_us } if ordinal == 0 => {
                 self.retire_connection(node, *peer);
                 self.schedule_repetition(index, ordinal, START_AND_END, *after_us);
             }
             Act::Reconnect { peer, .. } => _ = self.connect(node, *peer),
             Act::PutBack { down_us, .. } => self.back_up_or_restore(action, index, ordinal, *down_us),
+            // `node` starts as a second running copy of `original`, and may stop after `lasts_us`.
             Act::SecondRuntime { of: original, lasts_us } if ordinal == 0 => {
                 self.begin_second_runtime(node, *original);
                 if let Some(lasts_us) = lasts_us {
@@ -123,6 +127,7 @@ impl StreamsWorld<'_> {
         // `Route::Search` marks a lookup, whose final node is not known yet.
         let first_hop = if burst.route == Route::Search { self.hop_towards(node, burst.to) } else { None };
         let signed_for = first_hop.unwrap_or(burst.to);
+        // The queue is part of the node's volatile state, which a crash discards.
         let queue = &mut self.volatile(node).jobs[burst.class.index()];
         queue.push(SendJob { message, signed_for, intended_at: now, give_up_at });
     }
@@ -192,6 +197,7 @@ fn pop_in_hash_order(
     }
     let second_index = jobs.iter().position(|job| job.message == second)?;
     ordered_pairs.extend([first, second]);
+    // Mix the action and the index of the pair into one key. The factor is arbitrary.
     let pair_key = u64::from(first.action.0) * 31 + u64::from(first.ordinal / 2);
     if nondeterminism.swaps(pair_key) {
         jobs.swap(0, second_index);

@@ -1,6 +1,10 @@
 //! The parts of the reference model that decide whether a message is admitted and whether it is new: the rate
 //! limit on introductions, and the seen table. Each uses a different algorithm than the engine, so that they
 //! do not share a bug.
+//!
+//! An *introduction* is a message that establishes its sender's identity on first contact. An *attempt* is
+//! one transmission of a message. A receiver remembers recent attempts in its *seen table*, to recognise
+//! duplicates.
 
 use super::Config;
 use groundhog_engine::receipts::Attempt;
@@ -11,6 +15,7 @@ use std::time::Duration;
 /// A token bucket that starts full.
 #[derive(Default)]
 pub struct IntroductionAllowance {
+    /// The number of tokens by which the bucket is short of full.
     missing_tokens: u32,
     /// When the refill of the next token began.
     refill_began: Duration,

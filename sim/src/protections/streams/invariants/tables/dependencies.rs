@@ -12,7 +12,8 @@ use smallvec::SmallVec;
 /// The records that each pending result must list.
 #[derive(Default)]
 pub struct Dependencies {
-    /// By transition, until its result is released, abandoned or rolled back.
+    /// The records by transition number. An entry stays until its result is released, abandoned or rolled
+    /// back.
     required: FxHashMap<u64, SmallVec<[RecordName; 1]>>,
     /// The latest transition that retired a stream.
     last_retiring_transition: u64,
@@ -40,7 +41,8 @@ impl Dependencies {
         reported: &[(RecordName, BatchNumber)],
     ) -> Result<(), String> {
         let required = self.required.remove(&transition).unwrap_or_default();
-        // The engine omits a record if a later transition of the same batch has removed it.
+        // The engine omits a record if a later transition of the same batch has removed it. Any later
+        // retirement may have done that, so the list cannot be checked.
         if self.last_retiring_transition > transition {
             return Ok(());
         }

@@ -67,6 +67,7 @@ struct Process {
     oracle: Mutex<Oracle>,
     /// The digests of dispatched mail for which `take_mail` has not returned yet.
     untaken_mail: Mutex<SortedSet<Digest>>,
+    // One auditor for each component that is checked here, such as the evidence of forks.
     framing_auditor: Auditor,
     verification_auditor: Auditor,
     evidence_auditor: Auditor,
@@ -83,7 +84,8 @@ impl Process {
         let plan = shared.with(|world| Arc::clone(&StreamsWorld(world).streams().plan));
         let config = shared.with(|world| StreamsWorld(world).configure_boot(node));
         let nondeterminism = shared.with(|world| world.nondeterminism().cloned());
-        // With the documented values, leave the tuning to the engine, as production does.
+        // The tuning is the lease length, custody size and lane window. If the plan has the documented
+        // values, use the engine's own defaults, as production does.
         let opened = if plan.tuning == specified::tuning() {
             Streams::open(host, store_root(), config).await
         } else {
@@ -100,6 +102,7 @@ impl Process {
             let auditor = audit.auditor(Component::Namespace, node);
             let application =
                 NamespaceApplication::open(&machine, config.bugs, auditor).await.map_err(|_| "disk")?;
+            // Publish this boot's epoch, which senders put into their namespace payloads.
             shared.with(|world| StreamsWorld(world).node_state(node).epoch = Some(application.epoch));
             // Tell the engine that the namespace has its own replay protection.
             streams = streams.declaring(namespace::declaration(settings.delegates_message_limit));
@@ -175,6 +178,7 @@ pub async fn run_boot(machine: world::Node) {
         start("sender", class.id(), Box::pin(sender::run(Arc::clone(&process), class)));
     }
     if let Some(mail) = process.plan.config.mail {
+        // One task fetches mail from the relay inbox, and the other takes dispatched mail out of custody.
         start("drain", "mail", Box::pin(mail::drain(Arc::clone(&process), mail.drain_every_us)));
         start("taker", "mail", Box::pin(mail::take(Arc::clone(&process))));
     }

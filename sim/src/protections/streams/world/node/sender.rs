@@ -52,6 +52,7 @@ impl Reservations {
     ) -> Poll<(SendJob, Result<Sequence, ReserveError>)> {
         let take_job = |world: &mut StreamsWorld<'_>| {
             let job = ready!(world.take_job(process.node, class, task.waker()));
+            // If the node crashes, the messages in this set are recorded as lost.
             world.volatile(process.node).unsent_messages.insert(job.message);
             Poll::Ready((job, world.account_of(job.signed_for)))
         };
@@ -66,6 +67,7 @@ impl Reservations {
         let result = ready!(Pin::new(reservation).poll(task));
         let job = *job;
         self.waiting.pop_front();
+        // The reserved range holds a single sequence number.
         Poll::Ready((job, result.map(|range| range.first)))
     }
 
@@ -126,6 +128,7 @@ async fn sign_and_send(process: &Process, job: &SendJob, sequence: Sequence) {
     let signed = process.engine.sign(&draft).await.expect("a checked plan's messages are within the limits");
     let StreamsConfig { network_id, account: origin, .. } = process.config;
     let class = burst_of(&process.plan, message).class;
+    // An auditor reports a mismatch as a violation. It is selected if the run checks its invariant.
     if process.verification_auditor.is_selected() {
         check_signed(&draft, signed.transaction(), &process.verification_auditor);
     }
@@ -137,15 +140,17 @@ async fn sign_and_send(process: &Process, job: &SendJob, sequence: Sequence) {
     };
     assert!(!signed.frames().is_empty(), "the engine signed a message but returned no frame");
     let frames = signed.frames().into();
-    let signed =
+    // A message becomes `exposed` later, when one of its frames leaves this node.
+    let signed_message =
         SignedMessage { from: node, transaction, frames, intended_at: job.intended_at, exposed: false };
     process.if_alive(|world| {
         world.volatile(node).unsent_messages.remove(&message);
-        world.send_signed(message, signed);
+        world.send_signed(message, signed_message);
     });
 }
 
-/// Checks that the engine has signed what it was asked to. The receiver's oracle checks the encoding.
+/// Checks that the engine has signed what it was asked to. The encoding is checked at the receiver, by an
+/// independent decoder.
 fn check_signed(draft: &Draft<'_>, signed: &SignedTransaction, auditor: &Auditor) {
     let signed_header =
         (signed.destination, signed.id, signed.sequence, signed.reply_via, signed.issued, signed.lifetime_ms);
