@@ -67,15 +67,16 @@ pub struct RecordedFailure {
 }
 
 impl NightlyRun {
-    /// The failures of the code under test, without unfinished work.
+    /// The failures of the code under test. Entries that only report unfinished work are left out.
     pub fn findings(&self) -> impl Iterator<Item = &RecordedFailure> {
         self.failures.iter().filter(|failure| !failure.is_unfinished_work())
     }
 
-    /// Fills in the verdict, scenario results, coverage and failures.
+    /// Returns this entry with its verdict, scenario results, coverage and failures filled in.
     pub fn of(self, scenarios: &[ScenarioFacts], failures: &[Failure], exit: Exit) -> Self {
         let mut coverage = BTreeMap::new();
         for point in scenarios.iter().flat_map(ScenarioFacts::point_rates) {
+            // A target is the minimum rate, per 1,000 seeds, at which the scenario must reach the point.
             let has_target = point.due_per_thousand.is_some();
             if has_target {
                 *coverage.entry(point.id.to_owned()).or_default() += point.reached;
@@ -120,7 +121,8 @@ impl ScenarioResults {
         let mut figures = BTreeMap::new();
         for (id, total) in &totals.figures {
             match &total.figure.shape {
-                // Keep p50 and p99 of each class, if there are enough samples.
+                // Keep p50 and p99 of each class, if there are enough samples. `LADDER` lists the reported
+                // percentiles, and `from_intended` measures from the time at which a message was due.
                 Shape::Latency(latencies) => {
                     for (class, latency) in latencies {
                         for step in LADDER.iter().filter(|step| matches!(step.label, "p50" | "p99")) {
@@ -204,6 +206,8 @@ mod tests {
             Some((commit(period.last), commit(period.since), period.without.map(commit)))
         };
         let owned = |text: &str| text.to_owned();
+        // Commit c is bad although its first run passed, so b is the last good commit. The failure of a
+        // belongs to an earlier period.
         assert_eq!(commits("x"), Some((owned("d"), owned("c"), Some(owned("b")))));
         assert_eq!(commits("y"), Some((owned("c"), owned("c"), Some(owned("b")))));
         assert_eq!(commits("z"), None);

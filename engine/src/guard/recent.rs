@@ -134,6 +134,7 @@ impl Recent {
             let up_to = std::mem::replace(&mut self.full_up_to, highest);
             Box::new(DiscardedFilter { filter, up_to })
         });
+        // At the first rotation there is no full filter to discard yet, and the bound is 0.
         let discarded_up_to = discarded.as_ref().map(|discarded| discarded.up_to);
         let newly_set = self.newest.get_or_insert_default().insert(&bit_indexes(sequence));
         self.insertions += 1;
@@ -178,6 +179,7 @@ mod tests {
     #[test]
     fn sequences_above_the_discarded_bound_are_still_contained() {
         let up_to = 3 * u64::from(ROTATION);
+        // The two filters hold the second and the last third of the sequences. The first third is discarded.
         let recent = filled(up_to);
         assert!((u64::from(ROTATION) + 1..=up_to).all(|sequence| recent.contains(Sequence(sequence))));
     }
@@ -189,6 +191,7 @@ mod tests {
         // None of the queried sequences was inserted.
         let false_positives =
             (100_000..100_000 + queries).filter(|other| recent.contains(Sequence(*other))).count();
+        // At least one false positive is expected, which shows that the queries reach the filter.
         assert!((1..=queries / 5_000).contains(&(false_positives as u64)), "{false_positives} of {queries}");
     }
 

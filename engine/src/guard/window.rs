@@ -155,7 +155,8 @@ mod tests {
     #[test]
     fn a_window_accepts_each_sequence_once_over_jumps_and_restarts() {
         for width in [1, 64, 1_000] {
-            // Reordering within `width` is accepted, and a restart keeps exactly the highest sequence.
+            // Reordering within `width` is accepted, apart from the filter's rare false positives. A restart
+            // keeps exactly the highest sequence.
             let promise = Promise::window(width).numbers(1..=u64::MAX / 2).may_refuse_one_in(1_000);
             check(promise.restart_keeps(Highest { skips: 0 }), Window::default);
         }
@@ -173,6 +174,7 @@ mod tests {
         for sequence in (1..=3 * rotation).filter(|sequence| sequence % 100 != 0) {
             assert!(accept(&mut window, sequence).is_err());
         }
+        // The floor has not risen into the last third, which the filters still cover.
         assert!(window.floor() <= Sequence(2 * rotation), "{}", window.floor());
         // The recent sequences that were left out can still arrive late.
         let late = (2 * rotation + 1..3 * rotation).filter(|sequence| sequence % 100 == 0);

@@ -16,6 +16,8 @@
 //! - `unknown_markers`: markers that may or may not survive a power failure, because an operation failed.
 //!
 //! [`Roles`] counts sender and receiver records. It appears only in progress reports to the simulator.
+//!
+//! `self.bugs` holds the injected bugs. It is empty in production, so each `self.bugs.has(..)` is then false.
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::create_directories;
@@ -199,9 +201,9 @@ impl FileStore {
     /// Rewrites every marker whose state is unknown, so that this batch's flush makes it durable, and returns
     /// those rewritten.
     ///
-    /// A marker that must be absent is created and then unlinked, which changes the directory whatever it
-    /// held before. An error there fails the batch. A marker that must be present is renewed, and an error
-    /// there is ignored.
+    /// A marker that must be absent is created and then unlinked, so that the flush has a change to persist
+    /// whether or not the marker existed. An error there fails the batch. A marker that must be present is
+    /// renewed. If that fails, it stays unknown, and the next batch tries again.
     async fn rewrite_unknown_markers(&self, removed: &[RecordName]) -> Result<Vec<RecordName>, DiskError> {
         let mut rewritten = Vec::new();
         for name in &self.unknown_markers {
@@ -289,6 +291,7 @@ impl FileStore {
             let length = frame::length(&put.record);
             let replaced = self.index.insert(put.name, length).unwrap_or(0);
             self.used_bytes = self.used_bytes + length - replaced;
+            // If the record was removed earlier, its file is in use again and must stay.
             self.pending_unlinks.remove(&put.name);
         }
         for removal in removals {

@@ -104,8 +104,10 @@ impl<'a> Faults<'a> {
         lines.join("\n")
     }
 
-    /// A timeline with a row for each kind of fault and, if there is room, each node or link. `None` without
-    /// faults. `empty_chart` creates a chart with the given vertical axis.
+    /// A timeline with one row for each combination of a kind of fault and its node or link. If that gives
+    /// too many rows, there is one row for each kind. Returns `None` if there are no faults.
+    ///
+    /// `empty_chart` creates a chart with the given vertical axis.
     pub fn chart(&self, empty_chart: impl FnOnce(Axis) -> Plot) -> Option<Plot> {
         if self.spans.is_empty() {
             return None;
@@ -129,6 +131,7 @@ impl<'a> Faults<'a> {
                     tooltip += &format!(", and {}", counted(bar.merged_faults, "other fault"));
                 }
                 let x_range = (to_f64(bar.first.from.0), to_f64(bar.until_ns));
+                // The vertical axis runs downwards, and row `n` covers `n..n + 1`.
                 let y_range = (to_f64(row) + BAR_BOTTOM, to_f64(row) + BAR_TOP);
                 plot.bands.push(Band {
                     name: String::new(),

@@ -2,6 +2,9 @@
 //!
 //! [`Totals::of_run`] converts the outcome of one seed, and [`Totals::add`] merges totals. Of several
 //! violations of an invariant, or several stopped runs, the example that is kept comes from the lowest seed.
+//!
+//! A `Figure` is a metric, and its `Shape` holds its values. A `Cut` is the reason why a run was stopped
+//! early.
 
 pub(crate) mod adjusted;
 
@@ -87,7 +90,8 @@ pub struct DeviationUse {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct FigureTotal {
-    /// The peak for a limit, the longest for spans, and otherwise the sum.
+    /// The metric over all seeds. For the use of a limit this is the peak, and for time spans it is the
+    /// longest one. Other metrics are summed.
     #[serde(flatten)]
     pub figure: Figure,
     /// The lowest seed with that peak or span.
@@ -251,6 +255,7 @@ impl Totals {
             faults,
             figures,
         };
+        // Adjustments are the settings that the run did not apply as requested.
         totals.add_adjustments(adjusted::run_adjustments(plan, outcome));
         if completed_without_violation && !totals.checked_traffic() {
             // This count is kept as a metric, because the released struct cannot gain a field.
@@ -359,8 +364,9 @@ impl Totals {
                 insert_index += 1;
             }
         }
-        // Only some seeds may report a setting, so settings go last, sorted by id. All other metrics have the
-        // key `None`, and the stable sort keeps their order.
+        // A metric with the unit `SETTING` shows a limit that differs from production. Some seeds may not
+        // report it, so these metrics go last, sorted by id. All others have the key `None`, and the stable
+        // sort keeps their order.
         self.figures.sort_by_cached_key(|id, total| (total.figure.unit == SETTING).then_some(*id));
     }
 }

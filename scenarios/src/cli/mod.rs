@@ -161,9 +161,11 @@ pub fn main() -> ExitCode {
     #[cfg(feature = "builtin")]
     crate::builtin::register();
     let matches = parse_arguments();
+    // Keep the parsed command line, so that other modules can ask which options were passed.
     invocation::record(Cli::command(), matches.clone());
     let command = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command;
-    // `Exit::Wrong` is exit code 2, for invalid arguments or input.
+    // Two settings apply to the whole process: the time limit for shrinking, and the external program if the
+    // command line names one. `Exit::Wrong` is exit code 2, for invalid arguments or input.
     if let Err(error) = options::apply_shrink_time(&matches).and_then(|()| exec::install(&matches)) {
         text::err(format_args!("error: {error}\n"));
         return Exit::Wrong.code().into();
@@ -206,6 +208,7 @@ pub fn main() -> ExitCode {
     let exit = match result {
         // A failure to write to standard output makes the verdict at least incomplete.
         Ok(Ok(exit)) => text::final_exit(exit),
+        // A run that had to be aborted is reported as a failure, not as an error in the input.
         Ok(Err(ref error)) if let Some(error @ RunError::Simulator(_)) = error.downcast_ref() => {
             let is_json = !invocation::passed_options(&["json"]).is_empty();
             print_failures(&[diagnosis::abort_failure(error)], is_json)

@@ -1,4 +1,7 @@
-//! The work that a nightly run had no time for. The next run starts each phase with it.
+//! The work that a nightly run had no time for.
+//!
+//! A nightly run consists of *phases*, each of which works through a list of named items within a time limit.
+//! The next run starts each phase with the items that were skipped.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -53,7 +56,8 @@ impl Backlog {
 mod tests {
     use super::*;
 
-    /// The items that each of four runs finishes in two units of time. The item `x` takes three units.
+    /// The items that each of four runs finishes. Each letter of `items` is an item. A run has time for two
+    /// ordinary items, but never for the item `x`.
     fn finished_in_four_runs(items: &str) -> Vec<String> {
         let mut backlog = Backlog::default();
         let run = |_| {

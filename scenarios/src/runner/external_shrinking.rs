@@ -1,8 +1,8 @@
 //! Shrinks a failure of an external program.
 //!
-//! Each run starts real processes, so the run that found the failure is not repeated first. A store with a
-//! background timer may never run the same way twice, so the result is measured instead of being required to
-//! repeat.
+//! Each run starts real processes and is slow, so shrinking reuses the run that found the failure. A program
+//! with a background timer may never run the same way twice. The shrunk plan therefore need not repeat
+//! exactly. It is run several times instead, to measure how often it fails.
 //!
 //! If the shrunk plan fails in fewer than half of its runs, a second attempt starts from the original plan
 //! and accepts only candidates that fail several times in a row. The attempt whose result fails more often
@@ -80,7 +80,8 @@ pub fn shrink(
     let mut first = shrink_observed(plan, invariant, runner, observed.clone()).ok_or_else(not_violated)?;
     let reproduction = measure_reproduction(&mut first, run_settings)?;
     // A candidate can fail by luck, which leads the search to plans that rarely fail. A second search avoids
-    // that, but is futile without time left.
+    // that, but is futile without time left. `one_minimal` is true if the search ran until nothing more could
+    // be removed.
     let ran_out_of_time = !first.one_minimal;
     if !reproduction.is_rare() || ran_out_of_time {
         return Ok((first, reproduction));
@@ -115,7 +116,8 @@ fn observe_failure(
 /// `shrunk`.
 fn measure_reproduction(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Result<Reproduction, RunError> {
     let mut reproduction = Reproduction::default();
-    // If the time ran out before the plan got any smaller, there is no result to measure.
+    // If the time ran out before the plan got any smaller, there is no result to measure. `from` and `to` are
+    // its sizes before and after shrinking.
     let is_same_size = shrunk.from == shrunk.to;
     let ran_out_of_time = !shrunk.one_minimal;
     if is_same_size && ran_out_of_time {
@@ -218,6 +220,7 @@ mod tests {
                 let runs = &mut self.runs_by_seed[plan.schedule_seed as usize];
                 *runs += 1;
                 if *runs <= plan.schedule_seed {
+                    // Returning `Some` reports the failure. Nothing reads the fields of the result.
                     let began = Default::default();
                     let result = CandidateResult {
                         fingerprint: [0; 32],

@@ -49,6 +49,7 @@ impl Unit {
             [.., "bytes", "per", "s"] => Self::BytesPerSecond,
             [.., "per", "s"] => Self::CountPerSecond,
             [.., "per", "mille" | "thousand"] => Self::PER_MILLE,
+            // The word after `per` is not the unit of the value.
             [.., "per", _] => Self::Count,
             [.., "percent"] => Self::PERCENT,
             [.., "ppm"] => Self::Fraction(1),
@@ -114,7 +115,8 @@ impl Unit {
     }
 }
 
-/// A bare `G` is binary, as in Docker and Slurm. `Gb` is rejected, because it may mean bits.
+/// The number of bytes that a suffix stands for. A bare `G` is binary, as in Docker and Slurm. `Gb` is
+/// rejected, because it may mean bits.
 fn byte_suffix_size(suffix: &str) -> Option<i128> {
     if suffix == "B" {
         return Some(1);
@@ -280,6 +282,7 @@ mod tests {
                 assert!((value as f64).partial_cmp(&expected).is_some_and(|order| order.is_eq()));
             }
             let units = [Unit::CountPerSecond, Unit::BytesPerSecond, Unit::Time(1), Unit::Fraction(1)];
+            // Tell the fuzzer whether any parser accepted the text.
             units.map(|unit| unit.parse(text)).iter().any(Result::is_ok)
         });
     }

@@ -3,6 +3,13 @@
 //! An *offer* is one call of the filter with one item. For each offer, the caller asks
 //! [`Reference::expected`] for the required answer, calls the filter, and passes the actual answer to
 //! [`Reference::record`]. If correct filters can differ, the model allows either answer.
+//!
+//! The *promise* describes the filter under test. The filter remembers items either in a *window* of recent
+//! positions, or in a *log* of individual items. A log with a capacity either forgets old items or refuses
+//! new ones when it is full.
+//!
+//! A sender starts a new *epoch* whenever it restarts its numbering. An item's *position* is its sequence
+//! number within the epoch, without wrapping. An item is *authentic* if its signature is valid.
 
 use crate::item::hash64;
 use crate::promise::{Full, Kept, Lifetime, Memory, Promise};
@@ -29,7 +36,8 @@ pub(crate) enum Reason {
 pub(crate) struct Reference<'a> {
     promise: &'a Promise,
     items: ItemTable,
-    /// Holds 1 at the number of each item's latest offer, so that the sum of a range counts distinct items.
+    /// One count for each offer: 1 if it is the latest offer of its item, and otherwise 0. The sum over a
+    /// range of offers therefore counts distinct items.
     /// Only maintained for a log that evicts.
     latest_offers: FenwickTree,
     /// The number of authentic offers so far. They are numbered from 1.
@@ -167,6 +175,8 @@ impl<'a> Reference<'a> {
         let state = self.senders[sender as usize];
         let future_ms = self.promise.future_ms;
         let is_at_future_limit = future_ms > 0 && item.issued_ms == item.now_ms + future_ms;
+        // A filter may refuse a timestamp exactly at the limit, and an item of an earlier epoch. A
+        // probabilistic filter may refuse any item.
         if is_at_future_limit || self.promise.may_refuse_one_in.is_some() || item.epoch < state.epoch {
             return true;
         }
@@ -177,6 +187,7 @@ impl<'a> Reference<'a> {
         }
         let is_below_window = match (self.promise.memory, state.accepted) {
             (Memory::Window(size), Some(AcceptedPositions { first, highest })) => {
+                // Unless the window starts empty, it may treat everything below the first item as seen.
                 let is_before_start = !self.promise.starts_empty && item.position < first;
                 is_before_start || highest.saturating_sub(item.position) >= size
             }
@@ -243,7 +254,8 @@ impl<'a> Reference<'a> {
         }
     }
 
-    /// Records a restart.
+    /// Records a restart. A filter that stores only its highest position may then refuse new items up to
+    /// `skips` positions above it.
     pub(crate) fn restart(&mut self) {
         if let Some(Kept::Highest { skips }) = self.promise.restart_keeps {
             for state in &mut self.senders {

@@ -4,6 +4,9 @@
 //! likely they are to be the cause. If the violation is a repeated action, such as accepting a message twice,
 //! the best evidence is a lost write of the *first request*, which is the request that performed the action
 //! the first time.
+//!
+//! A [`Loss`] is one kind of change to one file that did not survive. It is *mapped* if the change went
+//! through a memory mapping that is never flushed.
 
 use super::diagnosis::Diagnosis;
 use super::directory::Directory;
@@ -13,7 +16,8 @@ use crate::plan::Death;
 use crate::units::{NodeId, SimTime};
 use std::sync::Arc;
 
-/// The summary in [`Diagnosis::crashes`] shows this many crashes. [`Diagnosis::lost`] has no limits.
+/// The summary in [`Diagnosis::crashes`] shows this many crashes. This limit and the next do not apply to
+/// [`Diagnosis::lost`], which lists every loss.
 const MAX_CRASHES: usize = 2;
 /// The number of losses that the summary shows for each crash.
 const MAX_LOSSES: usize = 4;
@@ -226,6 +230,7 @@ mod tests {
         let diagnosis = describe_crashes(&[noise, culprit], Some(&first_request(&["db/ids"])));
         let own_loss = "lost db/ids (in the request that first acted)";
         assert_eq!(diagnosis.lost, [own_loss, "lost db", "lost a", "lost b", "lost c", "lost d", "lost log"]);
+        // Line 0 is the headline of the culprit. Four of its six losses follow.
         assert_eq!(diagnosis.crashes[1..6], [own_loss, "lost db", "lost a", "lost b", "and 2 more losses"]);
     }
 
@@ -235,6 +240,7 @@ mod tests {
         let first_line =
             |changed| describe_crashes(&crashes, Some(&first_request(changed))).crashes.remove(0);
         assert_eq!(first_line(&[]), "the request that first acted wrote nothing before its answer");
+        // The lost file `log` is only a prefix of the name `logs`, so the two are unrelated.
         assert_eq!(first_line(&["logs"]), "no write of the request that first acted was lost");
     }
 }

@@ -7,7 +7,8 @@
 //! between discards the remaining operations and the answer, so the real process never has to be stopped
 //! inside a system call.
 //!
-//! The processes see their node's simulated clocks, and the nodes can share one real server through a gate.
+//! The processes see their node's simulated clocks, and the nodes can share one real server. They reach it
+//! through the *gate*, which carries their connections and adds simulated latency and faults.
 //!
 //! If the program hangs, violates the protocol or keeps state that cannot be observed, the run ends with a
 //! [`RunError`](crate::run::RunError) that gives the cause.

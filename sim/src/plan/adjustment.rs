@@ -60,18 +60,21 @@ impl Plan {
     /// The settings that generation changed or left unused, and the repeated actions that `end_us` cuts
     /// short.
     pub fn adjustments(&self) -> Vec<Adjustment> {
-        // Those of generation are stored in `own`, because the released `Plan` cannot gain a field.
+        // The generator's adjustments are stored with the protection's fields in `own`, because the released
+        // `Plan` cannot gain a field.
         let mut adjustments = self.own.adjustments.to_vec();
-        // The shrinker ends a minimal case early on purpose.
+        // The shrinker ends a minimal case early on purpose, so its actions are not checked. Only a minimal
+        // case has `shows`, the invariant that it violates.
         let is_minimal_case = self.shows.is_some();
         if is_minimal_case {
             return adjustments;
         }
         for action in &self.actions {
+            // An action that does not repeat lacks these fields.
             let Ok(RepeatedAction { count, every_us }) = action.act.read() else { continue };
             let remaining_us = self.end_us.saturating_sub(action.at_us);
             let Some(intervals) = remaining_us.checked_div(every_us) else { continue };
-            // The first repetition is at the start of the first interval.
+            // There is one repetition at the start, and one more after each whole interval.
             let fitting_count = intervals + 1;
             if fitting_count < u64::from(count) {
                 let remedy =

@@ -32,6 +32,7 @@ const RECORDING: &str = "sent.frames";
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
+/// One of the two ends of the example. Each has its own account.
 #[derive(Clone, Copy)]
 enum Role {
     Client,
@@ -39,7 +40,8 @@ enum Role {
 }
 
 impl Role {
-    /// These keys are public. A real node generates secret ones, and learns its peer's in a handshake.
+    /// The key pair of this end. Its seed is fixed, so anyone can compute it. A real node generates a secret
+    /// key, and learns its peer's public key in a handshake.
     fn keys(self) -> KeyPair {
         KeyPair::from_seed(match self {
             Self::Client => &[1; 32],

@@ -83,6 +83,7 @@ impl Device for TcpDevice {
         .boxed()
     }
 
+    /// The peer claims to have received the opening. This example ignores that, and waits for the reply.
     fn opening_arrived(&self, _: Did, _: MessageId) {}
 
     /// Records that the engine has given up on a message.
@@ -132,6 +133,7 @@ impl Node {
                     continue;
                 }
             };
+            // The verdict does not name the message, so decode the frame again for the log.
             if let Ok(Frame::Message { message, attempt }) = Frame::decode(&frame) {
                 let id = hex(&message.id.0);
                 self.log.write(format_args!(
@@ -202,6 +204,7 @@ pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
     for text in texts {
         match node.send(Kind::Ordinary, text.clone().into()).await? {
             Delivery::Acknowledged { attempt } => println!("acknowledged on attempt {attempt}: {text}"),
+            // The message was written, but its arrival is unconfirmed.
             Delivery::Sent => println!("sent: {text}"),
         }
     }

@@ -57,6 +57,7 @@ impl Transport for TcpLane {
             };
             let is_refusal_text = matches!(self.role, Role::Client) && bytes.starts_with(REFUSED.as_bytes());
             if !is_refusal_text {
+                // This transport does no routing, so every frame is for this node.
                 return Some(Frame::new(bytes, Route::Local, ()));
             }
             // The text is unsigned, so keep control characters away from the terminal.
@@ -64,6 +65,7 @@ impl Transport for TcpLane {
         }
     }
 
+    /// The connection on which a frame arrived. It is the same for all frames of this lane.
     fn source(&self, _: &()) -> Source {
         self.connection.source()
     }
@@ -129,6 +131,7 @@ async fn exchange(client: &EchoNode, port: u16, frames: &[Bytes]) -> Result<()> 
     let lane = TcpLane::new(Role::Client, reader, client.node.connect(peer)?);
     let write = async {
         tcp::write_frames(&mut writer, frames).await?;
+        // The server closes the connection once it has read to the end and has answered every frame.
         writer.shutdown().await
     };
     let (write_result, ()) = tokio::join!(write, client.node.run_lane(peer, &lane, &Printer));

@@ -8,7 +8,7 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWrite
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 
-/// Large enough for the largest chunk with its envelope.
+/// Streams splits a long message into chunks. This limit fits the largest chunk with its signed envelope.
 const MAX_FRAME_BYTES: u32 = 64 * 1024;
 
 /// Reads frames, each of which is preceded by its length as a big-endian `u32`.

@@ -4,6 +4,7 @@
 //! Each origin has a message bucket and a byte bucket per class, which refill by the monotonic clock.
 //! `transaction_from(origin, sequence)` signs an application message, and `conflicting_from` signs a
 //! different one with the same sequence. `verdict` admits a transaction and returns the id of the result.
+//! `ALICE`, `BOB` and `CAROL` are origins. The node's monotonic clock moves only when a test sets it.
 
 use super::*;
 use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, sign};
@@ -58,6 +59,7 @@ fn transaction_of_length(origin: u8, sequence: u64, bytes: usize) -> Transaction
 async fn the_default_configuration_has_the_production_quota() {
     assert_eq!(StreamsConfig::new(NETWORK, receiver().account()).quota, Some(QuotaConfig::DEFAULT));
     let node = TestNode::start_with(config_with_quota(LaneQuota::DEFAULT)).await;
+    // The production burst is 32 messages.
     for sequence in 0..32 {
         assert!(matches!(node.verdict(transaction_from(ALICE, sequence)).await, "first" | "advance"));
     }
@@ -71,13 +73,16 @@ async fn the_default_configuration_has_the_production_quota() {
 async fn replay_fork_and_stale_cost_nothing_and_come_before_the_quota() {
     let node = TestNode::start_with(config_with_quota(SMALL_QUOTA)).await;
     assert_eq!(node.verdict(transaction_from(ALICE, 100)).await, "first");
+    // Sequence 1 is stale because it is far below the window, which ends at 100.
     for _ in 0..5 {
         assert_eq!(node.verdict(transaction_from(ALICE, 100)).await, "replay");
         assert_eq!(node.verdict(conflicting_from(ALICE, 100)).await, "fork");
         assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "stale");
     }
+    // The refusals cost nothing, so the second message of the burst is still available.
     assert_eq!(node.verdict(transaction_from(ALICE, 101)).await, "advance");
     assert_eq!(node.verdict(transaction_from(ALICE, 102)).await, "message-rate-exhausted");
+    // Although the quota is used up, a replay is still reported as a replay.
     assert_eq!(node.verdict(transaction_from(ALICE, 101)).await, "replay");
 }
 
@@ -86,6 +91,7 @@ async fn a_refusal_by_the_quota_leaves_window_and_disk_as_they_were_and_is_count
     let node = TestNode::start_with(config_with_quota(SMALL_QUOTA)).await;
     assert_eq!(node.verdict(transaction_of_length(ALICE, 7, 60)).await, "first");
     set_monotonic_ms(&node, 1_000);
+    // Discard the disk operations of the first admission.
     node.take_disk_log();
     let refused = node.admit(transaction_of_length(ALICE, 8, 60)).await.unwrap_err();
     let AdmitError::Refused(Refusal::Quota(QuotaError::ByteRateExhausted {
@@ -104,6 +110,7 @@ async fn a_refusal_by_the_quota_leaves_window_and_disk_as_they_were_and_is_count
         "advance",
         "sequence 8 was not accepted"
     );
+    // That has used all 50 bytes, so even 2 more are refused. This is the second refusal.
     assert_eq!(node.verdict(transaction_of_length(ALICE, 9, 2)).await, "byte-rate-exhausted");
     let counters = node.streams.counters().quota;
     assert_eq!((counters.byte_rate_exhausted, counters.total()), (in_application_class(2), 2));
@@ -136,6 +143,7 @@ async fn a_capacity_refusal_uses_no_quota() {
     let slots = SlotLimits { slots: 1, floor: 1, pool: 0, inbox: 1, self_share: 1 };
     let node = TestNode::start_with(StreamsConfig { slots, ..config_with_quota(SMALL_QUOTA) }).await;
     let only_slot = slot(0);
+    // The slot has room for one stream, which Alice takes.
     assert_eq!(node.verdict_via(only_slot, transaction_from(ALICE, 1)).await, "first");
     let digest = node.streams.state_digest();
     for _ in 0..5 {
@@ -157,6 +165,7 @@ async fn a_full_quota_table_refuses_a_new_origin_until_another_has_refilled() {
     }
     let carol = transaction_from(CAROL, 1);
     assert_eq!(node.verdict(carol.clone()).await, "quota-table-capacity-exhausted");
+    // After a second, the buckets of Alice and Bob are full again, so one of them can be evicted.
     set_monotonic_ms(&node, 1_000);
     assert_eq!(node.verdict(carol).await, "first");
     assert_eq!(node.streams.counters().quota.table_capacity_exhausted, in_application_class(1));
@@ -166,6 +175,8 @@ async fn a_full_quota_table_refuses_a_new_origin_until_another_has_refilled() {
 async fn the_quota_clock_is_read_at_admission_and_a_regression_is_refused() {
     let node = TestNode::start_with(config_with_quota(SMALL_QUOTA)).await;
     set_monotonic_ms(&node, 2_000);
+    // Sequence 1 is verified at 2 s, but admitted at 3 s, after sequence 2. If the quota used the time of
+    // verification, its clock would go back and it would refuse.
     let late = fixtures::verified(transaction_from(ALICE, 1), Bugs::NONE);
     let arrival = Arrival { introducer: Introducer::Inbox, link: None, witness: &receiver() };
     set_monotonic_ms(&node, 3_000);
@@ -202,6 +213,8 @@ async fn a_failed_batch_refunds_its_quota_charges() {
     set_monotonic_ms(&node, 60_000);
     node.block_commits();
     node.fail_next_disk_operation("flush directory");
+    // Carol's batch waits at the flush that will fail. Alice's calls gather in the batch behind it, which is
+    // rolled back as well.
     let mut waiting = vec![node.admit(transaction_from(CAROL, 1))];
     run_until_idle().await;
     for sequence in 2..5 {
@@ -228,9 +241,11 @@ async fn quota_events_are_reported_only_for_calls_that_reach_the_quota() {
     let node = TestNode::start_with(StreamsConfig { slots, ..config_with_quota(SMALL_QUOTA) }).await;
     let only_slot = slot(0);
     set_monotonic_ms(&node, 5);
+    // Calls 0 to 3 are a first message, its replay, a second message, and one beyond the burst of 2.
     for sequence in [1, 1, 2, 3] {
         let _ = node.admit_via(only_slot, transaction_from(ALICE, sequence)).await;
     }
+    // Call 4 is refused because Alice's stream fills the slot.
     let _ = node.admit_via(only_slot, transaction_from(BOB, 1)).await;
     // For each charge: the number of its call, counted from 0, and its outcome.
     let charges: Vec<(u64, &str)> = node
@@ -336,11 +351,13 @@ proptest! {
                     let transaction = sign(&origin, destination, class, sequence, CONTENT, validity);
                     let stream = stream_of(&transaction);
                     waiting.push((now_ms, stream, node.admit(transaction)));
+                    // Let the commit task start a batch, so that later calls gather behind it.
                     tokio::task::yield_now().await;
                 }
                 node.unblock_commits();
                 for (now_ms, stream, admitting) in waiting {
                     let outcome = outcome_id(admitting.await);
+                    // `persistence` is the result of a call whose batch failed.
                     let reaches_quota = !matches!(outcome, "persistence" | "replay" | "fork" | "stale");
                     if reaches_quota {
                         let now = MonotonicNs(now_ms * NS_PER_MS);

@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-/// The guard of a node.
+/// The engine's guard for one node of the log, and the in-memory machine that it runs on.
 pub struct Guard {
     guard: guard::Guard,
     machine: Arc<MemoryMachine>,
@@ -60,7 +60,7 @@ fn store_directory() -> DiskPath {
     DiskPath::new("guard")
 }
 
-/// Parses an account id (DID), or derives one from the last 20 bytes of the hash of any other name.
+/// Parses `name` as an account id (DID). Any other name is hashed, and the last 20 bytes become its id.
 fn account_id(name: &str) -> Did {
     Did::parse(name).unwrap_or_else(|| {
         let digest = Sha256::digest(name);
@@ -68,7 +68,8 @@ fn account_id(name: &str) -> Did {
     })
 }
 
-/// The guard's verdict for a refusal is `reject`, unlike that of [`Answer::refused`].
+/// The answer for a call that the guard refuses. It does not use [`Answer::refused`], because the guard's
+/// logs spell this verdict `reject`.
 fn rejected(reason: &'static str) -> Answer {
     Answer::new("reject").with("reason", reason)
 }
@@ -76,6 +77,7 @@ fn rejected(reason: &'static str) -> Answer {
 impl Judge for Guard {
     type Line = Line;
     type Config = Limits;
+    /// The field of a log record that identifies the sender.
     const ORIGIN: &'static str = "from";
 
     fn open(machine: &Arc<MemoryMachine>, name: &str, limits: &Limits) -> Opening<Self> {

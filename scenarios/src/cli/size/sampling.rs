@@ -1,5 +1,8 @@
 //! Chooses how many seeds a trial of `size` runs. The more its seeds can differ, the more of them must agree.
 //!
+//! A *trial* runs the scenario with one value of the varied key, and a [`Check`] is a requirement that it
+//! must meet. `size` first searches for the answer, and then confirms it with further trials.
+//!
 //! A [`Series`] is all occurrences of one kind of fault or burst in a scenario. A [`Draw`] is the value of a
 //! key, which is either fixed or sampled for each seed.
 
@@ -39,7 +42,7 @@ impl Randomness {
         let series = Series::all(scenario);
         // Whether a key is a chance for each message, such as `links.loss_per_mille`.
         let is_probability = |(path, draw): (&&str, &Draw)| {
-            // In these sections, a share selects nodes instead of being a chance for each message.
+            // In these sections, a `_per_mille` key is the fraction of the nodes that are affected.
             let is_share_of_nodes = ["machines.", "clocks."].iter().any(|section| path.starts_with(section));
             let is_never_or_always = matches!(draw, Draw::Fixed(0 | 1_000));
             path.ends_with("_per_mille") && !is_share_of_nodes && !is_never_or_always
@@ -50,7 +53,8 @@ impl Randomness {
         let has_random_timing = random_timing_keys.iter().any(|key| max_value(scenario, key) > 0);
         let skews_random_clocks =
             || keyword_value(scenario, "clocks.target").is_some_and(|target| target == "any");
-        // `is_anywhere` means that the affected node or link is chosen at random.
+        // `is_poisson` means that the times are random instead of evenly spaced. `is_anywhere` means that the
+        // affected node or link is chosen at random.
         let faults_can_coincide =
             || series.len() > 1 || series.iter().any(|series| series.is_poisson() || series.is_anywhere());
         let has_sampled_keys = || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_)));
@@ -66,7 +70,8 @@ impl Randomness {
         self.per_message || self.has_series || self.has_outliers
     }
 
-    /// The number of seeds that must agree before a trial passes.
+    /// The number of seeds that must agree before a trial passes. A worst-case check needs the most, because
+    /// a single bad seed can fail it.
     fn seeds_to_pass(self, checks: &[Check]) -> u64 {
         if !self.is_random() {
             // Two seeds show the spread of the jitter.
@@ -81,7 +86,7 @@ impl Randomness {
     }
 }
 
-/// The values of `--seeds` and `--confirm-seeds`, if the question specifies them.
+/// The values of `--seeds` and `--confirm-seeds`, if the user has given them.
 #[derive(Clone, Copy, Debug)]
 pub struct Sampling {
     pub seeds: Option<u64>,
@@ -109,7 +114,8 @@ impl Sampling {
         let seeds = self.seeds.unwrap_or(1);
         match (self.seeds, self.confirm_seeds) {
             (Some(_), Some(confirm_seeds)) => seeds.max(confirm_seeds),
-            // A number that is not given is chosen by `range`.
+            // `range` chooses the missing number. It goes up to `MAX_SEEDS`, or to twice `--seeds` for a
+            // confirmation.
             (_, confirm_seeds) => MAX_SEEDS.max(confirm_seeds.unwrap_or(2 * seeds)),
         }
     }

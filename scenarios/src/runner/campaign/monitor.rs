@@ -69,6 +69,7 @@ fn run_boxed_with_watcher(
             if is_stuck(work_ended, grace, poll_stop, signals::stop_requests) {
                 let _reporter = REPORTER.lock();
                 let exit = on_forced_exit();
+                // `exit` runs no destructors, so clean up after external programs here.
                 groundhog_sim::external::shut_down();
                 std::process::exit(exit.code().into());
             }
@@ -239,7 +240,8 @@ impl Monitor {
         run_with_watcher(GRACE, || self.poll_stop(), on_forced_exit, work)
     }
 
-    /// Runs `work` and sets `stop` at `end`, or when all runs must stop. An enclosing
+    /// Runs `work`, and sets the caller's flag `stop` at `end` or when all runs must stop. Unlike
+    /// `self.stop`, that flag ends only this work. The grace period is unlimited, because an enclosing
     /// [`Self::enforce_limits`] handles hangs.
     pub fn run_until<T>(
         &self,
@@ -253,7 +255,7 @@ impl Monitor {
             let was_stopped = stop.fetch_or(must_stop, Ordering::Relaxed);
             was_stopped || must_stop
         };
-        // Work whose time is already over must not get a head start on the first poll.
+        // If `end` has already passed, set the flag now. Otherwise the work would run until the first poll.
         poll_stop();
         let unlimited_grace = Duration::MAX;
         run_with_watcher(unlimited_grace, poll_stop, on_forced_exit, work)

@@ -3,6 +3,9 @@
 //! A campaign keeps only totals, so the details of a failure come from running its seed again. One seed is
 //! rerun for each [`Cause`], a group of failing runs that probably show the same bug. Reruns go through
 //! [`Monitor::track_run`], so that the real-time limit applies to them.
+//!
+//! `tally()` locks the totals of the seeds. `extra()` locks all other results, such as minimal cases,
+//! explanations and the paths of reports. A *target* is the index of a scenario or plan in the campaign.
 
 use super::causes::Cause;
 use super::failures::ShrinkResult;
@@ -36,6 +39,7 @@ impl Results<'_> {
             self.explain_unshrunk(cause, run_settings, monitor);
             self.diagnose(cause);
         }
+        // If the command consists of one run, the tally keeps its plan and outcome.
         let single_run =
             self.tally().single_run.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
         if let Some((plan, events)) = single_run {
@@ -43,7 +47,8 @@ impl Results<'_> {
             self.trace_single_run(&plan, events, run_settings, monitor);
             return;
         }
-        let causes = causes::group_by_cause(&self.tally().by_target, None);
+        let preferred_invariant = None;
+        let causes = causes::group_by_cause(&self.tally().by_target, preferred_invariant);
         for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
             let plan = self.plan(cause);
             let outcome =
@@ -62,6 +67,7 @@ impl Results<'_> {
 
     /// Stores the trace of the command's only run, which had `events` events, if its report will be written.
     fn trace_single_run(&self, plan: &Plan, events: u64, run_settings: &RunSettings, monitor: &Monitor) {
+        // `out` is the output folder, if the user has chosen one.
         let will_write_report =
             self.out.is_some() || (self.writes_failures() && self.tally().failed_runs() > 0);
         if !will_write_report {
@@ -115,6 +121,7 @@ impl Results<'_> {
         let explanation =
             extra.minimal(cause).and_then(ShrinkResult::explanation).or(extra.explanations.get(&key));
         let known_diagnosis = explanation.and_then(Explanation::diagnosis);
+        // Release the lock, which is taken again below.
         drop(extra);
         let details = diagnosis::details(
             &minimal_plan.unwrap_or(plan),
@@ -139,8 +146,10 @@ impl Results<'_> {
             self.tally().by_target[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
         let may_rise_percent = self.targets[target].may_rise_percent();
         let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, is_nondeterministic) };
+        // The report of a single seed has no coverage targets.
         let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
         let contents = ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures };
+        // The command that runs this seed again.
         let repeat = (self.repeat)(target, plan.seed);
         let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&contents) };
         let timelines = self.extra().timelines();

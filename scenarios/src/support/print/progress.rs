@@ -56,6 +56,7 @@ impl Progress {
     /// Advances by one. `failed` returns the number of failures for the log line.
     pub fn step(&self, failed: impl FnOnce() -> u64) {
         self.bar.inc(1);
+        // The bar is hidden if standard error is not a terminal.
         if self.bar.is_hidden() && self.is_log_due() {
             let line =
                 log_line(self.began.elapsed(), self.bar.position(), self.bar.length(), self.unit, failed());
@@ -124,6 +125,7 @@ mod tests {
     fn a_log_line_is_due_once_per_minute() {
         let progress = Progress::new(Some(2), "runs");
         assert!(!progress.is_log_due());
+        // Pretend that a whole interval has passed.
         *progress.last_logged.lock().expect("the lock's holders do not panic") -= LOG_INTERVAL;
         assert!(progress.is_log_due());
         assert!(!progress.is_log_due());

@@ -4,6 +4,9 @@
 //! A node's random values depend on its id, so a failure can disappear with renumbering. The passes therefore
 //! try several orders of the nodes, and other seeds. Each protection defines its own actions, so node ids are
 //! found and rewritten in their JSON, by field name.
+//!
+//! `search.best` is the smallest failing plan so far. `try_any` replaces it with the first candidate that
+//! still fails, and returns `None` if there is no such candidate.
 
 use super::OutOfTime;
 use super::search::Search;
@@ -107,7 +110,8 @@ fn rename_in_actions_and_faults(plan: &mut Plan, rename: &mut Rename<'_>) {
     plan.faults.iter_mut().for_each(|fault| rename_in_fault(fault, node_fields, rename));
 }
 
-/// One set for each action and each fault, with the nodes that it refers to, and one set for the server.
+/// One set for each action and each fault, with the nodes that it refers to. If the nodes share a database
+/// server, one more set holds the server's node.
 fn used_node_sets(plan: &Plan) -> Vec<SortedSet<NodeId>> {
     let actions = plan.actions.iter().map(|action| nodes_of_action(plan, action));
     let faults = plan.faults.iter().map(|fault| nodes_of_fault(plan, fault));
@@ -159,6 +163,7 @@ pub(super) fn remove_unused(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let mut fewer_links = search.best.clone();
     fewer_links.links.retain(|link| needed_links.contains(&(link.a, link.b)));
     let used: SortedSet<NodeId> = node_sets.into_iter().flatten().collect();
+    // Keep one node even if none is used.
     let kept: Vec<NodeId> = if used.is_empty() { vec![NodeId(0)] } else { used.into_iter().collect() };
     let orders = permutations(&kept);
 
@@ -188,6 +193,7 @@ fn move_last_to_unused_id(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         let used: SortedSet<NodeId> = used_node_sets(plan).into_iter().flatten().collect();
         let Some(last) = used.last().copied() else { return Ok(()) };
         let ids_up_to_last = || (0..=last.0).map(NodeId);
+        // The first candidate moves nothing, and only drops the nodes above `last`.
         let mut candidates = vec![renumbered(plan, &ids_up_to_last().collect::<Vec<_>>())];
         for unused in ids_up_to_last().filter(|id| !used.contains(id)) {
             let order: Vec<NodeId> =

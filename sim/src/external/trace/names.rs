@@ -2,6 +2,10 @@
 //!
 //! A call within the node's disk becomes an [`Operation`]. A call elsewhere must be on an allowed path. A
 //! call that crosses the boundary cannot be modelled, and its error ends the run.
+//!
+//! The node's disk is the program's working directory. `path_on_disk` returns `None` for a path outside it,
+//! and `check_change` and `check_creation` fail unless the program may change such a path. `self.directory`
+//! tracks the names on the disk. A `Task` is the traced thread that made the call.
 
 use super::Recorder;
 use super::parse::Call;
@@ -10,7 +14,8 @@ use super::tasks::Task;
 use crate::external::operation::{Operation, UNNAMED};
 use std::path::{Path, PathBuf};
 
-/// The path of a call such as `mkdir`, or of its variant `mkdirat`.
+/// The path of a call such as `mkdir`, or of its variant `mkdirat`. The numbers here and below are the
+/// indexes of the call's arguments.
 fn single_path(task: &Task, call: &Call<'_>) -> Result<PathBuf, String> {
     if call.name.ends_with("at") { task.path_at(call, 0) } else { task.path(call, 0) }
 }
@@ -64,6 +69,7 @@ impl Recorder {
             (None, None) => self.check_change(source).and(self.check_creation(destination)),
             (None, Some(_)) => self.reject_unless_allowed("a rename into its working directory", destination),
             (Some(_), None) => self.reject_unless_allowed("a rename out of its working directory", source),
+            // From here on, both paths are on the disk.
             _ if call.has_flag("RENAME_EXCHANGE") => self.reject_unless_allowed("RENAME_EXCHANGE", source),
             (Some(from), _) if self.directory.is_directory(&from) => {
                 self.reject_unless_allowed("a directory rename", source)

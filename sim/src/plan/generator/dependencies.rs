@@ -5,7 +5,7 @@
 
 use super::adjust::Dependency;
 
-/// Faults that only strike hubs.
+/// The keys of the faults that strike only hubs, the nodes that many others are linked to.
 pub(super) const AT_HUBS: &[&str] =
     &["crashes.in_commit", "disks.failing_batches", "disks.lost_markers", "network.stalled_channels"];
 

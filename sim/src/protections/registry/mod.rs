@@ -92,6 +92,7 @@ struct Config {
     handler_ms: u64,
     rejected_per_mille: u64,
     panics_per_mille: u64,
+    // The remaining keys belong to optional sections, so a plan may lack them.
     #[serde(default)]
     cancelled_per_mille: u64,
     #[serde(default)]
@@ -101,6 +102,7 @@ struct Config {
 }
 
 impl Config {
+    /// This configuration, with the limits of an extra registry that the probes call.
     const fn with_limits_of(self, probed: ProbedRegistry) -> Self {
         Self { max_entries: probed.max_entries, max_lifetime_s: probed.max_lifetime_s, ..self }
     }
@@ -155,6 +157,7 @@ impl Program for Registry {
     fn work_ms(&self, plan: &Plan, _: u64) -> u64 {
         let Config { tries, again_ms, authentication_ms, handler_ms, late_copies, valid_for_s, .. } =
             plan.config.read_validated();
+        // The late copies start shortly before the message expires.
         let late_copies_ms =
             if late_copies == 0 { 0 } else { valid_for_s * 1_000 + late_copies * LATE_COPY_INTERVAL_MS };
         let last_submission_ms = tries.saturating_mul(again_ms).max(late_copies_ms);
@@ -184,8 +187,10 @@ impl Program for Registry {
             let config: Config = peer.config();
             let mut server = Server::new(&peer, config);
             let client = Arc::new(Client::new(&peer, config));
+            // `start` spawns a named task. This one reads the servers' answers to the client.
             peer.start("answers", Arc::clone(&client).read_answers());
             peer.ready();
+            // Only one node makes probes. `probe_floods` is a switch, with the values 0 and 1.
             if peer.id() == PROBER && (config.probes > 0 || config.probe_floods == 1) {
                 peer.start("prober", probes::run(peer.clone(), config));
             }

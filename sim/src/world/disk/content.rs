@@ -7,6 +7,9 @@
 //! A change consists of [`Part`]s, which become durable independently: its sectors and any new size. A
 //! [`Choice`] identifies the random decision about one part. Operations are identified by their number.
 //!
+//! The `ordered` disk profile writes a file's data before its size. A *misdirected* write does not reach its
+//! own sector. With *garbage appends*, an append that a power failure interrupts can leave random bytes.
+//!
 //! Power failures and the enumeration of their possible results both use
 //! [`FileContent::after_power_failure`], so they cannot disagree.
 
@@ -151,6 +154,7 @@ impl FileContent {
                 DiskFault::MisdirectedWrite => Damage::Lost,
                 _ => return None,
             };
+            // `fault.sector` selects one of the written sectors.
             Some(DamagedSector { sector: first_sector + fault.sector % sector_count, damage })
         });
         let new_size = (end > old_length).then_some(Part::Size(end));
@@ -205,6 +209,7 @@ impl FileContent {
     fn copy_cache_to_medium(&mut self) {
         let size = self.visible.len();
         let has_diverged = std::mem::take(&mut self.may_diverge);
+        // A change that is as large as the file has already cost as much as a copy of it.
         let is_rewritten = self.changes.iter().any(|change| change.data.len() >= size);
         if size <= LARGE_FILE_BYTES || is_rewritten || has_diverged {
             self.durable = StoredFile { blocks: self.visible.clone(), size, bad_sectors: Vec::new() };
@@ -236,6 +241,7 @@ impl FileContent {
             return;
         }
         for change in self.changes.iter_mut().filter(|change| change.flush_failed) {
+            // Drop the sectors, and keep only the change of size.
             change.parts.retain(|part| part.size().is_some());
             change.data = Bytes::new();
         }
@@ -286,6 +292,7 @@ impl FileContent {
         else {
             return;
         };
+        // If data is written before sizes, the writes that precede a truncation become durable with it.
         let includes_writes = self.orders_data();
         for earlier in 0..=last {
             let change = &self.changes[earlier];
@@ -462,6 +469,7 @@ impl FileContent {
             visit(&self.after_power_failure(forced_up_to, choose, &mut PowerLossReport::default()))
         };
         if choices.len() > ENUMERATED_CHOICES_MAX {
+            // First nothing survives, then each longer prefix of the changes.
             visit_outcome(&mut |_| false);
             for change in &self.changes {
                 let up_to = change.operation;

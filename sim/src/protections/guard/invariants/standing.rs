@@ -35,6 +35,7 @@ struct Reputation {
 impl Reputation {
     /// The peer's points, multiplied by [`POINT_NS`].
     fn score_ns(&self, now_ns: u64) -> u64 {
+        // Each hour that is left until full recovery is one missing point.
         let until_recovered_ns = self.recovered_at_ns.saturating_sub(now_ns);
         (MAX_POINTS * POINT_NS).saturating_sub(until_recovered_ns)
     }
@@ -48,6 +49,7 @@ impl Reputation {
 
     /// Applies one penalty, and returns the new standing.
     fn penalise(&mut self, now_ns: u64) -> Standing {
+        // First end a quarantine from which the peer has recovered. A ban never ends.
         self.standing = self.standing(now_ns);
         self.recovered_at_ns = self.recovered_at_ns.max(now_ns).saturating_add(PENALTY_POINTS * POINT_NS);
         if self.standing == Standing::Banned || self.score_ns(now_ns) == 0 {
@@ -108,10 +110,11 @@ impl Judge for Standings {
 fn check_standing(node: NodeId, peer: Did, standing: Standing, expected: Standing, found: &mut Found<'_>) {
     found.checked();
     if standing != expected {
-        let did = format!("rated peer {} as {} instead of {}", peer.short(), standing.id(), expected.id());
+        let description =
+            format!("rated peer {} as {} instead of {}", peer.short(), standing.id(), expected.id());
         found.violation_about(
             ViolationSubject::new(node, format!("the standing of peer {} at {node}", peer.short())),
-            did,
+            description,
         );
     }
 }

@@ -1,5 +1,5 @@
-//! The senders that a prober imitates, their sequences, and their *inherited* records: those that are already
-//! in the store when the probed node first starts.
+//! The imaginary senders of the guard's probes, their sequences, and their *inherited* records. An inherited
+//! record is one that is already in the store when the probed node first starts.
 //!
 //! In a `match` on `dice.below(N)`, the width of an arm's range is its probability out of N.
 
@@ -18,8 +18,9 @@ use groundhog_engine::units::MonotonicNs;
 
 const SIGNING_SENDERS: u8 = 4;
 
-/// The most senders that a guard can learn from probes: the signing senders, and two names without keys (a
-/// fixed one and the node's own) with two lookalikes each.
+/// The most senders that a guard can learn from probes. Besides the signing senders, there are two groups of
+/// three names without keys. One is a fixed name and its two lookalikes. The other is the node's own name and
+/// its two lookalikes.
 pub(in crate::protections::guard) const MAX_SENDERS: usize = SIGNING_SENDERS as usize + 2 * 3;
 
 /// An imaginary peer on whose behalf probes are made.
@@ -68,6 +69,7 @@ pub(super) fn all(node: &Peer) -> Vec<Sender> {
     let accepted_at = node.host().monotonic_now();
     let mut senders = Vec::new();
     for (index, (name, keys)) in signing.chain(keyless).enumerate() {
+        // Cover both kinds of counter.
         let is_durable = index % 2 == 0;
         senders.push(Sender { name, keys, is_durable, accepted_at, highest: 0, last_accepted: 0 });
     }
@@ -77,7 +79,7 @@ pub(super) fn all(node: &Peer) -> Vec<Sender> {
 impl Sender {
     /// Generates a sequence: usually a new one, and otherwise an extreme one, a replay or a late one.
     pub fn next_sequence(&self, dice: &mut Dice) -> u64 {
-        // Adding or subtracting this gives the same number after a narrowing cast.
+        // Two sequences that differ by this look equal to an engine that casts them to 8, 16 or 32 bits.
         let wraparound = 1 << one_of(dice, &[8, 16, 32]);
         match dice.below(40) {
             0 => 0,
@@ -101,7 +103,7 @@ impl Sender {
                 self.last_accepted = sequence;
                 self.accepted_at = now;
             }
-            // A refusal at or below the floor reveals the floor.
+            // This refusal reveals the floor, and the guard's highest sequence is at least that high.
             Err(Refusal::Seen(Seen::Floor { floor })) => self.highest = self.highest.max(floor.0),
             Err(_) => {}
         }

@@ -4,6 +4,9 @@
 //! A device invites a peer with a one-time number. The peer replies with an identity document that contains
 //! the number and is signed for that device and network. Each case here is reported as a [`CheckedCase`],
 //! with the verdict that it must get.
+//!
+//! The argument `peer` is the simulated node that runs the probe, and so plays the inviting device. The
+//! invited peers are imaginary. The checks take the time as an argument, so no real waiting is needed.
 
 use super::CheckedCase;
 use crate::accounts::derive_key;
@@ -78,7 +81,8 @@ pub(super) fn check_replies(peer: &Peer) {
     // The last instant at which the invitation is valid.
     let in_time = invited_at.plus(LIFETIME - Duration::from_nanos(1));
     introductions.invite(invited_did, nonce, invited_at).expect("no other invitation is pending");
-    // The order matters: no invalid reply may end the invitation, and the valid one must.
+    // The order matters. The invalid replies come first, to show that none of them ends the invitation. The
+    // valid reply must end it, so that its replay is refused.
     for (case, from, body, now, expected) in [
         ("an uninvited reply", third_party_did, &by_third_party, in_time, "not-invited"),
         ("a reply signed by another key", invited_did, &by_third_party, in_time, "invalid-signature"),

@@ -1,6 +1,8 @@
 //! Tests of the coverage points for store acts, which are faults that edit a node's store.
 //!
 //! Each test feeds scripted events to a fake [`Ledger`], and reads the coverage counts from its outcome.
+//! An act is matched with a report by the reported reason alone, so the record that the act names need not be
+//! the reported one.
 
 use super::*;
 use crate::plan::{Fault, When};
@@ -48,8 +50,8 @@ fn an_act_counts_once_when_its_effect_is_observed() {
         |reason| Report::Own(EngineEvent::Unrestorable { record: record(1), reason, spells: None });
     let refused = |record_number| {
         let transition = TransitionNumber(1);
-        let refused = 1;
-        Report::Own(EngineEvent::UnavailableRefused { transition, record: record(record_number), refused })
+        // The field `refused` counts such refusals so far. The coverage points ignore it.
+        Report::Own(EngineEvent::UnavailableRefused { transition, record: record(record_number), refused: 1 })
     };
     // Record 1 is reported missing twice, but the act counts once. Record 2 is not missing, so its refusal
     // does not count.

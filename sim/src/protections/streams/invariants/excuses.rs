@@ -5,6 +5,7 @@
 //! it.
 //!
 //! The `Subject` of a violation is a record of one node, with the first boot (`since`) whose faults matter.
+//! `Now` gives access to the shared models, and its `view` to what faults have done to the disks.
 //!
 //! An *effect* is the simulator's note of what a fault did to a file. It is *unavoidable* if even a correct
 //! engine loses data to it. An *image* is one version of a record's file. A *second runtime* is another node
@@ -55,7 +56,8 @@ pub(super) fn rolled_back_or_cleared(
 /// Excuses the reuse of a sequence, if a second runtime signs in the stream or a lease that covered the
 /// sequence was lost. Also returns the sender's record as the subject, if a node has signed in the stream.
 pub(super) fn reused_sequence(sent: &Transaction, since: Life, now: &Now<'_>) -> (Option<Subject>, Excuse) {
-    // The stream of the current event, which is that of `sent`.
+    // `numbers` gives each stream and record a small id. This is the id of the current event's stream, which
+    // is that of `sent`.
     let stream = now.numbers.stream();
     let record = record_name_of(Table::Sender, &sent.stream);
     let subject = now.signers.first_signer(stream).map(|node| Subject { node, record, since });
@@ -63,12 +65,13 @@ pub(super) fn reused_sequence(sent: &Transaction, since: Life, now: &Now<'_>) ->
     if has_second_runtime {
         return (subject, Some(TWO_ALLOCATORS));
     }
+    // `lease_in` is the last sequence that the lease covers, or `None` if the image holds no lease.
     let covers_sequence = |image: &RecordImage| lease_in(image) >= Some(sent.sequence.0);
     (subject, subject.and_then(|subject| rolled_back_or_cleared(subject, now, covers_sequence)))
 }
 
-/// Excuses a record without a marker or the reverse, if a fault created or removed one of them in boot
-/// `first_life` or later.
+/// Excuses a record without a marker, or a marker without a record. A fault must have created or removed one
+/// of the two files in boot `first_life` or later.
 pub(super) fn marker_or_record_changed(subject: Subject, now: &Now<'_>, first_life: Life) -> Excuse {
     let files = [FileId::Record(subject.record), FileId::Marker(subject.record)];
     let effects = files.into_iter().flat_map(|file| now.view.effects_on(subject.node, file, subject.since));
@@ -95,6 +98,7 @@ pub(super) fn damaged_at_open(subject: Subject, now: &Now<'_>) -> Excuse {
 /// counts as damaged.
 fn destroyed(effect: &Effect, subject: Subject, has_evidence: &impl Fn(&RecordImage) -> bool) -> bool {
     effect.destroyed(|image| {
+        // `is_in_place` tests for a valid record that belongs under this name. `Torn` stands for any damage.
         let is_usable = *image == RecordImage::Absent || is_in_place(subject.record, image);
         has_evidence(if is_usable { image } else { &RecordImage::Torn })
     })

@@ -63,7 +63,8 @@ fn check_refusal(
     let limits = &now.limits;
     let capacity = u64::from(now.plan.config.stream_capacity);
     let floor = u64::from(limits.floor);
-    // The slot may be at its floor, although its current connection has not used the floor itself.
+    // The current connection has started fewer streams than the floor guarantees. But earlier connections may
+    // have left enough streams in the slot to fill the floor.
     if is_honest && started_by_connection < floor && max_streams >= floor {
         findings.tolerated(NEWCOMER);
     }
@@ -80,8 +81,8 @@ fn check_refusal(
     };
     // Damaged records take room in the table without being charged to any slot.
     let is_crowded_out = mistake.is_some() && now.bad_records_crowd_shares(node);
-    // A smaller table may refuse first, and a stream that moved to another introducer makes the charges
-    // uncertain.
+    // Otherwise the case counts as skipped. A table that is too small for all shares may be full before the
+    // slot is, and a stream that moved to another introducer makes the charges uncertain.
     findings.checked_if(shares_fit && moved_streams == 0 && !is_crowded_out);
     if is_crowded_out { None } else { mistake }
 }
@@ -94,12 +95,14 @@ impl Monitor for Slots {
             return;
         };
         let Some(slots) = now.slots.get(*node) else { return };
+        // The slot model has already read this event, and `told` is what it found.
         let slot_finding = now.told;
         let mistake = match (slot_finding, event) {
             // A new connection was not given the least used free slot.
             (Some(SlotFinding::OnDirtySlot { slot, charged, cleaner: emptier_slot }), _) => {
                 findings.checked();
                 let other = match emptier_slot {
+                    // `None` stands for a slot that was never used.
                     (None, _) => "a free slot has none".to_owned(),
                     (Some(other), max_streams) => format!("{other} is free and has at most {max_streams}"),
                 };
@@ -114,6 +117,7 @@ impl Monitor for Slots {
                 let is_honest = matches!(event, Event::Seen(Observed::Answered { message: Some(_), .. }));
                 check_refusal(*node, &refused, is_honest, slots, now, findings)
             }
+            // A new stream was admitted, so the table and the shares may now exceed their limits.
             (None, Event::Seen(Observed::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
                 findings.checked();
                 exceeded_limit(slots, &now.limits, u64::from(now.plan.config.stream_capacity))

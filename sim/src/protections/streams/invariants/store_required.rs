@@ -25,6 +25,7 @@ impl Monitor for StoreRequired {
             _ => return,
         };
         let has_store = !now.plan.nodes_without_store.contains(&node);
+        // An ordinary call to a node with a store tests nothing, so it does not count as a case.
         if is_refused || !has_store {
             findings.checked();
         }
@@ -47,6 +48,7 @@ mod tests {
         let with_store = 2;
         let without_store = 3;
         let violations = |node, answer| {
+            // Returns the number of violations if `node` gives `answer` to one ordinary transaction.
             let mut plan = Ledger::plan();
             plan.config =
                 plan.config.with_options(&serde_json::json!({ "nodes_without_store": [without_store] }));

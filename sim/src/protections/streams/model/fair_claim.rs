@@ -1,5 +1,7 @@
 //! Checks each slot's fair share of the pool (its *claim*) against the bounds of the slot model.
 //!
+//! A *claimant* is an introducer that is above its floor, and so uses the pool.
+//!
 //! The slot model knows only which streams are *certainly* charged to an introducer (`surely`) and which are
 //! *possibly* charged (`upper_bounds`). One check here finds a stream that should have been refused, and the
 //! other finds a refusal that was wrong.
@@ -40,7 +42,7 @@ pub(crate) fn fair_share(limits: &SlotLimits, claimants: u32) -> u32 {
     limits.pool.div_ceil(claimants)
 }
 
-/// The streams that all floors, the pool and both shares allow together.
+/// The number of streams that all floors, the pool, the inbox's share and the node's own share add up to.
 pub(crate) fn sum_of_shares(limits: &SlotLimits) -> u64 {
     let shared: u64 = [limits.pool, limits.inbox, limits.self_share].into_iter().map(u64::from).sum();
     u64::from(limits.slots) * u64::from(limits.floor) + shared
@@ -51,6 +53,7 @@ pub(crate) fn sum_of_shares(limits: &SlotLimits) -> u64 {
 pub(crate) fn floor_of(introducer: Introducer, limits: &SlotLimits) -> Option<u64> {
     match introducer {
         Introducer::Slot(slot) => (slot.get() < limits.slots).then_some(limits.floor.into()),
+        // A sender without a slot has no floor, and uses only the pool.
         Introducer::Slotless => Some(0),
         Introducer::Inbox | Introducer::Own => None,
     }
@@ -86,6 +89,7 @@ impl ReferenceSlots {
         limits: &SlotLimits,
         capacity: u64,
     ) -> Option<String> {
+        // `max_charged` is an upper bound on the introducer's streams at the time of the refusal.
         let RefusedNew { introducer, most: max_charged, .. } = *refused;
         let floor = floor_of(introducer, limits)?;
         let max_pool_use = max_charged.saturating_sub(floor);

@@ -11,6 +11,9 @@
 //! the start of an admission, and its *answer* is the verdict or refusal. Each arrival raises the upper
 //! bounds while it is pending, and its answer then updates the two sets. Methods identify a stream by its
 //! index in `ReferenceSlots::streams`.
+//!
+//! A stream's *spent time* is the wall-clock time after which all its transactions are spent. A spent stream
+//! may be retired, and a later transaction then *restarts* it, possibly under another introducer.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::reference_slots::*;
@@ -61,8 +64,8 @@ impl PendingArrival {
 }
 
 /// Stream indices, each with a *key*: the stream's spent time when it was inserted. Later admissions can
-/// extend the real spent time. The key is corrected only once the clock has passed it, so that they do not
-/// have to update the set.
+/// extend the real spent time, but to save work they do not update the set. A key is instead corrected once
+/// the clock has passed it.
 type SpentSet = SortedSet<(WallMs, usize)>;
 
 /// A connection has taken or freed a slot.
@@ -152,7 +155,8 @@ pub struct ReferenceSlots {
 }
 
 impl ReferenceSlots {
-    /// Reads one event of the node, and returns what it reveals about charges.
+    /// Reads one event of the node, and returns what it reveals about charges. `numbers.record()` is the id
+    /// of the record that this event is about.
     pub fn event(
         &mut self,
         event: &Event<'_>,
@@ -326,8 +330,8 @@ impl ReferenceSlots {
         self.mark_uncertain(stream);
     }
 
-    /// Adds an extra entry for the stream to the introducer's possible charges. The stream's own key is
-    /// corrected first, so that the extra entry is not mistaken for it.
+    /// Adds an extra entry for the stream to the introducer's possible charges. The stream's main entry,
+    /// which `possible_key` refers to, is corrected first, so that the extra entry is not mistaken for it.
     fn add_possible_charge(&mut self, stream: usize, introducer: Introducer, spent: WallMs) {
         self.refresh_key(stream);
         self.possible.entry(introducer).or_default().insert((spent, stream));
@@ -442,6 +446,7 @@ impl ReferenceSlots {
         state.spent_answered_early = if has_pending { Some(latest_spent) } else { None };
         let Some((_, spent)) = &mut state.charge else { return };
         // If the stream seemed spent at this arrival, a pending arrival has either restarted or extended it.
+        // A restart may have changed its introducer, so the charge is then uncertain.
         let is_certain = !has_pending || *spent >= arrival.wall;
         *spent = arrival_spent.max(*spent);
         if state.possible_introducers.is_empty() && is_certain {
@@ -514,7 +519,8 @@ impl ReferenceSlots {
         }
     }
 
-    /// The number of streams certainly charged to each introducer, as of the latest stream that started.
+    /// The number of streams certainly charged to each introducer. It can include streams that have become
+    /// spent since the last call of `drop_spent_from_certain`.
     pub const fn surely(&self) -> &BTreeMap<Introducer, u64> {
         &self.certain_counts
     }
@@ -552,7 +558,7 @@ impl ReferenceSlots {
         };
         let mut free: SortedMap<SlotIndex, u64> = self.upper_bounds().filter_map(capped_slot_bound).collect();
         free.retain(|other, _| !self.occupied_slots.contains(other));
-        // A slot that is in neither set has never been used, and so is empty.
+        // A slot that is neither in `free` nor occupied has never been used, and so is empty.
         if free.len() + self.occupied_slots.len() < usize::from(limits.slots) {
             return Some(SlotFinding::OnDirtySlot { slot, charged, cleaner: (None, 0) });
         }

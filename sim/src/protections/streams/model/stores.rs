@@ -7,6 +7,7 @@
 //! data to it, unlike the effects of a power failure or of an error that the disk reported.
 //!
 //! The [`View`] gives access to these effects, and to the *image* of each file: what the open read from it.
+//! An *incarnation* (`Life`) is one boot of a node.
 
 use super::prelude::*;
 use crate::invariants::{Effect, EffectKind, FileId, LoadedRecord};
@@ -84,8 +85,8 @@ impl Store {
             previously_bad.keys().chain(self.bad.keys()).copied().collect();
         match previous_life {
             Some(life) => touched.extend(view.effects(node, life).iter().filter_map(changed_record)),
-            // This is the node's first open. A second runtime of an account starts with another node's
-            // records.
+            // This is the node's first open. It can still find records, if the node is a second runtime: one
+            // that runs with another node's account and a copy of its disk.
             None => touched.extend(restored.keys()),
         }
         self.open = Open { restored, previous: previous_life.map(|life| (life, previously_bad)) };
@@ -120,10 +121,12 @@ fn damage_of(loaded: &LoadedRecord, node: NodeId, life: Life, view: &dyn View) -
         return Some(latest_damage.clone());
     }
     let mut effects = match loaded.image {
-        // A marker without a record looks like a lost record, so a fault may have brought back the marker.
+        // No fault has damaged the record itself. But a fault may have brought back the marker of a removed
+        // record, which then looks lost.
         RecordImage::Absent => view.effects_on(node, FileId::Marker(loaded.name), life),
-        // An open rewrites complete files without decoding them, so an invalid value outlives its file.
-        // Search from the first incarnation on for the effect that `left` this value in the file.
+        // The file is complete, but its value is invalid. An open rewrites complete files without decoding
+        // them, so the fault may have struck many boots ago. Search all boots for the effect that `left` this
+        // value in the file.
         RecordImage::Whole { .. } => {
             let mut effects = view.effects_on(node, FileId::Record(loaded.name), Life(0));
             effects.retain(|effect| effect.left.record() == loaded.image);

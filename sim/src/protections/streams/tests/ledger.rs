@@ -3,6 +3,9 @@
 //!
 //! The ledger hashes the encoding of every event into the fingerprint, and keeps a *checkpoint* of that hash
 //! every 1,024 events. The tests feed it the sample events, which cover every kind and field.
+//!
+//! `distinct_events()` returns those samples as typed streams events, and `with_ledger_event` converts one to
+//! the ledger's untyped form. `EMPTY_STORE` is a fake view of a disk without files.
 
 use crate::invariants::{About, InvariantKind, InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT};
 use crate::ledger::LedgerOptions;
@@ -164,13 +167,15 @@ fn run_with_sink(count: u64, replacement: Option<Replacement>, sink: Option<Sink
             Some(replacement) if replacement.index == index => replacement.event,
             _ => samples[index as usize % samples.len()],
         };
+        // The actor is the task that causes the event. A divergence must report it.
         ledger.set_actor(Actor::Task { node: NodeId(2), life: Life(9), task: Task::Engine("test") });
         ledger.record(SimTime(index), &event, &EMPTY_STORE);
     }
     ledger.finish(SimTime(count), &EMPTY_STORE)
 }
 
-/// Compares a run of `count` events in lockstep with a recorded run, and returns the first divergence.
+/// Compares a live run of `count` events with the recorded `other_events`, one event at a time, and returns
+/// the first divergence.
 fn first_divergence(
     count: u64,
     replacement: Option<Replacement>,
@@ -277,6 +282,7 @@ fn a_shorter_run_diverges_where_it_ends() {
 
 #[test]
 fn every_event_is_one_line_with_its_kind_and_most_lines_align() {
+    // One account is shown as a node, and the others by their ids, so that both forms occur.
     let names = names(|did| (did.0[0] == 1).then_some(NodeId(3)));
     let mut aligned = 0;
     for event in distinct_events() {
@@ -310,6 +316,8 @@ fn a_multiline_panic_is_formatted_on_one_line() {
 
 #[test]
 fn a_line_shows_time_node_and_subject() {
+    // The first byte of an account is taken as its node. `TRANSACTION` is then sequence 41 from node 1 to
+    // node 2. `message(4)` is message 4 of action 3, and `n3.1` is node 3 in boot 1.
     let names = names(|did| Some(NodeId(u16::from(did.0[0]))));
     let event = Event::World(World::Intended {
         message: message(4),
@@ -375,6 +383,7 @@ fn an_invariant_reads_the_kinds_that_it_names_and_no_other() {
     let outcome = ledger.finish(SimTime(2), &EMPTY_STORE);
     // `saw` is a violation's description. The last one comes from `AlwaysViolated::end`.
     assert_eq!(outcome.violations.last().map(|last| last.saw.as_str()), Some("end"));
+    // `held` is true only for a complete run without violations.
     assert!(!outcome.held());
 }
 

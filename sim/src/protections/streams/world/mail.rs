@@ -6,6 +6,9 @@
 //! A node that cannot route a message gives it to a holder, which admits it and replicates it to other
 //! carriers. The destination later reads its inbox in a *drain pass*, and deletes each mail once its
 //! application has taken it. Each step is recorded as a [`MailStep`].
+//!
+//! A node's `volatile` state is lost in a crash. On a ring, its `member.view` is what it knows about the
+//! other members.
 
 use super::prelude::*;
 use super::sending::QueuedFrame;
@@ -52,6 +55,7 @@ pub(super) enum NextTake {
 impl StreamsWorld<'_> {
     /// Whether a message without a route can be held: an application message for an absent node.
     pub(super) fn is_mail(&self, message: MessageId) -> bool {
+        // The burst is the action that sends the message. It sets `via` if it uses a fixed relay.
         let plan = &self.streams().plan;
         let burst = burst_of(plan, message);
         plan.config.mail.is_some()
@@ -76,6 +80,7 @@ impl StreamsWorld<'_> {
         let handed_over = &mut self.streams_mut().mails_handed_over;
         *handed_over += 1;
         let frame = FrameNumber(FIRST_MAIL_FRAME + *handed_over);
+        // Only an adversary's mail has no workload message. `REPLAYED` is the copy number that marks it.
         let copy = if message.is_some() { name.copy } else { REPLAYED };
         // The mail goes straight into the holder's receiving lane, without crossing the network.
         let defaults = Inbound::without_connection(frame, bytes.clone(), FrameTag::new(name, self.now()));
@@ -122,6 +127,7 @@ impl StreamsWorld<'_> {
         digest: &Digest,
     ) -> (MailStep, Vec<Digest>) {
         let others = self.carriers(holder, to, |node| node != holder && self.is_ready(node));
+        // There are three copies, unless an injected bug changes that.
         let max_copies = copies(self.streams().bugs);
         let replicas: Vec<NodeId> = std::iter::once(holder).chain(others).take(max_copies).collect();
         let network_id = NetworkId(self.streams().plan.config.network_id);
@@ -138,10 +144,12 @@ impl StreamsWorld<'_> {
                 Ok(evicted) => {
                     stored_copies += 1;
                     self.sample_carrier(node);
+                    // The new mail may expire sooner than the next planned check of this carrier.
                     self.streams_mut().mail_expiry.invalidate(node);
                     pushed_out.extend(evicted.into_iter().map(|mail| mail.digest));
                 }
                 Err(_) if node == holder => return (MailStep::HoldRefused { reason: "no-room" }, pushed_out),
+                // Another carrier that is full only lowers the number of copies.
                 Err(_) => {}
             }
         }
@@ -221,6 +229,7 @@ impl StreamsWorld<'_> {
     pub(super) fn next_to_take(&mut self, node: NodeId, waker: &Waker) -> Poll<NextTake> {
         let now = self.now();
         let NodeState { volatile, take_delay_us, .. } = self.node_state(node);
+        // `untaken` queues the dispatched mail. `park` registers the waker and returns `Pending`.
         let Some(delay_us) = *take_delay_us else { return volatile.untaken.park(waker) };
         let Some(&(dispatched_at, _)) = volatile.untaken.waiting.front() else {
             return volatile.untaken.park(waker);
@@ -237,11 +246,13 @@ impl StreamsWorld<'_> {
         let node = action.node;
         let account = self.account_of(node);
         match *act {
+            // All carriers lose the node's mail.
             MailAct::Lose {} => {
                 let nodes = self.streams_mut().nodes.iter_mut();
                 let lost: Vec<Digest> = nodes.flat_map(|node| node.carrier.lose(account)).collect();
                 self.record_mail_gone(node, lost, MailGone::LostEverywhere);
             }
+            // Only the first carrier that has any loses it.
             MailAct::LoseOne {} => {
                 if let Some(carrier) = self.carriers_holding_for(node).first() {
                     let lost = self.node_state(*carrier).carrier.lose(account);
@@ -253,6 +264,7 @@ impl StreamsWorld<'_> {
                 let carriers = self.carriers_holding_for(node);
                 self.node_state(node).unreachable = UnreachableCarriers { until, carriers };
             }
+            // Sets how long the application waits before it takes a mail. With `None`, it takes none.
             MailAct::Taking { after_us } => {
                 let state = self.node_state(node);
                 state.take_delay_us = after_us;
@@ -307,7 +319,8 @@ impl StreamsWorld<'_> {
         self.streams().nodes.iter().any(|node| node.carrier.keeps(account, &digest))
     }
 
-    /// Records the mail that carriers still hold at the end of the run.
+    /// Records the mail that carriers still hold at the end of the run, so that the invariants can tell it
+    /// from lost mail.
     pub(super) fn record_stored_mail(&mut self) {
         let all_mail = self.streams().known_mail.iter().map(|(key, known)| (*key, known.mail_id));
         for ((destination, digest), mail_id) in all_mail.collect::<Vec<_>>() {

@@ -42,8 +42,8 @@ pub(super) struct FrameTag {
     pub hops: u8,
     /// Whether it is out-of-band signalling, whose streams are charged to the receiver's own share.
     pub out_of_band: bool,
-    /// Whether its sender built it correctly, or with which defect. `None` for replays and floods, which
-    /// carry no label.
+    /// How its sender built it: correctly, or with a known defect. `None` for replays and floods, for which
+    /// this is not recorded.
     pub form: Option<Form>,
 }
 
@@ -80,6 +80,7 @@ impl FrameTag {
     ) -> Outgoing {
         let channel = class as u8 % connection.channels;
         let path = FramePath { from, to: connection.peer, class, channel, generation: connection.generation };
+        // The frame carries no message of the workload.
         let message = None;
         self.into_frame(path, message, bytes)
     }
@@ -87,6 +88,7 @@ impl FrameTag {
     /// Builds a frame for the network.
     pub fn into_frame(self, path: FramePath, message: Option<MessageId>, bytes: Bytes) -> Outgoing {
         let FramePath { from, to, class, channel, generation } = path;
+        // `REPLAYED` is the copy number that marks any frame of an adversary.
         let copy = if self.attack.is_some() { REPLAYED } else { self.name.copy };
         let lane = class.into();
         let identity = self.identity(from, to);

@@ -3,6 +3,12 @@
 //! Each change is attributed to a *transition*, one numbered step of the guard's state. When a batch becomes
 //! durable, the journal entries of its transitions are dropped. When it fails, all remaining entries are
 //! undone in reverse.
+//!
+//! A peer's `Regime` is what the guard knows about its counter:
+//!
+//! - `Unproven`: the peer has not declared a durable counter.
+//! - `Migrates`: it has declared one, but no message from that counter has been accepted yet.
+//! - `Durable`: such a message has been accepted.
 
 use super::peer::{PeerModel, PeerStatus, Ruling};
 use crate::protections::guard::limits::GuardLimits;
@@ -38,7 +44,7 @@ pub(super) type Summary = (Option<u64>, Vec<(RecordName, u64)>);
 
 pub(super) struct Tables {
     limits: GuardLimits,
-    /// The active and dormant peers, by their canonical record.
+    /// The active and dormant peers. The key is the peer's record under the canonical spelling of its name.
     pub peers: SortedMap<RecordName, PeerModel>,
     /// `None` if the node's lease is unreadable.
     pub lease: Option<Lease>,
@@ -112,6 +118,7 @@ impl Tables {
             }
         }
         for name in self.dormant_beyond_limit(now_ns) {
+            // This journals the peer, so that a rollback can bring it back.
             self.discard_sequences(name, now_ns);
             self.mark_dirty(name);
             self.peers.remove(&name);
@@ -145,7 +152,8 @@ impl Tables {
         self.peers.len() >= limit && self.peers.len() - self.dormant_count() >= limit
     }
 
-    /// Whether the table holds more peers than its limit, which only dormant ones allow.
+    /// Whether the table holds more than `max_peers` entries. That can happen because dormant peers do not
+    /// count against the limit.
     pub fn exceeds_peer_limit(&self) -> bool {
         self.peers.len() > self.limits.max_peers
     }
@@ -161,6 +169,7 @@ impl Tables {
     ) -> Ruling {
         match self.peers.get(&name) {
             Some(peer) => match peer.expected_ruling(sequence, advertised, now_ns) {
+                // A dormant peer needs a free entry to become active again.
                 Ruling::Advance if peer.status.is_dormant && self.is_full() => Ruling::Refuse("full"),
                 ruling => ruling,
             },

@@ -3,8 +3,11 @@
 //! Each group varies one field at a time, so that an encoding that omits a field makes two samples equal. The
 //! values have no other meaning. A test fixes the fingerprint of all samples, so their order matters.
 //!
-//! The constants come from the parent module. `life` is the number of a boot, and a `passage` is how a frame
-//! reached admission.
+//! The constants come from the parent module. `MESSAGE` and `message(n)` are ids of workload messages, and
+//! `None` in their place means that the event belongs to no such message. `life` is the number of a boot.
+//!
+//! A `passage` is how a frame reached admission. `HONEST` is the original copy, sent directly and in order.
+//! `DISHONEST` and `LAST_COPY` each differ from it in one field.
 
 use super::*;
 use crate::protections::streams::event::{Freed, World};
@@ -111,6 +114,7 @@ fn frames() -> Vec<Event<'static>> {
         Event::World(World::FrameDelivered { frame: FrameNumber(frame), message, to, duplicate })
     };
     vec![
+        // The arguments are the frame, message, copy, sender, receiver, class, channel and length in bytes.
         sent(0, MESSAGE, 0, NODE, OTHER_NODE, Class::E2e, 0, 64),
         sent(1, MESSAGE, 0, NODE, OTHER_NODE, Class::E2e, 0, 64),
         sent(0, None, 0, NODE, OTHER_NODE, Class::E2e, 0, 64),
@@ -126,6 +130,7 @@ fn frames() -> Vec<Event<'static>> {
         lost(1, MESSAGE, LossCause::LINK_LOSS),
         lost(0, None, LossCause::LINK_LOSS),
         lost(0, MESSAGE, LossCause::PARTITION),
+        // The last argument is whether the network duplicated the frame.
         delivered(0, MESSAGE, NODE, false),
         delivered(1, MESSAGE, NODE, false),
         delivered(0, None, NODE, false),
@@ -135,7 +140,8 @@ fn frames() -> Vec<Event<'static>> {
     ]
 }
 
-/// A node relays a message, and connections take and free their slots.
+/// A node relays a message, and connections take and free their slots. `under_way` counts the frames and
+/// messages that were lost with a connection.
 fn relays_and_connections() -> Vec<Event<'static>> {
     vec![
         Event::Seen(Observed::Relayed { message: MESSAGE, node: NODE, life: BOOT }),
@@ -347,6 +353,7 @@ fn dispatches() -> Vec<Event<'static>> {
     };
     let late = VerdictKind::Late;
     vec![
+        // The last two arguments are the times at which the message was due and was sent.
         dispatched(None, NODE, BOOT, late, 1, 2),
         dispatched(MESSAGE, OTHER_NODE, BOOT, late, 1, 2),
         dispatched(MESSAGE, NODE, OTHER_BOOT, late, 1, 2),

@@ -29,6 +29,7 @@ impl StreamsWorld<'_> {
         if planned.stream_capacity != specified::STREAM_CAPACITY {
             config.capacity = planned.stream_capacity as usize;
         }
+        // `None` switches the quota off.
         if planned.quota != Some(specified::QUOTA) {
             config.quota =
                 planned.quota.map(|quota| quota.config().expect("a checked plan has no limit of zero"));
