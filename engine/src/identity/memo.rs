@@ -147,6 +147,8 @@ mod tests {
     fn only_the_exact_key_statement_and_signature_are_remembered() {
         let alice = KeyPair::from_seed(&[1; 32]);
         let bob = KeyPair::from_seed(&[2; 32]);
+        // Signing adds a signature to the memo only while the memo is on. `earlier` is never added, so it
+        // must be verified by computation.
         let earlier = alice.sign(Crypto::Ed25519, &statement(0));
         assert!(!contains(alice.public(), &statement(0), &earlier), "the memo is off by default");
 

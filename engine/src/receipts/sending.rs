@@ -1,7 +1,8 @@
 //! The sending side of the receipt protocol: attempts, retries and waiting for a receipt.
 //!
 //! A send ends within the windows of its attempts and the delays between them. It reports arrival only if the
-//! receiver acknowledged the message.
+//! receiver acknowledged the message. An attempt's *window* is the time for which it waits for a receipt. An
+//! *opening* is the first message of an introduction to a peer.
 //!
 //! The wait table (`waits.rs`) holds each send's attempt number and next deadline. The future of a send
 //! writes its frames and sleeps until that deadline, and an arriving receipt wakes it through a oneshot
@@ -52,12 +53,14 @@ impl Receipts {
         if message.kind == Kind::Opening || !inner.config.reads_receipts {
             return inner.send_unproven(to, message, FIRST_ATTEMPT).await;
         }
+        // This injected bug waits for room in the wait table, instead of refusing the send.
         while inner.config.bugs.has(Bug::FullWaitsBlock) && inner.locked().waits.is_full() {
             inner.host.sleep(Duration::from_millis(100)).await;
         }
         let key = (to, message.id);
         let timing = (inner.config.window(message.kind), jitter);
         let (notify, receipt) = oneshot::channel();
+        // Enter the send in the wait table. `first` is its first attempt: the number and the deadline.
         let first = {
             let mut tables = inner.locked();
             let first = tables.waits.begin(key, timing, notify, inner.host.monotonic_now());
@@ -97,6 +100,7 @@ struct CancelOnDrop<'a> {
 impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
         let (peer, message) = self.key;
+        // `give_up` returns `false` if the send had already ended.
         if self.inner.locked().waits.give_up(self.key) {
             self.inner.host.report(&ReceiptEvent::Abandoned { peer, message });
         }

@@ -19,7 +19,8 @@ const VERSION: u16 = 1;
 const CHECKSUM_OFFSET: usize = 28;
 
 /// The length of the header, which is all of a record's file besides its storage key and its value. It must
-/// not exceed 404 bytes, which is what the budget leaves per record when the tables of streams are full.
+/// not exceed 404 bytes, which is what the store's size limit leaves per record if the sender and receiver
+/// tables of the streams protection are both full.
 pub const OVERHEAD_BYTES: usize = 32;
 
 /// The longest storage key, in bytes.

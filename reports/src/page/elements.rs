@@ -37,7 +37,8 @@ pub(super) fn verdict_line(verdict: &StyledCell, explanation: &str) -> Markup {
 }
 
 /// Renders failures, worst first, each with its name (`what`), description (`saw`) and sequence diagram
-/// (`story`). If one of `timelines` has the same diagram, it supplies the hidden events.
+/// (`story`). A timeline is a diagram together with the events that are hidden by default. If one of
+/// `timelines` has a failure's diagram, it is shown instead of the bare diagram.
 pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
     let sorted = worst_first(failures);
     // Only the first diagram starts expanded.
@@ -138,9 +139,11 @@ mod tests {
 
     #[test]
     fn style_does_not_depend_on_the_text_of_a_cell() {
+        // These texts look like verdicts and a percentage, but plain cells get no colour and no bar.
         let row = ["stale", "FAILED", "5 %"].map(str::to_owned).to_vec();
         let html = section(&Section::plain(vec!["a", "b", "c"], vec![row])).into_string();
         assert!(html.contains("<td>stale</td><td>FAILED</td><td>5 %</td>"), "{html}");
+        // A cell that is built as a percentage does get a bar.
         let html = table(&["a"], &[vec![StyledCell::percentage(1, 4)]]).into_string();
         assert!(html.contains("--share:25.0%"), "{html}");
     }

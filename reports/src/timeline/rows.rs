@@ -2,6 +2,10 @@
 //!
 //! [`Rows`] receives each event as a [`Line`] and chooses a [`Caption`] for it, which gives the row its
 //! place, text and [`Role`]. An event without a caption becomes a *detail*, a row that is hidden by default.
+//!
+//! A [`Place`] is a node's column, an arrow between two columns, or the whole width. `Place::Broken` is the
+//! row of a violated invariant. An *alias* is another name by which a node's code refers to a message.
+//! `spaced` turns an id into words.
 
 use super::caption::{Caption, Describer, SequenceNumbers, copy_suffix, event_text, spaced};
 use super::names::MessageNames;
@@ -67,7 +71,8 @@ impl Row {
         }
     }
 
-    /// Converts the row to a step, during which the nodes in `down` have no lifeline.
+    /// Converts the row to a step of the diagram, during which the nodes in `down` have no lifeline. The
+    /// step's count of omitted events, `passed`, starts at 0.
     pub fn step(&self, down: &BTreeSet<NodeId>) -> Step {
         Step { at: self.at, place: self.place, words: self.text.clone(), down: down.clone(), passed: 0 }
     }
@@ -105,6 +110,7 @@ fn fault_label(plan: &Plan, fault: &Fault) -> Option<(NodeId, String)> {
     let description = plan.describe_fault(fault);
     match (&fault.kind, &fault.kind.nodes()[..]) {
         (FaultKind::Crash { .. }, _) | (_, []) => None,
+        // A fault at one node appears in its column, so the label need not name the node.
         (_, [node]) => Some((*node, spaced(description.kind) + &description.detail)),
         (_, [node, ..]) => Some((*node, description.label())),
     }
@@ -160,6 +166,7 @@ impl Rows {
         if line.alias().is_some() {
             return;
         }
+        // `dispatched` returns the message that the event acts on, if any.
         self.dispatched.extend(line.event.dispatched());
         if let Event::Ready { node, life: FIRST_BOOT } = *line.event {
             self.rows_before_ready.insert(node, self.main_rows.len());
@@ -240,6 +247,7 @@ impl Rows {
             Event::Died { death: crash_kind, during: last_commit_step, .. } => {
                 let suffix = match last_commit_step {
                     None => String::new(),
+                    // Batches are numbered from 1, so 0 means that there is no batch to name.
                     Some(LastStep(step, batch, _)) if batch.0 == 0 => format!("; {}", spaced(step.id())),
                     Some(LastStep(step, batch, _)) => format!("; batch {}: {}", batch.0, spaced(step.id())),
                 };

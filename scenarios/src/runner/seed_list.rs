@@ -3,6 +3,8 @@
 //! The list starts with one seed of every scenario. After that, each scenario runs its *share*: a number of
 //! seeds out of every 1,000. Shares are lowered for expensive scenarios and raised for those that failed
 //! recently. A shard takes every N-th run of the list, so machines need no coordination.
+//!
+//! A `Target` is a scenario or a fixed plan, and its `argument` is the name or path that selected it.
 
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::series;
@@ -40,8 +42,8 @@ pub struct NightlySpec {
     pub ed25519_one_in: Option<NonZeroU64>,
 }
 
-/// The default of [`NightlySpec::ed25519_one_in`]. Signing takes up to 60 % of a run, and the keyed hash
-/// gives the same verdicts.
+/// The default of [`NightlySpec::ed25519_one_in`]. Signing takes up to 60 % of a run, so the other seeds
+/// replace signatures with a cheaper keyed hash, which gives the same verdicts.
 pub const ED25519_ONE_IN: NonZeroU64 = NonZeroU64::new(8).expect("it is not zero");
 
 /// The number of seeds reserved for each day, which is more than any nightly run uses.
@@ -350,6 +352,7 @@ mod tests {
         let scenarios = scenarios.map(|(name, totals)| (name.to_owned(), totals)).into();
         let nights = [history::NightlyRun { scenarios, ..Default::default() }];
         let names = ["cheap", "usual", "also", "expensive", "failing", "endless", "new"];
+        // Each scenario starts with a share of 70.
         let shares = |nights| weighted_by_history(names.map(|name| (name.to_owned(), 70)).into(), nights);
         let weighted: Vec<u64> = shares(&nights).into_iter().map(|(_, share)| share).collect();
         // The median scenario has 100 events per seed. One with ten times as many gets a tenth of the seeds,
@@ -361,6 +364,7 @@ mod tests {
     #[test]
     fn expensive_scenarios_take_fewer_seeds_before_there_is_a_history() {
         let shares = [100, 1_000, 1_000, 1_000, 1_000, 70].map(|share| (String::new(), share));
+        // The events per seed of the same six scenarios. The cost of the last is unknown.
         let events = [Some(1), Some(5), Some(10), Some(40), Some(1_000_000), None];
         let shares: Vec<u64> =
             weighted_by_cost(shares.into(), &events).into_iter().map(|(_, share)| share).collect();
@@ -371,7 +375,7 @@ mod tests {
     #[test]
     fn a_run_starts_with_every_scenario_and_its_shards_partition_it() {
         let whole: Vec<_> = spec(Some(40)).runs(ONLY_SHARD).collect();
-        // Each run is a seed and a scenario. Scenario 1 runs the first seed, and a tenth of the 40.
+        // Each run is a seed and a scenario. Scenario 1 runs the first seed, and 4 of the other 39.
         assert_eq!(whole[..6], [(5, 0), (5, 1), (5, 2), (6, 0), (6, 2), (7, 0)]);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 0).count(), 40);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 1).count(), 5);
@@ -393,8 +397,10 @@ mod tests {
             [("SLURM_ARRAY_TASK_ID", "7"), ("SLURM_ARRAY_TASK_MIN", "5"), ("SLURM_ARRAY_TASK_COUNT", "4")];
         let kubernetes = [("JOB_COMPLETION_INDEX", "0")];
         let gitlab = [("CI_NODE_INDEX", "4"), ("CI_NODE_TOTAL", "4")];
+        // Slurm runs only task 3 of an earlier array again.
         let rerun =
             [("SLURM_ARRAY_TASK_ID", "3"), ("SLURM_ARRAY_TASK_MIN", "3"), ("SLURM_ARRAY_TASK_COUNT", "1")];
+        // `expected` is the shard's number and the number of shards, or `None` for an error.
         for (text, environment, expected) in [
             ("2/4", &[][..], Some((2, 4))),
             ("auto", &slurm, Some((3, 4))),
@@ -429,6 +435,7 @@ mod tests {
             "auto CI_NODE_INDEX=1 CI_NODE_TOTAL=2",
             "auto SLURM_ARRAY_TASK_ID=1 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_COUNT=3",
         ];
+        // Each sample is the value of the flag, followed by the variables of the environment.
         crate::support::fuzz::check_text(&samples, |text| {
             let (flag, variables) = text.split_once(' ').unwrap_or((text, ""));
             let variable = |name: &str| {

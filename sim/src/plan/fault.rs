@@ -2,6 +2,8 @@
 //!
 //! An *incarnation* is one boot of a node, numbered by [`Life`]. A [`FaultDescription`] holds the pieces of a
 //! label, `{kind}{detail}, {whom}`, and of a sentence, `{what} TIME{more}`.
+//! `FaultDescription::lasting` builds one from the kind, the node and `what`. Its field `lasts` is set to
+//! `false` for a fault without a duration.
 
 mod disk;
 

@@ -236,6 +236,7 @@ impl Tested {
             // Once long runs were tried, still longer ones are what remains untested.
             Topic::LongerRuns => self.tried.get(&Topic::LongRuns).is_some_and(|count| *count > 0),
             _ if topic.is_counted() => self.tried.get(&topic) == Some(&0),
+            // The remaining topics are caveats. A run marks a caveat that applies as unavailable.
             _ => self.unavailable.contains_key(&topic),
         }
     }

@@ -18,8 +18,8 @@ use std::time::{Duration, SystemTime};
 /// The number of queue entries between two progress reports.
 const ENTRIES_PER_BATCH: u64 = 10_000;
 
-/// Pruning finished tasks from the executor visits every task. To keep its cost per entry constant, the
-/// number of batches between two prunes is the number of nodes divided by this.
+/// Pruning finished tasks from the executor visits every task, so it costs more in a larger network. To keep
+/// its cost per entry constant, the interval between two prunes grows by one batch per this many nodes.
 const NODES_PER_PRUNE_BATCH: usize = 100;
 
 /// Runs a world to its end. Returns why it stopped early, if it did.
@@ -104,6 +104,7 @@ impl World {
 
     /// Handles one entry of the queue.
     fn process_entry(&mut self, entry: QueueEntry) {
+        // The actor is shown as the cause of each event. It is kept only if the run tracks its tasks.
         if self.ready_tasks.tracks_task {
             self.actor = Actor::World(entry.description());
         }
@@ -120,9 +121,11 @@ impl World {
             QueueEntry::Deliver { frame, .. } => self.deliver(frame),
             QueueEntry::Notice { key, .. } => self.recheck_unnoticed_close(key),
             QueueEntry::Own { number, .. } => self.protection().due(self, number),
-            // The workload stops at the planned end. Only its backlog is processed after that.
+            // `drain` is set once the run has passed its planned end with work in progress. The workload has
+            // stopped by then, and only its backlog is processed.
             QueueEntry::Act { .. } if self.drain.is_some() => {}
             QueueEntry::Act { index, ordinal } => {
+                // The pacer queues the action's later messages, and the protection performs this one.
                 self.pacer.schedule_next(index, &mut self.timeline);
                 self.protection().act(self, index, ordinal);
             }
@@ -131,6 +134,7 @@ impl World {
             QueueEntry::Boot(node) => self.boot(node),
             QueueEntry::CorrectClock(node) => self.change_clock(node, Clock::correct),
             QueueEntry::Quiesce => {
+                // Check each idle node for leaked files and tasks.
                 self.audit_resources();
                 self.quiesce();
             }

@@ -1,7 +1,8 @@
 //! Shows the `tracing` events of node code, and the names of messages, in a run's timeline.
 //!
 //! Log lines go only to the ledger's sink, which prints or collects the timeline. They are not counted,
-//! hashed or checked, so adding one never changes a fingerprint.
+//! hashed or checked, so adding one never changes a fingerprint. An *alias* is another name by which node
+//! code refers to a message. The current *actor* is the task, or the part of the world, that is running.
 
 use super::{Shared, World};
 use crate::ledger::alias::Alias;
@@ -41,6 +42,7 @@ pub(crate) fn capture<T>(shared: Shared, run: impl FnOnce() -> T) -> T {
         .with_ansi(false)
         .with_writer(writer)
         .with_filter(filter_fn(|metadata| crate_of(metadata) != ENGINE_CRATE));
+    // `madsim` is the executor that runs the nodes' tasks.
     let exclude_executor = filter_fn(|metadata| crate_of(metadata) != "madsim");
     tracing::subscriber::with_default(
         tracing_subscriber::registry().with(engine_layer).with(other_crates_layer).with(exclude_executor),

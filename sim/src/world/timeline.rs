@@ -4,6 +4,8 @@
 //! the entries for which `i` is the highest bit in which their time differs from the current time.
 //! The lowest non-empty bucket therefore holds the earliest entry. When time advances to that entry, the rest
 //! of its bucket moves to lower buckets.
+//!
+//! Entries are small. A [`SlotKey`] in an entry identifies its details, which the world stores elsewhere.
 
 use super::completions::SlotKey;
 use super::network::FrameHandle;
@@ -15,7 +17,7 @@ use std::collections::VecDeque;
 pub enum QueueEntry {
     /// A disk operation completes.
     Disk(SlotKey),
-    /// A node-monotonic timer or a charge of processor time ends.
+    /// A timer on a node's monotonic clock expires, or a simulated computation ends.
     Timer(SlotKey),
     /// A frame reaches the receiver's transport.
     Deliver {
@@ -194,6 +196,7 @@ mod tests {
             // Each step schedules one entry and pops some. The shift spreads the delays over many buckets.
             for ((delay_ns, shift, pops), order) in steps.into_iter().zip(0_u32..) {
                 let at = timeline.now().plus_ns(delay_ns << shift);
+                // `FaultEnd` is used only because it can carry the scheduling order.
                 timeline.schedule(at, QueueEntry::FaultEnd(order));
                 expected.insert((at, order), QueueEntry::FaultEnd(order));
                 for _ in 0..pops {

@@ -171,7 +171,8 @@ impl Files {
             return Err(DiskErrorKind::WrongKind);
         }
         let held_lock = self.lock_handle(path);
-        // If this machine does not hold the lock, it takes it now. That fails if another process holds it.
+        // If there is a lock file and this machine does not hold its lock, it takes the lock now. That fails
+        // if another process holds it.
         let temporary_lock = match held_lock {
             None if real_path.join(LOCK_FILE).try_exists()? => Some(lock::exclusive(&real_path)?),
             _ => None,
@@ -322,7 +323,8 @@ impl From<io::Error> for DiskErrorKind {
             ErrorKind::IsADirectory | ErrorKind::NotADirectory | ErrorKind::DirectoryNotEmpty => {
                 Self::WrongKind
             }
-            // These mean a lack of resources or a lost mount, so the file itself may be intact.
+            // These mean a lack of resources or a lost mount, so the file itself may be intact. They become
+            // `BadHandle`, because `Io` would report an error of the device.
             ErrorKind::OutOfMemory
             | ErrorKind::WouldBlock
             | ErrorKind::TimedOut

@@ -54,6 +54,7 @@ fn control_has_no_burst_limit_while_alone_and_then_yields_to_a_new_class() {
     let mut lanes = Outbound::new(config());
     push_single_frames(&mut lanes, Class::Control, 20);
     assert_eq!(served_classes(&mut lanes, 10), [Class::Control; 10]);
+    // Control has already sent more than its burst of four, so the new class goes first.
     push_single_frames(&mut lanes, Class::E2e, 1);
     assert_eq!(served_classes(&mut lanes, 2), [Class::E2e, Class::Control]);
 }
@@ -140,6 +141,7 @@ fn close_returns_all_undelivered_transfers() {
     lanes.push(Class::Application, smallvec![1, 2]).unwrap();
     // Sends the three control transfers and the first of the two application frames.
     let sent: Vec<_> = (0..4).map(|_| lanes.next_frame().unwrap()).collect();
+    // The second frame sent is control transfer 1.
     lanes.delivered(sent[1].transfer).unwrap();
     let id = |class, number| TransferId { class, number };
     let half_sent = lanes.delivered(id(Class::Application, 0));
@@ -151,6 +153,7 @@ fn close_returns_all_undelivered_transfers() {
 #[cfg(feature = "bugs")]
 #[test]
 fn the_injected_lane_bugs_have_their_described_effects() {
+    // This bug widens the window from 8 transfers to 64. None is delivered, so exactly 64 are sent.
     let mut wide = Outbound::new(LanesConfig { bugs: Bugs::NONE.with(Bug::LaneWindow64), ..config() });
     push_single_frames(&mut wide, Class::E2e, 100);
     let mut sent = 0;
@@ -159,6 +162,7 @@ fn the_injected_lane_bugs_have_their_described_effects() {
         wide.credit(outgoing.transfer.class, 1).unwrap();
     }
     assert_eq!(sent, 64);
+    // This bug makes one class use all four channels in turn.
     let mut spread =
         Outbound::new(LanesConfig { bugs: Bugs::NONE.with(Bug::ClassSpreadOverChannels), ..config() });
     push_single_frames(&mut spread, Class::E2e, 8);

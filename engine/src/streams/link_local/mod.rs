@@ -1,9 +1,11 @@
 //! Link-local transactions, for which the application provides the replay protection.
 //!
 //! An application declares a [`Namespace`], a prefix of transaction data, and may *delegate* checks to it,
-//! which the engine then leaves to the namespace. A transaction is link-local if its namespace takes over
-//! replay protection and it arrives directly from its origin. [`Namespaces::treatment`] decides this from the
-//! transaction and its connection alone; the application is not consulted.
+//! which the engine then leaves to the namespace. This is unrelated to the delegation of a signing key.
+//!
+//! A transaction is link-local if its namespace takes over replay protection and it arrives directly from its
+//! origin. [`Namespaces::treatment`] decides this from the transaction and its connection alone; the
+//! application is not consulted.
 //!
 //! Each connection has a [`Link`] with one volatile window, which is never written to disk and ends with the
 //! connection. All other transactions, including relayed copies, use their stream's durable window. A
@@ -125,6 +127,7 @@ impl Namespaces {
         let delegates =
             if direct_link.is_some() { self.delegated_checks(data) } else { Delegates::default() };
 
+        // This injected bug exempts all relayed application traffic from the message limit.
         let is_relayed =
             stream.class == Class::Application && link.is_some_and(|link| link.peer != stream.origin);
         let bug_lifts_limit = is_relayed && bugs.has(Bug::RelayedLimitDelegated);

@@ -5,6 +5,7 @@
 //! `dispatched`, `forwarded`, `held`, `timed-out` or the id of an error.
 //!
 //! A *lookup* is a message whose unsigned routing header, not its signed destination, decides where it ends.
+//! `receiver()` is the signer of the node to which messages are normally addressed.
 
 use super::*;
 use crate::bugs::Bugs;
@@ -164,6 +165,7 @@ async fn whole_and_chunked_messages_are_dispatched_once_across_a_crash() {
         let frames = application_frames(receiver().account(), length).await;
         assert_eq!(frames.len(), frame_count);
         let machine = TestMachine::new();
+        // The second `boot` crashes the first node, and keeps its disk.
         for expected in ["dispatched", "replay"] {
             let node = boot(&machine, receiver()).await;
             assert_eq!(receive(&node, Route::Local, &frames).await, [expected]);
@@ -201,6 +203,7 @@ async fn a_relay_splits_a_long_lookup_and_its_last_hop_dispatches_it_once() {
     let forwarded = Arc::clone(&script.forwarded);
     script.run(&relay, Route::Forward, &frames).await;
     let chunks = locked(&forwarded).clone();
+    // The relay forwards chunks again, and not one large frame. Signatures add to the size of each chunk.
     assert_eq!(chunks.len(), frames.len());
     assert!(chunks.iter().all(|chunk| chunk.len() < 2 * CHUNK_BYTES));
     // A later relay forwards these chunks one by one, without reassembling them.
@@ -276,6 +279,7 @@ async fn mail_is_dispatched_once_per_incarnation_until_it_is_taken() {
     let machine = TestMachine::new();
     let node = boot(&machine, receiver()).await;
     assert_eq!(drain(&node, digest).await, ["dispatched"]);
+    // The node remembers that it has dispatched the mail in this boot, so it skips it.
     assert!(drain(&node, digest).await.is_empty());
     let wrong_digest = [0; 32];
     assert!(
@@ -327,6 +331,7 @@ async fn untaken_mail_is_forgotten_once_it_is_spent_and_is_not_dispatched_again(
     // A millisecond later, the next delivery forgets it, and admission refuses it instead.
     machine.set_wall(spent_at.plus_ms(1));
     assert_eq!(drain(&mail_issued_at(2, spent_at)).await, ["dispatched"]);
+    // Only the mails with the sequences 1 and 2 are still remembered.
     assert_eq!(locked(&node.untaken_mail).len(), 2);
     assert_eq!(drain(&first).await, ["spent"]);
 }

@@ -3,6 +3,9 @@
 //! The default quota of a stream is 8 messages per second (one per 125 ms) with a burst of 32, and 4 MiB per
 //! second with a burst of 64 MiB. Each lane's table has 1,024 records, one per stream.
 //!
+//! A full table may evict only a record whose buckets have refilled completely. `reserve` charges a message,
+//! and returns the result and a value that undoes the charge. `encoded` returns the state of every record.
+//!
 //! A *delegated* message belongs to a namespace that limits its own message rate. It needs no message token,
 //! but pays a minimum number of bytes.
 
@@ -164,6 +167,7 @@ fn a_limit_of_zero_is_rejected() {
         (LaneQuota { records: 0, ..LaneQuota::DEFAULT }, zero("records")),
     ];
     for (limits, expected) in cases {
+        // E2e is the third lane.
         let lanes = [LaneQuota::DEFAULT, LaneQuota::DEFAULT, limits, LaneQuota::DEFAULT];
         assert_eq!(QuotaConfig::new(lanes), Err(expected));
         assert!(expected.to_string().contains("lane e2e"));
@@ -188,6 +192,7 @@ fn a_full_table_evicts_the_least_recently_refilled_full_bucket() {
     };
     assert_eq!(charge(&mut quota, Origin(4), DataBytes(0), at_ms(1_125)), "admitted");
     assert_eq!(origins_in_table(&quota), [1, 3, 4], "origin 1 is not full yet, and 2 has a lower key than 3");
+    // After 16 s, even the byte bucket of origin 1 has refilled.
     assert_eq!(charge(&mut quota, Origin(5), DataBytes(0), at_ms(16_000)), "admitted");
     assert_eq!(origins_in_table(&quota), [3, 4, 5], "origin 1 is now the oldest that is full");
 }
@@ -224,9 +229,10 @@ fn refusals_are_counted_by_lane_and_reason() {
         QuotaError::TableCapacityExhausted { lane: Class::Storage, capacity: 1_024 },
         QuotaError::ClockRegressed { last_refill, now },
     ] {
+        // `of` returns the counter for this lane and this kind of error.
         *counters.of(Class::Storage, &error) += 1;
     }
-    // Storage is the second lane.
+    // Storage is the second lane. A clock that went back counts as an arithmetic failure.
     let expected = QuotaCounters {
         message_rate_exhausted: [0, 2, 0, 0],
         byte_rate_exhausted: [0, 1, 0, 0],

@@ -40,6 +40,7 @@ impl Results<'_> {
             };
             for (scenario, metrics) in &measured {
                 let mut observed = format!("{} in {scenario}", check.describe_observed(metrics));
+                // A sparse metric is a percentile with too few samples above it to be reliable.
                 if check.column.is_sparse(metrics) {
                     observed += " (fewer than ten samples are above it)";
                 } else if metrics.get(&check.column.name).is_none() {
@@ -50,11 +51,13 @@ impl Results<'_> {
                 } else {
                     // `Slow` is the exit status for any metric that misses its threshold.
                     let failure = Failure::new(Exit::Slow, &requirement.text, observed);
+                    // `repeat` attaches the command that reproduces the failure.
                     failures.push(failure.repeat(&self.repeat_all_command));
                 }
             }
         }
         let total = (requirements.len() * measured.len()) as u64;
+        // A `Part` is a row of the report. `exit` derives its verdict from the failures.
         self.add_part(
             Part { what: "requirements", passed: met.len() as u64, of: total, verdict: exit(&failures) },
             failures,

@@ -8,7 +8,7 @@
 //! learns of that only when it uses one, so Groundhog observes which request met the fault.
 //!
 //! This file holds the simulated part: the calls and replies in flight. [`replica`] and [`server`] connect it
-//! to the real sockets at either end.
+//! to the real sockets at either end. A [`Mailbox`] holds the items for one end until they are due.
 
 pub(super) mod faults;
 pub(super) mod generate;
@@ -180,6 +180,7 @@ impl Gate {
         if !self.intact.contains(&call.connection) {
             return;
         }
+        // `delay_ns` is the extra latency from the active faults that slow this replica's calls.
         let arrival = self.sample_arrival(replica).plus_ns(self.delay_ns(replica));
         let route = self.route(replica);
         route.calls_in_flight += 1;

@@ -37,8 +37,9 @@ const FILE_FLUSHES: [&str; 2] = ["fsync", "fdatasync"];
 
 /// The strace command, without the program to trace.
 ///
-/// Only the simulated disk has to be durable, so flushes succeed without reaching the kernel. On a tmpfs,
-/// `flushes_are_free`, so those of a single file do reach it, which lets the program see their errors.
+/// Only the simulated disk has to be durable, so flushes succeed without reaching the kernel. The caller sets
+/// `flushes_are_free` if the files are on a tmpfs, where a flush costs nothing. Flushes of a single file then
+/// do reach the kernel, which lets the program see their errors.
 pub(super) fn strace(output: &Path, flushes_are_free: bool, options: &[OsString]) -> Command {
     // The `?` makes strace ignore a call that it or this architecture lacks.
     let call_set = |names: &[&str]| format!("?{}", names.join(",?"));

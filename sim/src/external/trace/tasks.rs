@@ -23,7 +23,7 @@ pub enum Access {
 
 /// An open file description, which duplicated and inherited descriptors share.
 pub struct OpenFile {
-    /// `None` for a directory, and outside the node's disk.
+    /// The file on the node's disk. `None` for a directory, and for a file outside that disk.
     pub id: Option<FileId>,
     pub access: Access,
     pub offset: Cell<u64>,
@@ -74,6 +74,8 @@ impl Task {
 
     /// The absolute path given by the directory descriptor at `index` and the argument after it.
     pub fn path_at(&self, call: &Call<'_>, index: usize) -> Result<PathBuf, String> {
+        // `target` is the path that strace prints for the descriptor. Without one, the path is resolved
+        // against the working directory.
         match call.argument(index).target() {
             Some(directory) => Ok(normalize(&directory.join(call.argument(index + 1).path()?))),
             None => self.path(call, index + 1),
@@ -82,6 +84,7 @@ impl Task {
 
     /// Applies a successful call that changes descriptors, offsets or the working directory.
     fn update(&self, call: &Call<'_>, result: u64) -> Result<(), String> {
+        // The open file, if the first argument is a known descriptor.
         let file = call.argument(0).number().ok().and_then(|descriptor| self.file(descriptor));
         match (call.name, file) {
             ("dup" | "dup2" | "dup3", file) => self.set_file(result, file),

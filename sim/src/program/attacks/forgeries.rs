@@ -60,6 +60,7 @@ pub(in crate::program) fn send_if_armed(world: &mut World, genuine: &Sent, bytes
     let from = genuine.sender;
     let to = genuine.message.to;
     let transport = world.protection_state::<Transport>();
+    // A receiver that does not declare authentication has no `Forge` function.
     let Some(forge) = transport.abilities[to.index()].forge else { return };
     let Some(index) = transport.forgeries.iter().position(|armed| armed.from == from && armed.to == to)
     else {
@@ -69,6 +70,7 @@ pub(in crate::program) fn send_if_armed(world: &mut World, genuine: &Sent, bytes
         return;
     }
     let Armed { ahead, .. } = world.protection_state_mut::<Transport>().forgeries.remove(index);
+    // Record the event.
     world.see(&Forgery { from, to, stage: ForgeryStage::Sent { ahead } });
     let forged = Arc::new(Sent { tampering: Some(Tampering::Forged), ..*genuine });
     let header = FrameHeader { from, to, message: None, copy: 0, number: genuine.number, salt: SALT };

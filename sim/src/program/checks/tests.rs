@@ -2,6 +2,10 @@
 //!
 //! A test lists [`Input`]s, and [`holds`] turns them into events and returns whether an invariant accepts
 //! them. A guarantee of `json!({})` is the default one.
+//!
+//! The *horizon* is the time after which a guarantee lets a node act on a message again. The *scope* says
+//! whether a message may be acted on once per node, which is the default, or once in the whole group.
+//! `AcceptedAsGuaranteed` replaces the invariant `Accepted` in a run that states a guarantee.
 
 use super::*;
 use crate::ledger::loss::LossCause;
@@ -56,7 +60,9 @@ enum Input {
     Act(PacketId),
     /// Refuses a packet that was overtaken or is not new.
     Refuse(PacketId),
+    /// Refuses a new packet that arrived in order.
     RefuseInOrder(PacketId),
+    /// Refuses a packet, and asks its sender for a retry.
     Challenge(PacketId),
 }
 
@@ -220,6 +226,7 @@ fn only_new_packets_in_order_must_be_accepted() {
     // Another node accepted a copy first, which justifies the refusal only with group scope.
     let overtaken = [AtNode(OTHER_NODE), Act(REPLAY), AtNode(RECEIVER), RefuseInOrder(FIRST)];
     assert!(holds::<AcceptedAsGuaranteed>(&json!({ "scope": "group" }), &overtaken));
+    // This guarantee keeps the default scope. Its horizon does not matter here.
     let with_node_scope = json!({ "horizon_ms": 5 });
     assert!(!holds::<AcceptedAsGuaranteed>(&with_node_scope, &overtaken));
 }

@@ -22,6 +22,7 @@ const fn sector_range(sector: u32) -> Range<usize> {
 impl Disk {
     /// The file or directory that a request is about. For a rename, this is the new name.
     pub(crate) fn target_path(&self, request: &Request) -> DiskPath {
+        // On a case-insensitive volume, paths are folded to lower case. On any other, this is `None`.
         let folded = self.with_lowercase_paths(request);
         match folded.as_ref().unwrap_or(request) {
             Request::Basic(DiskRequest::Rename { to, .. }) => to.clone(),
@@ -45,8 +46,8 @@ impl Disk {
         self.history.record(EffectCause::WriteError, kind, &path, FileVersion::Unknown, FileVersion::Unknown)
     }
 
-    /// Records the earlier damage that a write covers, and the new damage that `fault` does. Call this after
-    /// `bytes` were written at `offset`.
+    /// Marks the earlier damage that a write covers as overwritten, and records the new damage that `fault`
+    /// does. Call this after `bytes` were written at `offset`.
     pub(super) fn record_write(
         &mut self,
         inode: InodeId,
@@ -58,11 +59,13 @@ impl Disk {
         self.history.mark_overwritten(self.inodes[inode].number, &written);
         let Some(fault) = fault else { return };
         let content = self.content(inode);
+        // The visible content is what a reader sees now, including unflushed writes.
         let visible = FileVersion::Content(content.visible.clone());
         // A bad sector or a misdirected write affects the written bytes within one sector.
         let damaged_sector = content.changes.last().and_then(|change| change.damaged);
         let sector = damaged_sector.map_or(0..0, |damaged| sector_range(damaged.sector));
         let damaged_bytes = sector.start.max(written.start)..sector.end.min(written.end);
+        // The last two arguments of `record_damage` are the version that is lost and the one that is left.
         match fault.kind {
             DiskFault::FlippedBit => {
                 let mut intended = content.visible.clone();

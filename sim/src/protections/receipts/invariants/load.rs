@@ -5,6 +5,9 @@
 //! run for each copy in its backlog and one for each new message. If it has started more than that and its
 //! backlog has still not shrunk, retries sustain the overload. The check is disabled if receipts are lost or
 //! late, because retries are then justified.
+//!
+//! A sender retries if no receipt arrives within its *window*. The receiver's *seen table* remembers the
+//! attempts that it has accepted, so that it can drop duplicates.
 
 use super::{ReceiverStep, SECOND_NS, Step, Timing, note, receiver_step};
 use crate::invariants::ClockSpan;
@@ -33,6 +36,7 @@ pub struct LoadFalls {
     in_flight: FxHashMap<FrameNumber, SimTime>,
     /// The longest that a receipt can wait for its signature.
     max_signing_ns: u64,
+    /// The capacity of a receiver's seen table.
     seen_capacity: u64,
     /// Each message that has arrived, with its receiver.
     accepted_messages: FxHashSet<(NodeId, MessageId)>,
@@ -92,10 +96,12 @@ impl LoadFalls {
         let load = self.nodes.entry(node).or_default();
         let settled_at = self.faults_ended_at.map(|ended_at| ended_at.plus_ns(self.longest_send_ns));
         let is_settled = settled_at.is_some_and(|settled_at| settled_at < now);
-        // Until the run has settled, each step clears this below. The first step after that fixes it.
+        // Until the run has settled, the code below resets `initial_backlog` at each step. The value that is
+        // kept is therefore the backlog just before the first step of the settled run.
         let initial_backlog = *load.initial_backlog.get_or_insert(load.backlog);
         let minute = self.minutes.entry(now.0 / (60 * SECOND_NS)).or_default();
         match step {
+            // A duplicate is also accepted at first. Its step `Duplicate` removes it from the backlog again.
             Step::Accepted => {
                 load.backlog += 1;
                 let is_new = u64::from(self.accepted_messages.insert((node, message)));
@@ -160,6 +166,7 @@ impl Judge for LoadFalls {
             // All faults have ended.
             Event::Quiesced => {
                 self.faults_ended_at = Some(now);
+                // Start with the bounds of a clock that neither drifts nor pauses.
                 self.widen_bounds(ClockSpan::default());
             }
             // A frame without a message is a receipt or a notice.
@@ -174,6 +181,7 @@ impl Judge for LoadFalls {
             Event::Died { node, .. } => drop(self.nodes.remove(&node)),
             _ => {}
         }
+        // A receipt that could not be written counts as lost.
         if let Some(NodeEvent::Noted { what: note::ANSWER_FAILED, .. }) = event.seen::<NodeEvent>() {
             self.is_disabled |= self.faults_ended_at.is_some();
         }

@@ -63,6 +63,8 @@ impl Monitor for AtMostOnce {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
+            // A redelivery is legal only for mail that comes from the inbox and may still be in custody.
+            // `passage` describes how the transaction arrived, and `delivery.wall` is the clock at that time.
             Event::Seen(Observed::Answered {
                 node, life, transaction, passage, answer: REDELIVERED, ..
             }) => {
@@ -124,6 +126,7 @@ mod tests {
     fn dispatch_twice(clocks_ms: &[u64]) -> (usize, u64) {
         // With the clock tolerance of 3 s, this transaction is spent after `SHORT_LIVED_SPENT_MS`.
         let mut sent = sample_transaction();
+        // The application class would keep it unspent for days, because it may be held as mail.
         sent.stream.class = Class::Control;
         sent.expires = WallMs(1_000);
         let mut ledger = Ledger::checking(AtMostOnce::ID, Ledger::plan());
@@ -138,18 +141,22 @@ mod tests {
 
     #[test]
     fn a_second_dispatch_is_tolerated_only_after_a_clock_excursion() {
-        assert_eq!(dispatch_twice(&[SHORT_LIVED_SPENT_MS + 1, SHORT_LIVED_SPENT_MS]), (0, 1));
+        let one_deviation = (0, 1);
+        let one_violation = (1, 0);
+        assert_eq!(dispatch_twice(&[SHORT_LIVED_SPENT_MS + 1, SHORT_LIVED_SPENT_MS]), one_deviation);
         assert_eq!(
             dispatch_twice(&[SHORT_LIVED_SPENT_MS, SHORT_LIVED_SPENT_MS - 1_000]),
-            (1, 0),
+            one_violation,
             "the clock never passed the spent time"
         );
-        assert_eq!(dispatch_twice(&[SHORT_LIVED_SPENT_MS + 1]), (1, 0), "the clock was not set back");
-        assert_eq!(dispatch_twice(&[]), (1, 0));
+        assert_eq!(dispatch_twice(&[SHORT_LIVED_SPENT_MS + 1]), one_violation, "the clock was not set back");
+        assert_eq!(dispatch_twice(&[]), one_violation);
     }
 
     #[test]
     fn a_second_dispatch_is_a_violation() {
+        // The sample transaction has sequence 41, and goes from node 1 to node 3. Dispatching a different
+        // transaction after it is no violation.
         let next_sequence = 42;
         let other_digest_tag = 8;
         let mut ledger = Ledger::checking(AtMostOnce::ID, Ledger::plan());

@@ -48,7 +48,8 @@ fn check_still_bad(node: NodeId, now: &Now<'_>, findings: &mut Found) {
     }
 }
 
-/// Whether the record was merely unreadable, or a later fault has changed it or its marker.
+/// Whether the record was merely unreadable, or a later fault has changed it or its marker. An *effect* is
+/// what one fault did to a file, and `bad.damage` is the effect that made the record bad, if one is known.
 fn may_have_healed(subject: Subject, bad: &BadRecord, now: &Now<'_>) -> bool {
     let damage = bad.damage.as_ref();
     if damage.is_some_and(|damage| damage.kind == EffectKind::Unreadable) {
@@ -59,13 +60,13 @@ fn may_have_healed(subject: Subject, bad: &BadRecord, now: &Now<'_>) -> bool {
         files.into_iter().flat_map(|file| now.view.effects_on(subject.node, file, subject.since));
     effects.any(|effect| {
         let changed_file = !matches!(effect.kind, EffectKind::Failed(_));
-        // An effect is what one fault did to a file. Effects are numbered in the order in which they
-        // happened.
+        // Effects are numbered in the order in which they happened.
         changed_file && damage.is_none_or(|damage| effect.number > damage.number)
     })
 }
 
-/// Checks that a stream with a bad record is refused, and that no other is refused as unavailable.
+/// Checks that a stream with a bad record is refused, and that no other is refused as unavailable. `subject`
+/// names the node and the stream's record. `refusal` is the reason, or `None` if the stream was served.
 fn check_answer(
     subject: Subject,
     stream: &StreamKey,
@@ -107,7 +108,8 @@ impl Monitor for BadRecords {
                 findings.violation(*node, format!("{node} read its store again after it had opened it"));
             }
             Event::Seen(Observed::Arrived { node, transaction, .. }) => {
-                // A link-local window is in memory, and needs no store.
+                // `now.link` is set for a link-local transaction, whose window is in memory and needs no
+                // store.
                 let lacks_store = now.link.is_none() && now.is_store_removed(*node, now.view);
                 let is_first_arrival = || now.arrivals(DigestKey::word(&transaction.digest)) == 0;
                 if lacks_store && is_first_arrival() {
@@ -141,6 +143,7 @@ impl Monitor for BadRecords {
                 if *refusal == Some(UNAVAILABLE)
                     || now.store(*node).is_some_and(|store| !store.bad.is_empty()) =>
             {
+                // The stream is unknown if the message's first hop depends on the ring.
                 let Some(stream) = now.stream_of(*message) else { return findings.skipped() };
                 let subject = Subject::in_current_boot(*node, record_name_of(Table::Sender, &stream), now);
                 check_answer(subject, &stream, *refusal, now, findings);

@@ -3,6 +3,10 @@
 //! Each test feeds scripted events to the invariant through a fake `Ledger`, whose `finish` returns the
 //! violations. An *open* is the reading of the store at boot. A record is *bad* if the node could not restore
 //! it at boot.
+//!
+//! `ledger.view` is the fake disk, and an `Image` is the content of a record file on it. `crashed` and
+//! `restarted` both crash a node and boot it until it is ready. No node is ready before the first such call.
+//! A `Passage` describes how a transaction arrived, and `HONEST` is that of an original copy.
 
 use super::*;
 use crate::invariants::EffectCause;
@@ -27,6 +31,7 @@ fn arrive_and_answer(ledger: &mut Ledger, origin: u16, answer: Answer) {
 
 /// A valid record of the stream from `OTHER_SENDER`.
 fn other_senders_record() -> Image {
+    // The window holds one transaction. Its sequence and the tag of its digest do not matter.
     Image::Window { generation: 1, ends: (OTHER_SENDER, RECEIVER), sequences_and_tags: vec![(0, 2)] }
 }
 
@@ -43,6 +48,7 @@ fn violations_after_boot(
     let bad = receiver_record(SENDER, RECEIVER);
     let good = receiver_record(OTHER_SENDER, RECEIVER);
     if has_only_marker {
+        // An orphan is a marker without its record.
         ledger.view.orphans.push((NodeId(RECEIVER), bad));
     } else {
         ledger.view.set_visible(RECEIVER, bad, image, Marker::Present);
@@ -91,6 +97,7 @@ fn a_bad_record_is_kept_until_a_fault_changes_it() {
             Some(cause) => ledger.apply_fault(RECEIVER, record, cause, Image::Absent),
             None => ledger.view.set_durable(RECEIVER, record, Image::Absent),
         }
+        // The next open finds that the record is no longer bad.
         ledger.crashed(RECEIVER, Death::Power);
         assert_eq!(ledger.finish().len(), expected_violations, "{cause:?}");
     }
@@ -118,6 +125,7 @@ fn a_node_whose_store_is_removed_admits_nothing_new_until_it_restarts() {
 
 #[test]
 fn a_link_local_window_admits_without_a_store_directory() {
+    // `link` is the connection whose window judges a link-local transaction, and `None` for any other.
     for (link, expected_violations) in [(None, 1), (Some(1), 0)] {
         let mut ledger = ledger();
         ledger.restarted(RECEIVER);

@@ -6,7 +6,8 @@
 //! the mail. If a take was started but never answered, the mail may be gone.
 //!
 //! The monitor follows each mail at its carriers. What the destination has done with it comes from the shared
-//! model `now.custody`, which has one [`Delivery`] for each mail that has arrived from the inbox.
+//! model `now.custody`, which has one [`Delivery`] for each mail that has arrived from the inbox. A *take*
+//! is the application's call that removes a mail from custody.
 
 use super::excuses;
 use super::prelude::*;
@@ -64,6 +65,7 @@ impl Mail {
                     is_still_stored: false,
                     was_refused: false,
                 };
+                // The same mail can be held again, and is then no longer gone.
                 let held = self.held.entry(number).or_insert(new);
                 held.gone = None;
                 held.asked_carriers = held.asked_carriers.max(asked);
@@ -71,6 +73,7 @@ impl Mail {
             MailStep::Gone { why } => self.held.get_mut(&number)?.gone = Some(why),
             MailStep::Stored => self.held.get_mut(&number)?.is_still_stored = true,
             MailStep::NotTaken { .. } => self.held.get_mut(&number)?.was_refused = true,
+            // The model of custody does not include this event yet, so `taken` means an earlier take.
             MailStep::Taken if now.custody.get(node, number).is_none_or(|delivery| delivery.taken) => {
                 return Some("was taken twice, or without being delivered");
             }
@@ -120,6 +123,9 @@ fn check_admitted(
 }
 
 /// Describes why `verdict` is wrong for the mail that has arrived from the inbox, if it is.
+///
+/// `delivery.wall` is the node's clock at this arrival, and `delivery.memory` states whether a fault has
+/// changed the record that holds the mail in custody.
 fn check_verdict(node: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'static str> {
     let delivery = now.custody.get(node, now.transaction())?;
     match verdict {
@@ -159,6 +165,7 @@ impl HeldMail {
                     usize::from(self.asked_carriers) < MIN_CARRIERS.min(self.available_carriers);
                 asked_too_few.then_some("one carrier lost it, and no other had been asked to hold it")
             }
+            // These are known causes of loss, which the guarantee permits.
             Some(MailGone::PushedOut | MailGone::Expired | MailGone::LostEverywhere) => None,
         }
     }

@@ -2,6 +2,9 @@
 //!
 //! The helpers build events about message 0, which `SENDER` sends to `RECEIVER`. `boot`, `crash` and
 //! `dispatched` take the number of an incarnation, and `sent` takes the number of the copy.
+//!
+//! `Deliveries::ending` returns the status that a message would have if the run ended now. A message is
+//! *intended* once the workload has asked its node to send it.
 
 use super::*;
 use crate::plan::Death;
@@ -14,6 +17,7 @@ use groundhog_engine::units::WallMs;
 
 const SENDER: NodeId = NodeId(0);
 const RECEIVER: NodeId = NodeId(1);
+/// How the frame reached admission: as the original copy, directly from its origin, and not link-local.
 const PASSAGE: Passage = Passage { honest: true, copy: 0, link: None };
 
 fn boot(node: NodeId, life: u32) -> Event<'static> {
@@ -100,6 +104,7 @@ fn final_status(events: &[Event<'_>]) -> DeliveryStatus {
     [boot(SENDER, 0), boot(RECEIVER, 0), boot(NodeId(2), 0)].iter().chain(events).for_each(|event| {
         deliveries.event(event);
     });
+    // The events must not affect the other message of the plan.
     assert_eq!(deliveries.ending(message(1)), DeliveryStatus::NotIntended);
     deliveries.ending(message(0))
 }
@@ -224,7 +229,9 @@ fn each_message_is_tallied_once_and_its_first_dispatch_is_reported() {
         to: RECEIVER,
         lane: STREAM.class.into(),
     }));
-    assert_eq!(deliveries.tally(), (1, [("unexplained", 1)].into()));
+    let dispatched_count = 1;
+    let lost_by_cause = [("unexplained", 1)];
+    assert_eq!(deliveries.tally(), (dispatched_count, lost_by_cause.into()));
     // Neither of these messages is in the plan.
     let unknown = MessageId { action: ActionId(99), ordinal: 0 };
     assert_eq!(

@@ -1,8 +1,9 @@
 //! State that is derived from events once and shared by all monitors.
 //!
-//! Batches and quotas come from the engine's own reports, so outcome invariants must not use them. Everything
-//! else comes from what the simulator observes, and from what each node read when it opened its store. Slot
-//! charges and arrivals exclude link-local windows, which are never stored.
+//! A *monitor* checks an invariant or collects metrics. Batches and quotas come from the engine's own
+//! reports. Invariants about outcomes must not use them, so that an engine that misreports is still caught.
+//! Everything else comes from what the simulator observes, and from what each node read when it opened its
+//! store. Slot charges and arrivals exclude link-local windows, which are never stored.
 //!
 //! For each event, `SharedModel::before_monitors` runs first, then the monitors, then
 //! `SharedModel::after_monitors`. A *store act* is a fault that edits a node's store, and a *bad record* is
@@ -68,7 +69,7 @@ pub struct SharedModel {
     pub is_first_dispatch: bool,
     /// Every node's batches.
     pub batches: Batches,
-    /// The active stalls.
+    /// The active faults that stall traffic.
     pub stalls: Vec<(FaultId, Stall)>,
     /// Clock readings at admissions and the spent times of records, as they were before the event.
     pub lifespans: Lifespans,
@@ -168,6 +169,7 @@ impl SharedModel {
                 }
             }
             Event::World(World::FaultEnded { fault }) => self.stalls.retain(|(id, _)| id != fault),
+            // `passage` describes how the transaction reached admission.
             Event::Seen(Observed::Arrived { node, passage, .. }) => {
                 self.link = passage.link;
                 self.update_slots(*node, event);
@@ -271,6 +273,7 @@ impl SharedModel {
         self.stores.get(node)
     }
 
+    /// Describes the record if the node could not restore it at its latest open.
     pub(crate) fn bad_record(&self, node: NodeId, record: RecordName) -> Option<&BadRecord> {
         self.stores.get(node)?.bad.get(&record)
     }

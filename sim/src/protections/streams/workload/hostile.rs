@@ -4,6 +4,8 @@
 //! `hostile`. The option names the kind of invalid input, which is built when the action runs.
 //!
 //! The *fault period* is the start of the run, up to `draft.chaos_us`. `draft.roll` samples a scenario key.
+//! A *party* is one attacker's set of accounts. `Action` is a parsed action of streams, and `plan::Action` is
+//! its serialized form in a plan.
 
 use super::draft::prelude::*;
 use crate::plan::check::ensure;

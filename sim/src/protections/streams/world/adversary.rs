@@ -5,6 +5,8 @@
 //!
 //! A *party* is one attacker's set of accounts; [`Flood::keys`] is its number. `ordinal` counts the
 //! repetitions of an action from 0, and each repetition of a flood uses the party's next account.
+//!
+//! A [`FrameName`] is the simulator's label for a frame. It is not part of the signed bytes.
 
 use super::node::SET_UP_BEFORE_MS;
 use super::prelude::*;
@@ -18,7 +20,7 @@ use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::units::{Sequence, WallMs};
 
-/// Flood frames are numbered above any sequence number of the workload.
+/// The name of a flood frame adds this to its sequence, to keep it above any sequence of the workload.
 const FIRST_FLOOD_SEQUENCE: u64 = 1 << 48;
 
 /// A mail flood's party number is this plus the id of its action.
@@ -139,6 +141,7 @@ impl StreamsWorld<'_> {
 
     /// Replays the frames that a node dispatched last, if it has just restarted from a crash.
     pub(super) fn replay_recent(&mut self, node: NodeId) {
+        // A node is exposed if it has restarted from a planned crash while faults are still active.
         if !self.is_exposed_by_crash(node) {
             return;
         }
@@ -183,6 +186,7 @@ impl StreamsWorld<'_> {
         let node = action.node;
         let class = Class::Control;
         if !self.is_ready(node) {
+            // This event records that the attacker sent nothing.
             return self.record(&Event::ReplayMissed { node });
         }
         let payload = self.sign_flood_transaction(node, &Flood::one(node, class, party), ordinal);

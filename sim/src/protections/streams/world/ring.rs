@@ -119,6 +119,7 @@ impl StreamsWorld<'_> {
             self.refresh_view(node);
         }
         if self.can_be_reached(node) {
+            // The member also fetches any mail that waits for it in the relay inbox.
             self.drain_at_maintenance(node);
         }
     }
@@ -156,6 +157,7 @@ impl StreamsWorld<'_> {
 
     /// Makes the node a member and boots it, unless it is a member already.
     pub(super) fn join(&mut self, node: NodeId) {
+        // `should_run` is true from the time that a node joins until it leaves.
         let was_member = std::mem::replace(&mut self.node_state(node).should_run, true);
         if !was_member {
             self.record_observed(&Observed::Joined { node });
@@ -237,7 +239,8 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// The next hop: `to` itself if it is connected, or else its closest connected predecessor.
+    /// The next hop from `node`: `to` itself if the two are connected, or else the connected peer that most
+    /// closely precedes `to` on the ring.
     pub(super) fn hop_towards(&self, node: NodeId, to: NodeId) -> Option<NodeId> {
         if self.connection(node, to).is_some() {
             return Some(to);
@@ -246,6 +249,7 @@ impl StreamsWorld<'_> {
         let connected = nodes[node.index()].member.connected.iter().copied();
         // A leaving member no longer relays.
         let candidates = connected.filter(|peer| nodes[peer.index()].member.present);
+        // This calls `streams::ring::next_hop`, not the method below.
         next_hop(ring_order, node, ring_order.position(to), candidates)
     }
 

@@ -3,6 +3,9 @@
 //! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
 //! disk starts with the durable directory `d`, and `start_life` boots it again. A crash asks a function, such
 //! as `lose_all`, whether each unflushed change (`Choice`) survives.
+//!
+//! `after_power_failure` and `possible_contents` inspect what a power failure could leave, without changing
+//! the disk. `apply_partly` applies the chosen parts of an operation that a crash interrupts.
 
 use super::*;
 
@@ -76,9 +79,11 @@ fn nothing_is_pending_after_a_power_failure() {
     for profile in PROFILES {
         let mut disk = new_disk(profile);
         disk.create_durable("d/a", record(FIRST_GEN, THREE_SECTOR_LEN));
+        // Creating an existing file truncates it.
         let file = disk.create("d/a");
         disk.write(file, record(SECOND_GEN, THREE_SECTOR_LEN));
         disk.create("d/b");
+        // Only the middle sector of the new content survives.
         let report = disk.power_failure(&mut |choice| matches!(choice, Choice::Sector { sector: 1, .. }));
         // Lost are the creation of `d/b`, the truncation, the new size, and the other two sectors.
         assert_eq!((report.kept, report.lost), (1, 5));
@@ -110,6 +115,7 @@ fn an_interrupted_rename_is_atomic() {
     let mut disk = new_disk(DiskProfile::Strict);
     disk.create_durable("d/a", record(FIRST_GEN, SHORT_LEN));
     let rename = DiskRequest::Rename { from: path("d/a"), to: path("d/b") };
+    // A rename has a single choice, `Choice::Effect`: whether it takes effect at all.
     disk.apply_partly(&rename, &mut lose_all);
     assert_eq!(disk.visible(&path("d/b")), None);
     disk.apply_partly(&rename, &mut |choice| matches!(choice, Choice::Effect { .. }));
@@ -122,6 +128,7 @@ fn choice_identities_are_stable_and_never_reused() {
     let file = disk.create("d/a");
     disk.write(file, record(FIRST_GEN, TWO_SECTOR_LEN));
     let before = disk.pending_choices();
+    // Neither a further change nor a process crash may alter the identities of the earlier choices.
     disk.create("d/b");
     disk.process_crash();
     let after_crash = disk.pending_choices();
@@ -179,8 +186,8 @@ fn a_recreated_directory_starts_empty() {
         assert_eq!(disk.try_request(list.clone(), NO_FAULT), Ok(DiskAnswer::Entries(Vec::new())));
         disk.create_flushed("d/e/b", record(SECOND_GEN, SHORT_LEN));
         if profile == DiskProfile::Strict {
-            // The old directory may come back, with the old names, and the new one is then lost with the new
-            // ones.
+            // `d` has not been flushed. A power failure may therefore bring back the old directory with `a`,
+            // and lose the new directory with `b`.
             assert_eq!(
                 possible_contents(&disk, "d/e/a"),
                 [RecordContent::Absent, RecordContent::Generation(FIRST_GEN.into())]

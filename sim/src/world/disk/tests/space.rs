@@ -34,6 +34,7 @@ fn a_write_that_runs_out_of_space_keeps_what_fits() {
         Err(DiskErrorKind::NoSpace),
         "the removal could be lost"
     );
+    // The crash closes any handle that is still open, and the flush makes the removal durable.
     disk.process_crash();
     disk.flush_directory("d");
     disk.must_succeed(create_directory);
@@ -107,6 +108,7 @@ fn the_number_of_unflushed_changes_is_bounded() {
                 bytes: record(FIRST_GEN, SECTOR_BYTES),
             });
         }
+        // This is a loose bound on the choices that the pending writes add.
         let allowance_for_writes = 3 * 2_048;
         assert!(disk.pending_choices().len() < PENDING_NAMES_MAX + allowance_for_writes);
     }

@@ -2,6 +2,10 @@
 //!
 //! A plain link has 10 ms of latency, and `FORWARD` leads from node 0 to node 1. The last argument of `send`
 //! and `send_over` is the frame's sequence number. A *generation* numbers the connections between two nodes.
+//!
+//! A `Run` drives a network, and collects the frames that arrive in `arrivals` and the others in `lost`.
+//! Frames are numbered from 0 in the order of sending. `network.ready` marks a node as restarted and returns
+//! its new connections. `connect_ready` opens every missing connection that no fault prevents.
 
 use super::*;
 use crate::units::Life;
@@ -145,6 +149,7 @@ fn a_dropped_connection_reopens_with_a_new_generation_when_the_fault_ends() {
 #[test]
 fn a_peer_notices_a_close_by_notification_or_idle_timeout() {
     // The time at which a node notices that its peer closed at time 0, with `fault` active until `ends_at`.
+    // A silent peer sends no notification.
     let noticed_at = |fault: Option<LinkFault>, ends_at: SimTime, is_peer_silent: bool| {
         let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
         let [connection] = run.connections(1, 0)[..] else { panic!("one connection") };
@@ -153,6 +158,7 @@ fn a_peer_notices_a_close_by_notification_or_idle_timeout() {
         }
         let unnoticed = UnnoticedClose { node: node(1), life: Life(0), connection, closed_at: SimTime(0) };
         let mut now = SimTime(0);
+        // `notices_later` returns the time at which to ask again, or `None` once the node has noticed.
         while let Some(later) = run.network.notices_later(now, &unnoticed, is_peer_silent) {
             assert!(later > now);
             now = later;

@@ -8,6 +8,9 @@
 //!
 //! A store can have several records of one peer, under different spellings of its name. The *canonical*
 //! record is the one that the current release writes, and the model identifies the peer by it.
+//!
+//! The *subject* of a mismatch is the record, message or store that it concerns. The report lists the faults
+//! that affected the subject.
 
 mod commits;
 mod filter;
@@ -137,7 +140,8 @@ impl Context<'_> {
             None if name == Some(self.names.lease) => GuardRecord::lease(self.node),
             None => return stored_state_subject(self.view, self.node),
         };
-        record.subject(self.view, SimTime(0))
+        let since_start_of_run = SimTime(0);
+        record.subject(self.view, since_start_of_run)
     }
 
     /// The subject of a mismatch in this step of a call to the guard.
@@ -214,6 +218,7 @@ impl Phase {
     /// Checks what the guard has restored, and returns the model of the open guard.
     fn finish_startup(startup: Startup, life: Life, context: &Context<'_>) -> Result<Self, Finding> {
         let config = context.config;
+        // A scenario can give one boot invalid limits on purpose. The guard must then refuse to open.
         if config.is_misconfigured(life) {
             return Err((
                 None,
@@ -268,13 +273,14 @@ impl Judge for Verdicts {
     fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.read_validated();
         self.phases.resize_with(plan.nodes.len(), Phase::default);
-        // Inherited records can be of nodes beyond those in the network.
+        // A store can start with records of `inherited_peers` peers, which may be more than the network has.
         let named_nodes = self.config.inherited_peers.max(plan.nodes.len() as u16);
         for node in (0..named_nodes).map(NodeId) {
             let did = account(plan.seed, node);
             let record = self.names.add_spellings(did);
             self.names.peers.insert(did, KnownPeer { node, record });
         }
+        // The node `PROBER` makes the probes, whose senders are not nodes but still get records.
         if self.config.is_probed(PROBER) {
             for sender in probes::sender_names() {
                 self.names.add_spellings(sender);
@@ -311,6 +317,7 @@ impl Judge for Verdicts {
             {
                 found.reached(ROOM_BESIDE_DORMANT);
             }
+            // The case counts as skipped if the node has no running model.
             found.checked_if(matches!(self.phases[node.index()], Phase::Running(_)));
         }
         self.update_model(node, found, |phase, context| {

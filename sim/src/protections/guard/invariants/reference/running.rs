@@ -6,6 +6,7 @@
 //!
 //! A *transition* is one numbered step of the guard's state, such as judging a message or reserving
 //! sequences. Its result is *released* when it is returned to the caller, usually once its batch is durable.
+//! [`Tables`] models the peer table and the lease, and [`Commits`] models when each result may be released.
 
 use super::commits::{Commits, Reply};
 use super::peer::Ruling;
@@ -68,6 +69,8 @@ fn early_refusal(call: &Call, context: &Context<'_>) -> Option<&'static str> {
     let limits = &context.config.limits;
     let now_ms = context.wall_ms();
     let is_own = |name: Did| context.names.peers.get(&name).is_some_and(|peer| peer.node == context.node);
+    // The provenance states who signed the message and whether it is forged. The connection's peer is the
+    // node that delivered it. The first arm that matches decides.
     match call.provenance {
         _ if is_own(call.connection.peer) => Some("own"),
         Provenance { is_forged: true, .. } => Some("invalid-signature"),
@@ -126,6 +129,7 @@ impl RunningGuard {
         }
     }
 
+    /// Whether the table holds more peers than `max_peers`, which only dormant peers make possible.
     pub fn exceeds_peer_limit(&self) -> bool {
         self.tables.exceeds_peer_limit()
     }
@@ -163,6 +167,7 @@ impl RunningGuard {
         let actual = Decision::Refused { reason };
         self.released_verdict = Some(actual);
         if reason == "not-durable" {
+            // This refusal is correct only if the call was rolled back or found the batch full.
             return self.commits.on_failure_returned();
         }
         let call = context.current_call()?;
@@ -171,7 +176,7 @@ impl RunningGuard {
         }
         match early_refusal(&call, context) {
             Some(expected) if expected == reason => Ok(()),
-            Some(reason) => Err(wrong_verdict(&call, actual, Decision::Refused { reason })),
+            Some(expected) => Err(wrong_verdict(&call, actual, Decision::Refused { reason: expected })),
             None => Err(wrong_verdict(&call, actual, "authentic and fresh")),
         }
     }
@@ -199,10 +204,12 @@ impl RunningGuard {
                 && self.tables.peers[&name].is_false_positive(call.sequence.0)
         };
         let expected = match self.tables.expected_ruling(name, call.sequence.0, advertised, now_ns) {
+            // `Late` is a new sequence below the highest. The Bloom filter may wrongly refuse it.
             Ruling::Late if is_false_positive() => actual,
             Ruling::Late => Decision::Accepted(Place::Late),
             Ruling::Advance => Decision::Accepted(Place::Advance),
             Ruling::Refuse(reason) => Decision::Refused { reason },
+            // The peer has changed to a durable counter, which starts a quarantine.
             Ruling::Migrate => {
                 self.tables.migrate(name, now_ns);
                 Decision::Refused { reason: "quarantined" }
@@ -267,6 +274,7 @@ impl RunningGuard {
         let lease_end = self.tables.reserve(record, sequences);
         let describe = |[first, last, end]: [u64; 3]| format!("#{first} to #{last} in a lease up to #{end}");
         expect_equal("reserved", actual, [*sequences.start(), *sequences.end(), lease_end], describe)?;
+        // Sequences beyond the durable lease must wait for a write. The others are released at once.
         if *sequences.end() > self.durable_lease_end {
             self.commits.register_reply(&self.tables, Reply::Sequence { lease_end }, Some(record));
         } else {

@@ -2,7 +2,7 @@
 //!
 //! The peer sends on one stream at a time, and mixes new sequence numbers with replays and forks of recent
 //! transactions. Now and then it moves to a stream that differs in only one component of its key, to find a
-//! receiver that confuses the two.
+//! receiver that confuses the two. The `victim` is the node that the peer attacks.
 
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::verification::wire::{CUSTOM, LOOKUPS, WirePayload};
@@ -13,7 +13,8 @@ use groundhog_engine::identity::delegation::Delegation;
 use groundhog_engine::units::WallMs;
 use std::collections::VecDeque;
 
-/// A stream starts shortly before one of these, where an integer type or an encoding overflows.
+/// The sequences of a new account start shortly before one of these values, where an integer type or an
+/// encoding overflows.
 const INTEGER_EDGES: &[u64] =
     &[0, 1 << 7, 1 << 8, 1 << 15, 1 << 16, 1 << 31, 1 << 32, 1 << 53, 1 << 63, u64::MAX];
 
@@ -111,10 +112,12 @@ impl HostilePeer {
             highest_sequence: 0,
             recent_payloads: VecDeque::new(),
         });
-        if self.dice.per_mille(80) {
+        let changes_stream_per_mille = 80;
+        let resends_per_mille = 250;
+        if self.dice.per_mille(changes_stream_per_mille) {
             self.change_one_component(&mut stream);
         }
-        let payload = if !stream.recent_payloads.is_empty() && self.dice.per_mille(250) {
+        let payload = if !stream.recent_payloads.is_empty() && self.dice.per_mille(resends_per_mille) {
             let index = self.dice.below(stream.recent_payloads.len() as u64) as usize;
             self.replay_or_fork(stream.recent_payloads[index].clone())
         } else {
@@ -141,6 +144,7 @@ impl HostilePeer {
             KeyComponent::Destination if LOOKUPS.contains(&stream.kind) => {
                 self.flip_a_bit(&mut stream.destination.0)
             }
+            // The new kind may not be a lookup, so the destination becomes the victim again.
             KeyComponent::Destination | KeyComponent::Class => {
                 stream.kind = self.pick(KINDS);
                 stream.destination = self.victim;

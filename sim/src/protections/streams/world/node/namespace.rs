@@ -2,7 +2,8 @@
 //!
 //! The namespace counts the node's boots on disk. That count, the *incarnation*, determines the *epoch* to
 //! which senders must address their payloads, so a payload for an earlier boot is refused. Each result is
-//! compared with a [`NamespaceModel`].
+//! compared with a [`NamespaceModel`]. An `Auditor` reports each difference as a violation. Its `compare`
+//! takes a subject, the actual value and the expected one.
 
 use super::DATA_DIRECTORY;
 use crate::protections::streams::conformance::namespace::NamespaceModel;
@@ -30,7 +31,8 @@ pub fn declaration(message_limit: bool) -> Namespaces {
 }
 
 /// An upper bound on the node's boot counter: the boots so far of all nodes that share its account. The
-/// others count because a second runtime starts from a copy of the disk.
+/// others count because a plan can start a second node of the same account from a copy of the disk, which
+/// includes the counter.
 fn boots_of_account(world: &mut World, node: NodeId) -> u64 {
     let world = StreamsWorld(world);
     let account = world.account_of(node);
@@ -57,6 +59,7 @@ pub struct NamespaceApplication {
 impl NamespaceApplication {
     /// Increments the boot counter on disk, which starts a new epoch. Checks that this leaves no file open.
     pub async fn open(machine: &Node, bugs: Bugs, auditor: Auditor) -> Result<Self, DiskError> {
+        // `alive` runs the closure on the world, and returns `None` if this boot has already ended.
         let open_files = || machine.alive(|world| world.disk(machine.id()).open_handles());
         let open_before = open_files();
         let result = next_incarnation(machine.host(), &DiskPath::new(DATA_DIRECTORY).join(NAME), bugs).await;
@@ -107,6 +110,7 @@ impl NamespaceApplication {
 
     /// Handles a dispatched payload, and returns the event to record.
     pub fn handle(&self, message: Option<MessageId>, origin: Did, data: &Bytes) -> LinkEvent {
+        // `act` accepts a new payload, and returns an error for one that it refuses, such as a repeat.
         let result = self.receiver.lock().expect("a panic ends the incarnation").act(origin, data);
         self.model.lock().expect("a panic ends the incarnation").check_received(origin, data, &result);
         let refused = result.err().map(|error| error.id());
