@@ -257,6 +257,7 @@ mod tests {
             block(&[failure(Exit::Broken)], 80, false),
             "FAILED   streams/at-most-once   twice\n  minimal case    1 action\n  see             out/report.html\n  repeat          groundhog replay out/x.json\n"
         );
+        // In JSON, the label `minimal case` keeps its released field name.
         let json = serde_json::to_value(failure(Exit::Incomplete)).expect("a failure serializes to JSON");
         assert_eq!(
             (&json["exit"], &json["details"]["smallest_case"]),
@@ -281,8 +282,8 @@ mod tests {
             let mut lines = text.lines().filter(|line| !line.starts_with("  repeat"));
             assert!(lines.all(|line| line.chars().count() <= width), "{width}\n{text}");
             assert!(text.contains(&repeat), "{text}");
-            let words = |text: &str| text.split_whitespace().collect::<String>();
-            assert!(words(&text).contains(&words(saw)), "{text}");
+            let without_whitespace = |text: &str| text.split_whitespace().collect::<String>();
+            assert!(without_whitespace(&text).contains(&without_whitespace(saw)), "{text}");
         }
     }
 
@@ -291,6 +292,7 @@ mod tests {
         let failures = [Exit::Broken, Exit::Uncovered, Exit::Incomplete].map(failure);
         assert_eq!((exit(&failures), exit(&[])), (Exit::Broken, Exit::Passed));
         let text = block(&failures, 80, false);
+        // The order is `Uncovered`, `Incomplete`, `Broken`. The first and the last both print as `FAILED`.
         let heads: Vec<&str> = text.lines().filter(|line| !line.starts_with(' ')).collect();
         assert!(heads[1].starts_with("INCOMPLETE") && heads[2].starts_with("FAILED"), "{text}");
     }

@@ -53,6 +53,7 @@ impl RunFolder {
         fs::create_dir_all(path).map_err(folder_error)?;
         let marker_path = path.join(MARKER);
         let has_files = !results_in(path).map_err(folder_error)?.is_empty();
+        // Release 0.1.0 wrote no marker, so its output folders are recognised by their contents.
         if has_files && !marker_path.exists() && !holds_only_released_output(path) {
             return Err(ReportError::Foreign(path.to_owned()));
         }

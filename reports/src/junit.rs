@@ -1,8 +1,8 @@
 //! Renders verdicts as JUnit XML.
 //!
 //! GitLab merges cases with equal names and shows only a failure's text. Jenkins shows one failure per case,
-//! and GitHub reporters use `message` as the headline. Each cause is therefore a uniquely named case with
-//! self-contained text.
+//! and GitHub reporters use `message` as the headline. Each [`Failure`] of the report, called a *cause* here,
+//! is therefore a uniquely named case with self-contained text.
 
 use crate::failure::{Exit, Failure, block, exit};
 use crate::format::reserve_unique_name;

@@ -106,6 +106,7 @@ pub struct PointRate<'a> {
 impl PointRate<'_> {
     /// Formats the count per 1,000 seeds, with one decimal if it is below 100.
     pub fn rate(&self) -> String {
+        // The count per 10,000 seeds is the count per 1,000 in tenths.
         let tenths = scaled_ratio(self.reached, 10_000, self.seeds);
         if tenths < 1_000 { format!("{}.{}", tenths / 10, tenths % 10) } else { count(self.per_thousand) }
     }
@@ -162,6 +163,7 @@ mod tests {
     fn facts(seeds: u64, not_judged: Option<&str>) -> ScenarioFacts {
         let mut totals = Totals::new("s");
         totals.seeds = seeds;
+        // How often each point was reached.
         totals.coverage = BTreeMap::from([("a", 9), ("b", 10), ("c", 1), ("free", 40_000)]);
         let targets_per_1000_seeds = [("a", 50), ("b", 50), ("c", 1), ("never", 1), ("never-often", 50)];
         let coverage = targets_per_1000_seeds.map(|(id, target)| (id.to_owned(), target)).into();
@@ -195,6 +197,7 @@ mod tests {
         };
         // Over 200 seeds, a target of 50 requires 10 occurrences, and a target of 1 rounds down to none.
         assert_eq!(missed(&facts(200, None)), ["a 9 of 10", "never-often 0 of 10"]);
+        // Over 1,000 seeds, only `c` meets its target.
         assert_eq!(missed(&facts(1_000, None)).len(), 4);
         assert!(missed(&facts(199, Some("too few seeds"))).is_empty());
         assert!(missed(&facts(200, Some("an injected bug is on"))).is_empty());

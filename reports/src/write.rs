@@ -35,7 +35,8 @@ pub fn write(folder: &Path, report: &Report<'_>, is_interim: bool) -> Result<Pat
     write_with_timelines(folder, report, &[], is_interim)
 }
 
-/// Like [`write()`]. If a failure's diagram is among `timelines`, the HTML report includes its hidden events.
+/// Like [`write()`]. A [`Timeline`] is a sequence diagram together with the events that it leaves out. If a
+/// failure's diagram is among `timelines`, the HTML report includes those events too.
 ///
 /// # Errors
 /// If a file cannot be written. No file is left half-written.
@@ -71,6 +72,7 @@ pub fn write_with_timelines(
         }
     }
     let mut charts = Charts::default();
+    // Rendering the HTML also adds each of its charts to `charts`.
     let mut files = vec![(HTML_REPORT.to_owned(), report_page(report, timelines, &attachments, &mut charts))];
     if !is_interim {
         write_charts(folder, &charts)?;

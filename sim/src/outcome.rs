@@ -77,7 +77,7 @@ pub struct FaultSpan {
     pub until: SimTime,
 }
 
-/// The result of one run.
+/// The result of one run. The serialised names of its fields are the labels in [`values`](Self::values).
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Outcome {
     /// SHA-256 over all events.

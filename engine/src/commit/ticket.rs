@@ -28,7 +28,7 @@ pub(super) enum Outcome {
     Durable { removed: Vec<RecordName> },
     /// This batch or its predecessor could not be written, and its transitions are undone.
     Failed(Arc<BatchError>),
-    /// The writer stopped first.
+    /// The writer task stopped before the batch ended, so it is unknown whether the batch is durable.
     Unscheduled,
 }
 
@@ -148,7 +148,8 @@ impl<T> PendingResult<T> {
         match self.batch.outcome.get().expect("polled ready") {
             Outcome::Durable { removed } => {
                 if !removed.is_empty() {
-                    // A record that this batch removed has no version on disk, so it is not reported.
+                    // A record that this batch removed has no version on disk, so it is not reported as a
+                    // dependency. `generation` is the batch that wrote the value that was read.
                     let number = self.batch.number;
                     let is_removed = |name: &RecordName, generation: BatchNumber| {
                         generation == number && removed.contains(name)

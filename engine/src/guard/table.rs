@@ -64,6 +64,7 @@ impl PeerTable {
     /// Changes a peer, or returns `None` if it is unknown.
     pub(super) fn update<T>(&mut self, name: RecordName, change: impl FnOnce(&mut Peer) -> T) -> Option<T> {
         let peer = self.peers.get_mut(&name)?;
+        // `change` may alter `is_dormant`, so take the peer out of the count and add it back afterwards.
         self.dormant_count -= usize::from(peer.is_dormant);
         let result = change(peer);
         self.dormant_count += usize::from(peer.is_dormant);
@@ -92,6 +93,8 @@ impl PeerTable {
         }
         let mut names =
             self.names_where(|peer| peer.is_dormant && peer.quarantine_left_ms(now, config).is_none());
+        // The lowest ranks are evicted: first peers that never had a message accepted from their durable
+        // counter, and then those that have been idle longest.
         names.sort_by_cached_key(|name| self.peers[name].eviction_rank());
         names.truncate(excess);
         names

@@ -5,6 +5,9 @@
 //!
 //! On the wire, a `Frame` is serialised with postcard. A message's body is not part of that: it follows as
 //! raw bytes, up to the end of the frame.
+//!
+//! An *introduction* is the exchange in which two devices learn each other's identity. The *seen table*
+//! remembers the attempts that a device has received, so that it can recognise duplicates.
 
 use crate::identity::Did;
 use bytes::Bytes;
@@ -133,6 +136,7 @@ mod tests {
     fn malformed_frames_are_rejected() {
         let receipt = Frame::Receipt { id: ID, attempt: 1 }.encode();
         let longer: Bytes = [&receipt[..], b"!"].concat().into();
+        // A receipt has 18 bytes, so this lacks the last one.
         let truncated = receipt.slice(..17);
         let unknown_variant = Bytes::from_static(&[9; 40]);
         for bytes in [Bytes::new(), truncated, longer, unknown_variant] {

@@ -21,6 +21,7 @@ proptest! {
         let format = TextFormat { is_gzip, utf16 };
         let bytes = [format.encode(&first), format.encode(&appended)].concat();
         let (head, tail) = bytes.split_at(split.index(bytes.len()));
+        // `decode_all` returns the text as UTF-8 without a byte order mark, and the format that it detected.
         let expected = first.trim_start_matches('\u{feff}').to_owned() + &appended;
         prop_assert_eq!(decode_all(head.chain(tail))?, (expected.into_bytes(), format));
     }
@@ -46,6 +47,7 @@ fn damaged_and_unsupported_files_are_rejected_with_the_cause() {
         let error = read_text(file.path()).unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");
     }
+    // A file above the size limit is rejected too.
     file.as_file().set_len(MAX_FILE_BYTES + 1).unwrap();
     assert!(read_text(file.path()).unwrap_err().to_string().contains("512 MiB"));
 }

@@ -1,4 +1,7 @@
 //! The chapters of the HTML report that show a scenario's metrics as tables and charts.
+//!
+//! A [`Chapter`] is a title with its HTML, and a [`Section`] is a table that is ready to render. `charts.add`
+//! returns the HTML of a chart, and keeps the chart so that it can also be written to a file.
 
 use super::Chapter;
 use super::elements::section;

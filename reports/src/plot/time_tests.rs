@@ -12,7 +12,8 @@ use groundhog_sim::units::SimTime;
 /// A time series has one value for each slice of 0.1 s.
 const SLICE_NS: u64 = NS_PER_S / 10;
 
-/// The charts of a run of 1,000 slices with these metrics.
+/// The charts of a run of 1,000 slices with these metrics. `Shape::Rates` holds a count for each slice, and
+/// `Shape::Longest` a maximum.
 fn charts(build_charts: fn(Run<'_>) -> TimeCharts, figures: Vec<(&'static str, Shape)>) -> TimeCharts {
     let figures = figures.into_iter().map(|(id, shape)| (id, Figure::new(id, "things", shape))).collect();
     let outcome =
@@ -46,13 +47,15 @@ fn no_two_series_of_a_chart_share_a_colour() {
 
 #[test]
 fn samples_are_dots_and_levels_last_to_the_end_of_the_chart() {
+    // A *level* is a limit whose use is known at all times. The limit "sampled" is read only now and then,
+    // and a 0 means that a slice has no sample.
     let samples = Shape::Longest([("sampled", vec![0, 50, 0, 0, 20])].into_iter().collect());
     let figures =
         vec![("level", limit(vec![50, 10])), ("sampled", limit(Vec::new())), (GAUGE_SAMPLES, samples)];
     let TimeCharts { plots, until_ns } = charts(metrics_over_time, figures);
     let [level, sampled] = &plots[0].lines[..] else { panic!("there are two limits") };
-    // The chart ends 4 % after the fifth slice, which has the last sample. The level stays at 10 % until the
-    // end of the sixth.
+    // The last sample is in the fifth slice, which ends at 0.5 s. The chart adds a margin of 4 %, and so ends
+    // at 0.52 s, inside the sixth slice. The level keeps its last value of 10 % until that slice ends.
     assert_eq!((until_ns, level.points.last()), (520_000_000, Some(&(6e8, 1e5))));
     // The samples of 50 % and 20 % are dots in the middle of the second and the fifth slice.
     assert_eq!(sampled.points, []);
@@ -72,5 +75,6 @@ fn a_low_steady_rate_is_level_and_the_idle_end_of_the_run_is_left_out() {
 
 #[test]
 fn any_use_of_a_limit_is_visible() {
+    // One of 16,384 is 61.04 millionths, which is rounded up.
     assert_eq!([0, 1, 8_192, 16_384].map(|used| per_million(used, 16_384)), [0, 62, 500_000, 1_000_000]);
 }

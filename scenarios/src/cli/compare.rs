@@ -52,6 +52,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let mut failures =
         if arguments.verbose || arguments.json { failures } else { first_of_each_severity(&failures) };
     if let Some(last) = failures.last_mut() {
+        // One command repeats all the failures, so only the last one shows it.
         last.repeat = Some(current_command_line());
     }
     if arguments.json {
@@ -96,6 +97,7 @@ struct Divergence {
 
 /// Runs the first differing seed with both versions, and describes where they diverge.
 fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Path) -> Result<Divergence> {
+    // `first_seed` is the lowest seed of a scenario whose events differ between the versions.
     let first_differing =
         comparison.scenarios.iter().find_map(|pair| Some((pair.scenario, pair.first_seed?)));
     let Some((scenario, seed)) = first_differing else {
@@ -112,6 +114,7 @@ fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Pa
         after.iter().find(|result| result.scenario == scenario).and_then(|result| result.plan.as_ref());
     let plan = match saved_plan {
         Some(plan) => Plan::from_json(plan)?,
+        // The name of a scenario gives one target. No settings are changed and no bugs are injected.
         None => target::find(scenario, &[])?.remove(0).plan(seed, &[]),
     };
     // Runs the plan here and in the old executable, and returns the first differing event as a failure.

@@ -207,6 +207,7 @@ pub fn all(kind: Kind) -> Vec<Term> {
         }
         Kind::Faults => fault_terms(),
         Kind::Keys => key_terms(),
+        // A *plant* is a source of nondeterminism that `--plant` injects.
         Kind::Plants => {
             let planted = |plant: &Nondeterminism| {
                 let run = command(["run", "crash-mid-batch", "--plant", plant.id(), "--check"]);
@@ -261,6 +262,7 @@ fn key_terms() -> Vec<Term> {
     for keys::SharedKey { key, protections } in keys::all() {
         let values = format!("{}, default {}", keys::describe_range(key), key.format(key.default));
         let mut details = vec![("for", protections.join(", ")), ("values", values)];
+        // If protections define one path differently, append each further definition to the first.
         match terms.iter_mut().find(|term| term.name == key.path) {
             Some(term) => {
                 if term.about != key.about {
@@ -277,6 +279,8 @@ fn key_terms() -> Vec<Term> {
 /// The outcome and mechanism invariants and the scenario that detect an injected bug, and the command that
 /// shows it.
 fn bug_details(bug: Bug) -> Vec<(&'static str, String)> {
+    // An *outcome* invariant reads only what the simulator observes. A *mechanism* invariant also reads the
+    // engine's reports.
     let (outcome, mechanism) = detected_by(bug);
     let mut details = vec![("invariant", outcome.to_owned())];
     if let Some(mechanism) = mechanism {
@@ -372,6 +376,8 @@ mod tests {
 
     #[test]
     fn coverage_points_apply_to_the_scenarios_that_they_name() {
+        // The expected counts are the targets that streams declares for these points. The third point belongs
+        // to another scenario, and no point names a scenario called `mine`.
         let due = coverage_due("crash-mid-batch");
         assert_eq!(due.get("batch/failed-with-another-gathering"), Some(&50));
         assert_eq!(due.get("death/while-opening"), Some(&1));

@@ -22,9 +22,10 @@ pub enum Step {
     Lost(Arc<[Loss]>),
     /// The simulated disk begins this operation of the program.
     File(Operation),
-    /// The program's answer takes effect, after this work.
+    /// The program's answer to a request takes effect. This holds the file operations that it did for the
+    /// request.
     Answered(Arc<RequestWork>),
-    /// The program gave a number to its own packet.
+    /// The program chose the sequence number of a packet that it sends.
     Numbered { to: NodeId, number: u64 },
     /// The program exited instead of answering.
     Exited { status: ExitStatus, was_ready: bool, stderr: Vec<String> },
@@ -145,6 +146,7 @@ impl Observation for ProgramEvent {
         (Some(self.node), Some(self.life))
     }
 
+    /// How the sequence diagram treats the event: as an arrow to this node, as a fault, or as routine.
     fn diagram_step(&self) -> Option<DiagramStep<'_>> {
         match &self.step {
             Step::Called { from, text } | Step::Replied { from, text } => {

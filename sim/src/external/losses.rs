@@ -3,6 +3,9 @@
 //! The world records an [`Effect`] for each file that a fault changed, with its cause. The simulated disk
 //! numbers its operations, and lists those that a power failure undid. This module combines both into
 //! [`Loss`]es. An undone operation that left no difference in any file is not a loss.
+//!
+//! The simulator sends the program *requests*, such as a packet to decide on, and the program *answers* each.
+//! A *mapping* is a memory-mapped file.
 
 use super::operation::{Operation, parent};
 use crate::ledger::effects::{Effect, EffectCause};
@@ -90,6 +93,7 @@ impl LossTracker {
                 self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
             }
             Operation::Rename { from, to } => {
+                // A false flush stays with the file under its new name.
                 if let Some(false_flush) = self.false_flushes.remove(from) {
                     self.false_flushes.insert(to.clone(), false_flush);
                 }
@@ -177,6 +181,7 @@ impl LossTracker {
 
 /// Whether a power failure had this effect because it undid this operation.
 fn explains(lost: &LostOperation, effect: &Effect) -> bool {
+    // An operation affects its own path, the files below it if that is a directory, and a rename's target.
     let is_renamed = matches!(&lost.kind, LostKind::Rename { to } if *to == effect.path);
     effect.cause == EffectCause::PowerFailure
         && (is_renamed || is_within(effect.path.as_str(), lost.path.as_str()))

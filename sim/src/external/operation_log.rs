@@ -1,5 +1,8 @@
 //! Compares the file operations of two runs of one plan, so that a report can name the file at which a
 //! nondeterministic program first behaved differently.
+//!
+//! The log also holds each *answer* of the program to a request, so that it shows if an operation moves to
+//! another request.
 
 use super::event::{ProgramEvent, Step};
 use super::operation::Operation;
@@ -37,6 +40,7 @@ impl OperationLog {
             Some((node, Step::File(operation))) => {
                 let bytes = if let Operation::Write { bytes, .. } = &operation { bytes.len() } else { 0 };
                 let shape = Shape { node, kind: Some(std::mem::discriminant(&operation)), bytes };
+                // An empty path is the program's directory itself.
                 let path = if operation.path().is_empty() { "." } else { operation.path() };
                 self.entries.push(LogEntry { shape, path: Some(path.to_owned()) });
             }

@@ -28,6 +28,7 @@ pub struct Wire {
     pub message: Option<u64>,
     /// The field that no signature covers. It is 0 unless an attacker has altered it.
     pub unsigned: u8,
+    /// Whether an attacker made the packet, so that its signature would be invalid.
     pub forged: bool,
 }
 
@@ -51,6 +52,7 @@ impl Wire {
         self.message.map_or_else(|| self.id(), |id| message_field(self.from, id))
     }
 
+    /// The id of the packet. It also names the message if that has no stable id.
     fn id(&self) -> String {
         let Self { from, to, number, .. } = self;
         // The program may have a counter for each receiver.
@@ -63,6 +65,7 @@ impl Wire {
             // A forgery must still fit the width that the receiver has declared.
             self.number = self.number.min(receiver.max_number());
         }
+        // A program that does not authenticate packets gets the field `authentic` only on a forgery.
         let reports_authenticity = receiver.authenticates || self.forged;
         Header {
             from: self.from,

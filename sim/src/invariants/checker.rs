@@ -250,6 +250,7 @@ mod tests {
         let mut checkers = Checkers::new([judged(Lenient), judged(Lenient)]);
         let mut violations = Vec::new();
         for _ in 0..events {
+            // Any event will do.
             checkers.event(&Event::Quiesced, &context, &mut violations);
         }
         let mut outcome = Outcome::default();
@@ -271,6 +272,8 @@ mod tests {
         let events = 3;
         let is_complete = true;
         let outcome = run_two_checkers(events, is_complete);
+        // Tolerating a case moves it from checked to skipped, so each event gives one of each. Both checkers
+        // have the same id, so the metrics hold the counts of only one.
         assert_eq!(outcome.counted(cases::CHECKED, Lenient::ID), events);
         assert_eq!(outcome.counted(cases::SKIPPED, Lenient::ID), events);
     }

@@ -140,6 +140,7 @@ impl Messages {
         if self.is_measured(state.offered_at) {
             self.delivered += 1;
             if self.window.is_some() {
+                // Record the latency both from the offer and from the first frame that was sent.
                 let sent_at = state.first_sent_at.unwrap_or(state.offered_at);
                 self.latency.record(latency_ns, now.0 - sent_at.0);
             }

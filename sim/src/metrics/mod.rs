@@ -189,6 +189,7 @@ impl Meter {
         let metrics = &mut self.metrics;
         metrics.now = now;
         match *event {
+            // `Intended` means that the workload offers a message.
             Event::Intended { message, .. } => metrics.messages.offer(now, message),
             Event::FrameSent { message: Some(message), .. } => metrics.messages.send(now, message),
             Event::NotSent { message, cause, .. }
@@ -226,6 +227,7 @@ impl Meter {
     /// Adds the metrics to an outcome. `footprint` measures the stores, given the bytes of memory per record.
     pub fn finish(mut self, outcome: &mut Outcome, footprint: impl FnOnce(u64) -> Figure) {
         let Metrics { slices, messages, gauges, settings, memory_per_record, .. } = self.metrics;
+        // `outcome.covered` is the simulated time at which the run ended.
         let mut common = ByName::from_iter(messages.figures(outcome.covered));
         // Do not overwrite a third-party protection's metric with the same id.
         common.retain(|id, _| !outcome.figures.contains_key(id));
@@ -249,6 +251,7 @@ impl Meter {
 /// Removes the common time series. An outcome has one slice width, so they cannot be kept if a protection
 /// sets another.
 fn remove_time_series(figures: &mut ByName<Figure>) {
+    // `Rates` and `Longest` are the shapes of time series. A gauge keeps its peak and loses its series.
     figures.retain(|_, figure| !matches!(figure.shape, Shape::Rates(_) | Shape::Longest(_)));
     for figure in figures.values_mut() {
         if let Shape::Limit { over_time, .. } = &mut figure.shape {
@@ -259,7 +262,8 @@ fn remove_time_series(figures: &mut ByName<Figure>) {
 
 /// A table with one row, whose cells keep their maximum when seeds are combined.
 pub(crate) fn row_of_maxima(columns: &'static [&'static str], values: &[u64]) -> Shape {
-    // Of `Limit` cells with equal limits, the one with the highest use is kept.
+    // When seeds are combined, the `Limit` cell with the highest use is kept if the limits are equal. Giving
+    // every cell a limit of 0 therefore keeps the maximum.
     let cells = values.iter().map(|value| Cell::Limit(LimitUse { most: *value, limit: 0 }));
     Shape::Table { columns, rows: [(0, cells.collect())].into() }
 }

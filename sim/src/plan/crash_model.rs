@@ -57,7 +57,8 @@ pub(crate) struct Trigger {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) enum Point {
-    /// Operations that change or flush the disk.
+    /// Operations that change or flush the disk. The crash strikes before, during or after the operation, as
+    /// the phase specifies.
     Operation(Phase),
     /// The same, but consecutive operations of one kind count once, so that many writes do not hide one
     /// rename.
@@ -147,7 +148,7 @@ impl Plan {
         Some(Trigger { after: trigger.after.filter(is_crash), ..*trigger })
     }
 
-    /// Removes the triggers of crashes that were removed or given another start.
+    /// Keeps only the triggers whose fault is still in the plan, as a crash with a start time and a deadline.
     pub(crate) fn drop_unused_triggers(&mut self) {
         let triggers = self.faults.iter().filter_map(|fault| self.trigger(fault)).collect();
         self.change_crash_model(|model| model.triggers = triggers);

@@ -35,7 +35,7 @@ pub(super) struct ProgramMonitor {
     refusals_by_reason: BTreeMap<&'static str, u64>,
     /// The latency of each message's first delivery.
     latency: Latency,
-    /// Counts the attacks and faults that reached the program, if the run reports them.
+    /// Counts the kinds of attack and fault (*topics*) that reached the program, if the run reports them.
     tested_topics: Option<TestedTopics>,
 }
 
@@ -121,6 +121,7 @@ impl Monitor for ProgramMonitor {
     }
 
     fn observation(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
+        // A `TopicReport` is for `tested_topics` if the run has them. Any other value goes to the invariants.
         match (&mut self.tested_topics, value.downcast_ref::<TopicReport>()) {
             (Some(tested_topics), Some(report)) => tested_topics.report(node, report),
             _ => self.checkers.observe(&(node, value), &(at, view), &mut self.unreported),

@@ -14,6 +14,7 @@ async fn node_with_bug(bug: Bug) -> Node {
 async fn early_release_returns_a_result_before_it_is_durable() {
     let node = node_with_bug(Bug::EarlyRelease).await;
     node.block_directory_flush();
+    // `set` yields the number of its batch. It does so at once, although that batch cannot become durable.
     assert_eq!(node.set(KEY_A, 10).now_or_never(), Some(Ok(BatchNumber(1))));
 }
 
@@ -21,7 +22,8 @@ async fn early_release_returns_a_result_before_it_is_durable() {
 async fn early_release_of_refusals_keeps_writes_waiting() {
     let node = node_with_bug(Bug::EarlyReleaseOfRefusals).await;
     node.block_directory_flush();
-    // The write waits for its batch, but a result that writes nothing is returned although it depends on it.
+    // The write still waits for its batch. A read writes nothing, like a refusal, so the bug returns it at
+    // once, with a value that is not durable.
     let mut written = node.set(KEY_A, 10);
     assert!(is_pending(&mut written));
     assert_eq!(node.read_key(KEY_A).now_or_never(), Some(Ok(Some(10))));
@@ -31,11 +33,13 @@ async fn early_release_of_refusals_keeps_writes_waiting() {
 async fn partial_undo_keeps_the_gathering_batch() {
     let node = node_with_bug(Bug::PartialUndo).await;
     node.block_directory_flush();
+    // The first batch waits at its directory flush and then fails. The second gathers meanwhile.
     node.machine.fail("flush directory", STORE_DIRECTORY, DiskErrorKind::Io);
     let failing = node.set(KEY_A, 10);
     run_until_idle().await;
     let gathering = node.set(KEY_B, 20);
     node.machine.unblock();
+    // Without the bug, both batches would be rolled back.
     failing.await.expect_err("undone");
     gathering.await.expect("kept");
     assert_eq!(node.values(), BTreeMap::from([(KEY_B, 20)]));

@@ -5,6 +5,9 @@
 //! does. Both return "accept" or the id of the refusal. The first declaration quarantines the peer until
 //! just after `HORIZON_MS`, the longest time for which a message stays fresh. From then on, a message without
 //! the declaration is refused as "unproven". `stored_record` decodes a peer's file into a `Row`.
+//!
+//! The stored regime is `Migrates` from the first declaration, and `Durable` once a message from the new
+//! counter has been accepted. `run_until_idle` lets pending writes reach the disk.
 
 use super::*;
 use crate::guard::record::Row;
@@ -50,6 +53,7 @@ async fn a_restart_restarts_the_quarantine() {
     let mut node = start_asking_for_counter().await;
     node.receive_declaring_durable(ALICE, 1).await;
     run_until_idle().await;
+    // Restart 1 ms before the quarantine would end. It then lasts its full length again.
     node.advance_ms(HORIZON_MS);
     node.restart().await;
     node.advance_ms(HORIZON_MS);
@@ -92,6 +96,7 @@ async fn a_migration_that_cannot_be_stored_has_no_effect() {
 #[tokio::test]
 async fn an_idle_peer_keeps_its_regime_and_loses_its_floor() {
     let mut node = start_asking_for_counter().await;
+    // Alice completes her migration with sequence 9, and then stays idle until the cleanup makes her dormant.
     node.receive_declaring_durable(ALICE, 1).await;
     node.advance_ms(HORIZON_MS + 1);
     node.receive_declaring_durable(ALICE, 9).await;
@@ -108,6 +113,7 @@ async fn an_idle_peer_keeps_its_regime_and_loses_its_floor() {
 
 #[tokio::test]
 async fn no_migration_starts_if_peers_are_not_asked_or_through_a_relay() {
+    // This node does not ask for the kind of counter, so it ignores the declaration.
     let node = Node::start().await;
     assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "accept");
     assert_eq!(node.receive(ALICE, 2).await, "accept");
@@ -159,6 +165,7 @@ async fn fresh_keys_neither_lock_out_newcomers_nor_displace_a_proven_regime() {
     // Each new key takes the active entry and declares a durable counter, but has nothing accepted.
     for number in 0..3 {
         clean_up_after_max_peer_age(&mut node).await;
+        // Records do not store which peers are dormant, so check that Alice's entry survives a restart too.
         reopen_with_small_table(&mut node).await;
         assert_eq!(node.receive_declaring_durable(Did([number; 20]), 1).await, "quarantined");
     }
@@ -182,6 +189,7 @@ async fn the_longest_idle_regime_is_evicted_and_its_peer_counts_as_new() {
     assert_eq!(node.receive(ALICE, 2).await, "unproven");
     // Bob was idle for longer and was evicted, so he may use an in-memory counter again.
     assert_eq!(node.receive(BOB, 2).await, "accept");
+    // Bob now has the only active entry.
     assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "full", "a returning peer needs room");
 }
 

@@ -3,6 +3,9 @@
 //! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
 //! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
 //! `(time in ms, kind, attempt number)`.
+//!
+//! A device that gives up a message asks its application for an *audit* record. `world.callbacks()` lists
+//! those requests. `Sender::Bound` is a sender whose identity the connection has established.
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted};
@@ -33,10 +36,12 @@ async fn a_message_is_handled_again_until_its_sender_is_introduced() {
 
 #[tokio::test(start_paused = true)]
 async fn abandoned_messages_are_counted_and_audited() {
+    // First the handler itself abandons the message, on its second run.
     let abandoned = |run| if run == 1 { Handled::NotYet } else { Handled::Abandoned };
     let (_, bob) = deliver_one_message(ReceiptsConfig::DEFAULT, abandoned).await;
     assert_eq!(bob.counters(), Counters { given_up: 1, ..Counters::default() });
 
+    // Then the handler keeps deferring it, until the engine gives up after a minute.
     let (world, bob) = deliver_one_message(ReceiptsConfig::DEFAULT, |_| Handled::NotYet).await;
     let ceiling = Duration::from_mins(1);
     assert_eq!(world.callbacks(), [Callback::GaveUp(GaveUp::Expired { ceiling })]);
@@ -48,6 +53,7 @@ async fn abandoned_messages_are_counted_and_audited() {
 async fn a_full_queue_abandons_new_messages_and_a_lost_audit_is_counted() {
     let config = ReceiptsConfig { deferred_capacity: 0, ..ReceiptsConfig::DEFAULT };
     let (world, bob) = deliver_one_message(config, |_| Handled::NotYet).await;
+    // A second message is abandoned too, so that there is a second audit record to lose.
     bob.take_frame(Sender::Bound(ALICE), &frame(message(Kind::Ordinary, 2), FIRST_ATTEMPT)).unwrap();
     world.advance_ms(1).await;
     assert_eq!(world.callbacks(), [Callback::GaveUp(GaveUp::QueueFull { capacity: 0 }); 2]);

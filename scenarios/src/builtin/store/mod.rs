@@ -56,8 +56,8 @@ pub fn main(action: &StoreCommand) -> Result<Exit> {
     | StoreCommand::Check(Inspect { directory, .. })
     | StoreCommand::Clear(Clear { directory, .. })) = action;
     let files = directory::contents(directory)?;
-    // Damaged records do not show which kind of store this is. It is still a guard's if `clear` names a peer
-    // that has a file in it.
+    // If all records are damaged, their contents do not show which kind of store this is. The store still
+    // counts as a guard's if `clear` names a peer that has a file in it.
     let clears_guard_peer = match action {
         StoreCommand::Clear(Clear { first: peer, destination: None, .. }) => guard::has_peer(&files, peer),
         _ => false,
@@ -96,6 +96,7 @@ fn is_unidentified(directory: &Path) -> Result<bool> {
 
 /// The stream that a record belongs to, if its file is intact enough to show that.
 fn recovered_stream(record: &Inspected) -> Option<StreamKey> {
+    // `spells` is the table and the stream that the storage key in the file encodes.
     record.spells.map(|(_table, stream)| stream)
 }
 
@@ -113,8 +114,10 @@ fn list(arguments: &Inspect) -> Result<Exit> {
 
 fn check(arguments: &Inspect) -> Result<Exit> {
     let inspection = directory::inspect_streams(&arguments.directory)?;
+    // Foreign files are those that the store did not write.
     let foreign = directory::foreign_files(&arguments.directory);
     let records = &inspection.records;
+    // Leftover temporary files, foreign files and records without a marker are reported, but do not fail.
     let temporaries = inspection.temporaries;
     let bad = || records.iter().filter(|record| record.finding.is_err());
     let unmarked = records.iter().filter(|record| !record.is_marked).count();

@@ -109,8 +109,8 @@ pub struct Arguments {
 struct List {
     #[serde(flatten)]
     night: NightlySpec,
-    /// The value of `--for`, rounded up. Recipes derive their scheduler's deadline from it. Older files do
-    /// not have it.
+    /// The value of `--for`, rounded up. The scripts that submit shards to a cluster derive their
+    /// scheduler's deadline from it. Older files do not have it.
     #[serde(default)]
     time_limit_s: Option<u64>,
 }
@@ -122,6 +122,7 @@ fn parse_shard(text: &str) -> Result<Shard, String> {
 /// The command that repeats one seed of a nightly run.
 pub fn repeat_command(target: &Target, seed: u64, bugs: &[Bug]) -> String {
     let bug_options: Vec<&str> = bugs.iter().flat_map(|bug| ["--bug", bug.id()]).collect();
+    // To save time, a nightly run signs with a keyed hash in most seeds. The command must do the same.
     let crypto_options: &[&str] =
         if target.replaces_ed25519(seed) { &["--set", "crypto=keyed-hash"] } else { &[] };
     let seed = seed.to_string();
@@ -147,6 +148,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         std::fs::write(file, list).map_err(error_with_path(file))?;
         return Ok(Exit::Passed);
     }
+    // Reject a history file inside the output folder, where it would be archived.
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
 
     // An error in the seed list is returned only after the output folder has been claimed.
@@ -165,6 +167,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // run's.
     let out = claim_folder(&arguments.out, resume_file)?;
     let mut shard_set = shard_set?;
+    // Check now that this run's entry can be appended at the end. This needs the output folder to exist.
     history::check(arguments.history.as_deref(), &arguments.out)?;
     if let Some(saved) = &run_to_resume {
         // A resumed run keeps its original seed list.
@@ -208,6 +211,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     } else if !backlog.is_empty() {
         text::err("note: continuing the previous run; the work that it skipped comes first\n");
     }
+    // Write an interim summary before the first phase starts.
     results.write_so_far();
     let worker = Worker {
         arguments,
@@ -218,6 +222,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         results: &results,
         monitor: &monitor,
     };
+    // If the monitor has to end the process, this still writes the results so far.
     let on_forced_exit = || results.finish_early(&monitor);
     monitor.enforce_limits(&on_forced_exit, || worker.run(corpus, shard.select(&self_test_bugs)));
     Ok(results.finish(monitor.reason().as_ref()))

@@ -127,6 +127,8 @@ impl Arguments {
 
     /// The command that repeats this replay, with these stream patterns.
     fn repeat_command(&self, streams: &[StreamPattern]) -> String {
+        // These options are copied from the command line. `with_program` appends the external program, if
+        // any.
         const REPEATED_OPTIONS: [&str; 11] = [
             "node",
             "around",
@@ -153,6 +155,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::read_plan(&arguments.plan)?;
     let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
     let repeat = arguments.repeat_command(&arguments.stream);
+    // The first argument is the memory limit. The second `?` passes on an error of the replay itself.
     let failures = exit_on_interrupt_within(arguments.memory_bytes, &repeat, || {
         replay(arguments, &plan, &run_settings)
     })??;
@@ -197,6 +200,7 @@ fn with_details(mut failure: Failure, cause: &Cause, plan: &Plan, run_settings: 
 fn print_diagram(plan: &Plan, run_settings: &RunSettings, filter: Filter, until: Until) -> Result<Outcome> {
     let mut diagram = timeline::diagram(plan, until, filter.columns().clone());
     if plan.shows.is_some() {
+        // A minimal case is short, so its diagram has no limit on its height.
         diagram = diagram.unabridged();
     }
     let on_event = |(diagram, filter): &mut (Diagram, Filter), line: &Line<'_>| {
@@ -205,6 +209,7 @@ fn print_diagram(plan: &Plan, run_settings: &RunSettings, filter: Filter, until:
     let (outcome, (diagram, filter)) =
         simulate::gather_with_logs(plan, run_settings, (diagram, filter), on_event)?;
     let width = text::width();
+    // The diagram shows only the violations inside the time window of `--around`.
     let mut outcome_in_window = outcome.clone();
     outcome_in_window.violations.retain(|violation| filter.is_in_window(violation.at));
     let finished_diagram = diagram.story(&outcome_in_window, width);
@@ -247,6 +252,7 @@ fn listing_summary(outcome: &Outcome, printer: &Printer) -> String {
     let quantifier =
         if printed < matching { format!("The last {} of", count(printed)) } else { "All".to_owned() };
     let events = format!("{quantifier} {} events{filter}", count(matching));
+    // `until.is` tests whether the listing ends at this violation.
     let final_violation = outcome.violations.iter().find(|violation| until.is(violation));
     let summary = match (final_violation, until) {
         (Some(violation), _) => format!("{events} up to the first violation of {}.", violation.invariant),

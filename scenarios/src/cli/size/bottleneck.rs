@@ -2,6 +2,9 @@
 //!
 //! This is the `binding limit` line of `size`. A *gauge* is a [`LimitUse`]: the peak use (`most`) of a
 //! `limit`.
+//!
+//! A [`Trial`] runs some seeds with one value of the varied key. A [`Check`] is one requirement, and
+//! `trial.assessments` holds the result of each check, in the same order.
 
 use super::trials::Trial;
 use crate::support::sizing::column::Unit;
@@ -17,7 +20,7 @@ const MIN_GOODPUT_SHARE: f64 = 0.995;
 /// Gauges that fill up in healthy runs and refuse nothing when they do.
 const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
 
-/// The resource behind each of [`UTILISATION`].
+/// The resource that each gauge in [`UTILISATION`] measures, in the same order. These gauges are percentages.
 const RESOURCES: [&str; 3] = ["the disk", "the CPU", "a link"];
 
 /// At this utilisation, a message waits for a resource about as long as it then uses it.

@@ -89,11 +89,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
 fn answer_question(name: &str, arguments: &Arguments) -> Result<Exit> {
     let experiment = Experiment::new(name, arguments)?;
+    // Lock the output folder and archive its earlier results.
     let folder =
         arguments.out.as_ref().map(|folder| claim_folder(folder, /* kept file */ None)).transpose()?;
     let is_machine_readable = arguments.json || arguments.csv;
     let monitor = Monitor::listen(arguments.limits)?;
     let on_forced_exit = || print_failures(&[stopped_failure(&monitor, name)], is_machine_readable);
+    // The monitor enforces `--max-memory` and the other limits. It calls `on_forced_exit` if it has to end
+    // the process.
     let measurements = monitor.enforce_limits(&on_forced_exit, || {
         trials::run_experiment(&Runner::new(arguments, &monitor), &experiment)
     })?;
@@ -108,7 +111,7 @@ fn answer_question(name: &str, arguments: &Arguments) -> Result<Exit> {
         text::json(&summary::to_json(&results));
     } else if arguments.csv {
         text::out(&results.csv());
-        // CSV has only the trials, so print the warnings separately.
+        // CSV has only the trials, so print the answers and their warnings to standard error.
         text::err(results.answers_text());
     } else {
         text::out(&results.terminal_text());
@@ -119,6 +122,7 @@ fn answer_question(name: &str, arguments: &Arguments) -> Result<Exit> {
 /// Runs one seed and prints its metrics, for `--metrics`.
 fn list_metrics(name: &str, arguments: &Arguments) -> Result<Exit> {
     let target = arguments.plan_options.target(name, arguments.from)?;
+    // A fixed plan has no seeds, so reject `--from` if the target is one.
     target.check_scenario_option("--from", arguments.from > 0)?;
     let monitor = Monitor::listen(arguments.limits)?;
     let on_forced_exit = || print_failures(&[stopped_failure(&monitor, name)], /* json */ false);

@@ -107,7 +107,8 @@ impl<'a> Fields<'a> {
 
     /// Fails if an extra field is probably a misspelling of a known one.
     pub fn reject_near_misses(&self) -> Result<(), Error> {
-        // A short name counts only if its own field is absent, because the resemblance may be chance.
+        // An extra field may resemble a short name by chance. It counts as a misspelling of such a name only
+        // if the record lacks the correctly spelled field.
         let candidates = self.known.iter().filter(|(name, value)| value.is_none() || name.len() > SHORT_NAME);
         for (known, _) in candidates {
             if let Some(extra) = self.extra().find(|extra| keywords::is_near_miss(extra, known)) {

@@ -112,6 +112,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
         self.input.consume(1);
         match (bracket, self.peek_skipping(BLANKS)?) {
             (b'[', Some(b'{' | b']' | b'\n')) => {
+                // From here on, `position` counts records instead of lines.
                 self.layout = Layout::Array;
                 self.position = 1;
                 self.next_array_element()
@@ -143,6 +144,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
         if line.starts_with(BYTE_ORDER_MARK) {
             line.drain(..BYTE_ORDER_MARK.len());
         }
+        // A row of a table, such as CSV, continues on the next line if it ends inside quotes.
         if self.formats.is_open_row(&line) {
             self.read_rest_of_row(&mut line)?;
         }
@@ -202,6 +204,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
 
     /// Reads the separator and the next object of a JSON array. Returns `None` after the closing bracket.
     fn next_array_element(&mut self) -> io::Result<Option<Item>> {
+        // Every element but the first follows a comma.
         if self.position > 1 {
             match self.peek_after_whitespace()? {
                 Some(b',') => self.input.consume(1),

@@ -222,6 +222,7 @@ mod tests {
             fs::write(&file, &before).unwrap();
             HistoryWriter::open(file.path()).unwrap().append(&entry("PASSED", 20)).unwrap();
             assert!(fs::read(&file).unwrap().starts_with(&before));
+            // The second copy of entry 10 is read only if it is complete.
             let expected: &[u64] = if length == line.len() { &[10, 10, 20] } else { &[10, 20] };
             assert_eq!(next_seeds(History::read(file.path()).unwrap()), expected, "{length} bytes");
         }
@@ -230,6 +231,7 @@ mod tests {
     #[test]
     fn concurrent_writers_each_see_all_earlier_entries() {
         let file = tempfile::NamedTempFile::new().unwrap();
+        // Each writer stores the number of entries that it saw as its `next_seed`.
         let append = |_, _: &u64| {
             let writer = HistoryWriter::open(file.path()).unwrap();
             let earlier_entries = writer.history.entries.len() as u64;
@@ -268,6 +270,7 @@ mod tests {
         let appended = serde_json::to_vec(&entry("PASSED", 77)).unwrap();
         let parse = |bytes: &[u8]| History::parse(Path::new("history.jsonl"), bytes);
         crate::support::fuzz::check(&[sample], |bytes| {
+            // The result tells the fuzzer whether the parser accepted the input.
             if parse(bytes).is_err() {
                 return false;
             }

@@ -26,19 +26,22 @@ impl Results<'_> {
                 Some(deadline) => deadline.saturating_duration_since(Instant::now()) / 2,
                 None => budget.time,
             };
+            // `extra()` locks the results other than the totals of the seeds. Their `minimal` map has an
+            // entry for each cause that was already handled.
             let shrunk_causes = self.extra().minimal.len();
             let is_shrunk = self.extra().minimal.contains_key(&cause.key());
             if is_shrunk || available_time.is_zero() || signals::is_interrupted() {
                 continue;
             }
             let plan = self.plan(cause);
-            // Give the shrinker what is known about the original run. Only a command with a single run keeps
-            // its fingerprint, and only an external program's result is kept.
+            // Give the shrinker what is known about the original run. Its fingerprint is known only if the
+            // command had a single run. Its result is known only if it ran an external program.
             let fingerprint = self.tally().single_run.as_ref().map(|(_, outcome)| outcome.fingerprint);
             let result = self.tally().by_target[cause.target].first_violation(cause.invariant, cause.seed);
             let first_run = FirstRun { fingerprint, result };
             let has_reached_limit = deadline.is_none() && shrunk_causes >= MAX_SHRUNK;
             // `ShrinkResult::No` holds the reason why there is no minimal case.
+            // `ShrinkResult::of` saves a minimal case in the folder of the run.
             let minimal = match self.folder(&plan) {
                 _ if has_reached_limit => {
                     ShrinkResult::No(format!("at most {MAX_SHRUNK} causes are shrunk per command"))

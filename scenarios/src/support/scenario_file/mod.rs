@@ -80,7 +80,8 @@ pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
     ]
 }
 
-/// Keys that make a scenario send something.
+/// Keys that make a scenario send something. A *scene* is a stall or a long burst that comes with its own
+/// messages.
 const SENDING_KEYS: [&str; 7] = [
     "mail.lost_per_day",
     "load.bursts",
@@ -169,6 +170,7 @@ pub fn read_among(
             scenario.draws.insert(key.path, draw);
         }
     }
+    // A machine profile supplies further keys of `[machines]`.
     profile::apply(&reader, file, settings, &mut scenario)?;
     for (deviation, key) in deviations.iter().zip(&ceiling_keys) {
         let expected = "expected how often the tolerated deviation may occur in one run, an integer from 0";
@@ -211,6 +213,7 @@ fn check_combinations(
         let (_, max) = scenario.draw(key).bounds();
         u64::try_from(max).unwrap_or(0)
     };
+    // `error_at` returns `None` if neither the file nor a setting gives the key.
     let reject_if_set = |key: &str, message: String| reader.error_at(key, message).map_or(Ok(()), Err);
 
     // Only an explicit number of hubs can be an error. The default is capped at the number of nodes.

@@ -83,6 +83,7 @@ impl Steady {
             Target::AllSenders => &self.senders[..],
             _ => std::slice::from_ref(&self.senders[turn % self.senders.len()]),
         };
+        // In the arms for nodes and links, `_` stands for the two targets that select senders.
         match (series.group.subject, series.target()) {
             (Subject::Attack | Subject::Unplaced, _) | (_, Target::Any) => vec![Place::RANDOM],
             (Subject::Burst, _) => {
@@ -116,14 +117,15 @@ impl Draft {
         let Some(series) = Series::for_path(&self.scenario, key.path) else { return count };
         match &self.steady {
             Some(steady) if series.is_placed() => self.count_in_window(&series, count, &steady.window_us),
+            // Otherwise the rate applies to the whole period with faults.
             _ => series.count_in(count, self.chaos_us),
         }
     }
 
     /// The number of occurrences in the measured time, at `count` per period.
     ///
-    /// The measured time holds a whole number of occurrences only of the rarest series, so the number may be
-    /// rounded up. That in effect shortens the period, which is reported if it exceeds 1 %.
+    /// The measured time is fitted to the rarest series. For any other series the number may be fractional,
+    /// and is rounded up. That in effect shortens the period. A difference of more than 1 % is reported.
     fn count_in_window(&self, series: &Series<'_>, count: u64, window_us: &Range<u64>) -> u64 {
         let measured_us = window_us.end - window_us.start;
         let total = series.count_in(count, measured_us);
@@ -136,6 +138,7 @@ impl Draft {
         let is_noticeably_shorter = applied_period_ms * 100 < requested_period_ms * 99;
         if is_noticeably_shorter {
             let remedy = "the rate was rounded up; raise traffic.duration_ms";
+            // Warn that the plan uses another value than the scenario requested.
             self.adjusted(series.section_keys.period_ms, requested_period_ms, applied_period_ms, remedy);
         }
         total
@@ -210,6 +213,7 @@ impl Draft {
         node: NodeId,
         dice: &mut Dice,
     ) -> bool {
+        // Always sample, so that the rest of the stream does not depend on the target.
         let by_chance = dice.per_mille(per_mille);
         let Some(steady) = &self.steady else { return by_chance };
         let sender_index = steady.senders.binary_search(&node).ok().map(|index| index as u64);

@@ -22,6 +22,7 @@ impl Disk {
     pub(super) fn with_lowercase_paths(&self, request: &Request) -> Option<Request> {
         // Only a case-insensitive volume has spellings.
         self.spellings.as_ref()?;
+        // A `Basic` request is converted below. The other kinds are handled here.
         let mut folded = match request {
             Request::Basic(request) => request.clone(),
             Request::File(FileRequest::OpenWith { path, options }) => {
@@ -136,9 +137,11 @@ mod tests {
         let mut disk = disk_with_file(ignores_case);
         rename(&mut disk, "ab", "AB");
         disk.apply(&DiskRequest::Create { path: DiskPath::new("new") }, None).expect("created");
+        // This replaces the file that is listed as `AB`.
         rename(&mut disk, "new", "ab");
         assert_eq!(list_root(&mut disk), ["ab"]);
         rename(&mut disk, "ab", "Ab");
+        // After the removal, a new file must not inherit the spelling `Ab`.
         disk.apply(&DiskRequest::Remove { path: DiskPath::new("aB") }, None).expect("removed");
         disk.apply(&DiskRequest::Create { path: DiskPath::new("ab") }, None).expect("created");
         assert_eq!(list_root(&mut disk), ["ab"]);

@@ -44,7 +44,8 @@ pub enum LostKind {
         /// The requested length.
         length: u64,
     },
-    /// The creation of a file or a directory. Only the unflushed writes to a lost file are listed as well.
+    /// The creation of a file or a directory. If a lost file had unflushed writes, they are listed as further
+    /// operations. Its flushed writes are not listed.
     Create,
     /// The removal of a file or a directory.
     Remove,
@@ -86,6 +87,8 @@ impl Disk {
     /// Records that the name change of operation `number` was lost.
     pub(super) fn record_lost_name(&mut self, number: u64, change: &NameChange) {
         let path = |entry: EntryId| self.entries[entry].path.clone();
+        // `from` is the entry that the change empties, and `to` the one that it fills. A change that has
+        // neither is already durable (*settled*).
         let (path, kind) = match (change.from.map(path), change.to.map(path)) {
             (Some(from), Some(to)) => (from, LostKind::Rename { to }),
             (Some(from), None) => (from, LostKind::Remove),
@@ -103,6 +106,7 @@ impl Disk {
         let surviving_inodes: SortedSet<InodeId> =
             changed_entries.iter().filter_map(|entry| self.entries[*entry].durable).collect();
         for entry in changed_entries {
+            // Select the files that have unflushed changes and keep no name, here or anywhere else.
             if let Some(inode) = self.entries[entry].visible
                 && !surviving_inodes.contains(&inode)
                 && !self.is_directory(inode)

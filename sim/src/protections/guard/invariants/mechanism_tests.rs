@@ -35,7 +35,7 @@ const FAIL: Step = Fail { digest: 1 };
 
 /// A node with an empty disk.
 struct FakeNode {
-    /// The state that the node publishes to the invariants.
+    /// The call that the guard is judging. The invariants read it through `View::asked`.
     current_call: Option<Call>,
 }
 
@@ -83,6 +83,7 @@ enum Step {
     WaitNs(u64),
     /// The guard penalises the peer, and reports this standing.
     Penalty(Standing),
+    /// The disk completes this flush of a file or a directory.
     Flush(DiskOperation),
     /// A call ends as `not-durable`.
     NotDurable,
@@ -207,6 +208,7 @@ fn assert_distinguishes(passing: &[Step], violating: &[Step], expected: &str) {
 
 #[test]
 fn a_verdict_follows_from_the_accepted_sequences() {
+    // Sequence 4 is new and 5 is not. The violation names the verdict that was expected.
     assert_distinguishes(&[Verdict(4, LATE), Verdict(5, REPLAY)], &[Verdict(5, LATE)], "refused: replay");
 }
 
@@ -249,8 +251,8 @@ fn an_idle_peer_expires_after_exactly_its_maximum_age() {
 
 #[test]
 fn a_third_penalty_quarantines_unless_the_first_has_worn_off() {
-    // Two penalties leave 50 points. A third stays at the threshold of 50 only after 25 points are regained,
-    // at one per hour.
+    // A peer starts with 100 points, each penalty costs 25, and a peer below 50 is quarantined. It regains
+    // one point per hour. After two penalties, a third therefore quarantines it unless 25 hours have passed.
     let good = Penalty(Standing::Good);
     let third_penalty_after =
         |after_ns, penalty| violations(Standings::default(), &[good, good, WaitNs(after_ns), penalty]);

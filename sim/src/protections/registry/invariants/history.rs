@@ -2,6 +2,9 @@
 //!
 //! The history follows what the servers were seen to do, without reading the engine's reports. Whenever a
 //! server handles or refuses a message, it yields a [`Decision`] with the facts that the invariants need.
+//!
+//! A *server* is a simulated node that runs a registry. Each message carries the number of its author's
+//! *certificate*. A registry refuses an older certificate once it has handled a message with a newer one.
 
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
@@ -102,6 +105,7 @@ impl SharedHistory {
 
     /// Returns the decision in this event, if any. All handles must read an event before any reads the next.
     pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
+        // `Seen` events are those that are observed outside the engine.
         let Event::Seen { .. } = event else { return None };
         self.events_read += 1;
         let mut history = self.lock();
@@ -236,6 +240,7 @@ impl History {
         let Some(history) = self.registries.get_mut(&registry) else { return };
         let Some(handled) = history.handled.get_mut(&message) else { return };
         match answer {
+            // A cancelled handler may have had an effect, so its id stays reserved.
             "accept" | "cancelled" => handled.state = IdState::Reserved,
             "rejected" if registry.releases => {
                 handled.state = IdState::Free;

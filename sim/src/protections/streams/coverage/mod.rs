@@ -248,12 +248,13 @@ coverage! {
 
 impl CoveragePoint {
     /// The coverage point of a crash during a batch. These points come first in the list, ordered by kind of
-    /// crash, role and phase.
+    /// crash, then by table (sender, receiver), then by phase. The index relies on the variants of `Death`
+    /// and `BatchPhase` being in that same order.
     pub(super) const fn of_crash(crash_kind: Death, table: Table, phase: BatchPhase) -> Self {
-        const ROLES: usize = 2;
+        const TABLES: usize = 2;
         const PHASES: usize = BatchPhase::BeforeRelease as usize + 1;
         let is_receiver = matches!(table, Table::Receiver);
-        let group = crash_kind as usize * ROLES + is_receiver as usize;
+        let group = crash_kind as usize * TABLES + is_receiver as usize;
         Self::ALL[group * PHASES + phase as usize]
     }
 }

@@ -4,6 +4,10 @@
 //! frame, record, batch or *transition* (one reservation, admission or other operation on the engine's
 //! tables). [`Subjects`] learns the stream of each id from earlier events, so it must be given every event,
 //! in order.
+//!
+//! An [`Event`] comes from the simulated world (`World`), is observed outside the engine (`Seen`), or is a
+//! [`Report`] of the engine (`Engine`). A report is about the group commit (`Commit`) or about streams
+//! (`Own`). [`AccountOf`] maps an account to its node.
 
 use crate::ledger::event::{Event as LedgerEvent, LastStep};
 use crate::ledger::names::{AccountOf, Names};
@@ -125,6 +129,7 @@ impl Subjects {
 }
 
 impl SubjectFinder for Subjects {
+    /// Converts the ledger's event to the typed form of streams, and returns its streams.
     fn of(&mut self, at: SimTime, event: &LedgerEvent<'_>, names: &Names) -> &[Subject] {
         self.streams_of(at, &Event::of(event), &names.account_of)
     }
@@ -146,7 +151,8 @@ impl EngineStreams {
                 event_streams.extend(self.transitions.remove(&transition));
             }
             Report::Commit(CommitEvent::BatchClosed { batch, records, .. }) => {
-                // A batch after a failed one also writes records that nobody staged into it.
+                // The batch after a failed one also writes the failed one's records again. No transition
+                // named this batch for them, so look up the stream of every record.
                 let written = records.iter().filter_map(|(record, _)| self.records.get(record));
                 let streams = self.batches.entry(batch).or_default();
                 streams.extend(written);
@@ -345,6 +351,7 @@ mod tests {
     fn a_stream_of_unknown_accounts_has_no_subject() {
         let mut subjects = Subjects::new(&samples::parse_plan(sample_plan()));
         let accounts: AccountOf = Box::new(|_| None);
+        // Any event that names its stream by accounts would do.
         let event = Event::Seen(Observed::Exposed {
             message: message(1),
             node: NODE,

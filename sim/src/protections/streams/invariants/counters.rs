@@ -31,6 +31,7 @@ struct Comparison {
     name: &'static str,
     /// Only the quota's counters are kept per class.
     class: Option<Class>,
+    /// The value of the engine's counter.
     counted: u64,
     /// The number of such results that were returned.
     returned: u64,
@@ -77,7 +78,9 @@ impl Node {
             MailStep::NotTaken { reason: reason @ (NOT_IN_CUSTODY | FAILED) } => {
                 self.count_result(reason, None)
             }
+            // The take has ended, but no counter records this reason.
             MailStep::NotTaken { .. } => {}
+            // Any other step leaves the take in progress.
             _ => return,
         }
         self.taking = None;
@@ -85,6 +88,7 @@ impl Node {
 
     /// Describes the first wrong counter, as the rest of a sentence that starts with the node's name.
     fn first_mismatch(&self, counted: &EngineCounters) -> Option<String> {
+        // The engine may already have counted a call whose result it has not returned yet.
         let pending = self.arrived - self.answered;
         let pending_takes = u64::from(self.taking.is_some());
         let returned = |result, class| self.returned.get(&(result, class)).copied().unwrap_or(0);
@@ -144,7 +148,8 @@ impl Node {
     }
 }
 
-/// Compares each node's counters with its observed results.
+/// Compares each node's counters with its observed results. `at(node)` returns a node's entry, and
+/// `numbers()` lists the nodes that have one.
 pub type Counters = PerNode<Node>;
 
 impl Counters {
@@ -180,7 +185,9 @@ impl Monitor for Counters {
                 match answer {
                     Answer::Verdict(verdict) => state.count_result(verdict.id(), class),
                     Answer::Refused(reason) => state.count_result(reason, class),
+                    // The engine has one counter of failed batches for all classes and kinds of call.
                     Answer::FailedBatch => state.count_result(FAILED, None),
+                    // The engine was shutting down, and has no counter for that.
                     Answer::Unscheduled => {}
                 }
             }
@@ -188,6 +195,7 @@ impl Monitor for Counters {
                 self.at(*node).count_result(refusal, None);
             }
             Event::Seen(Observed::Mail { node, step, .. }) => {
+                // `now.transaction()` is the number of the transaction that this event is about.
                 self.at(*node).count_mail_step(now.transaction(), *step)
             }
             _ => {}

@@ -1,5 +1,8 @@
 //! Lists the scenario keys of streams that have an effect only together with other keys, so that a run can
 //! warn about a setting that it ignores. A key that ends with `*` is a prefix.
+//!
+//! The keys in `[scenes]` stall a handler or a channel, or send long bursts. *Hubs* are the nodes that
+//! `links.hubs` counts, to which the other nodes connect.
 
 use super::draft::prelude::*;
 use crate::plan::generator::adjust::Dependency;
@@ -127,6 +130,7 @@ const DEPENDENCIES: &[Dependency] = &[
 /// Reports the keys that this plan does not use.
 pub(crate) fn report_unused_keys(draft: &Draft<'_>) {
     draft.check_dependencies(DEPENDENCIES);
+    // The second argument of `report_unused` is the remedy that the warning suggests.
     if draft.hubs.is_empty() {
         draft.report_unused(KEYS_THAT_NEED_HUBS, ADD_HUBS);
     }

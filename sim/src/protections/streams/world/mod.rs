@@ -128,6 +128,9 @@ impl StreamsWorld<'_> {
 
     /// Checks that no node is stuck with work that nothing will wake it for.
     fn check_idle_nodes(&mut self) {
+        // An idle node waits for neither its disk nor its processor. It must have finished every pass over
+        // its relay inbox and every take of mail from custody, and its engine must hold no received frame.
+        // `compare(subject, actual, expected)` reports a violation if the two values differ.
         for node in self.idle_nodes() {
             let volatile = self.volatile(node);
             let unfinished_mail_calls = volatile.unfinished_mail_calls;

@@ -4,6 +4,9 @@
 //! sequences. Its changes are gathered into a batch. The batch is *closed* when its write begins, and is then
 //! in flight until it becomes durable or fails. A transition's reply is *released* when it is returned to the
 //! caller.
+//!
+//! [`Tables`] is the model of the guard's state. Its `transition` is the number of the current transition,
+//! and `dirty` lists the records that the next batch must write or remove.
 
 use super::Mismatch;
 use super::tables::{Summary, Tables};
@@ -40,6 +43,7 @@ struct Rollback {
     /// The value of [`Tables::committed_changes`], which shows whether anything was committed between two
     /// rollbacks.
     committed_changes: u64,
+    /// A summary of the model's state. If two summaries differ, the engine's digests must differ too.
     summary: Summary,
 }
 
@@ -130,6 +134,8 @@ impl Commits {
         tables.roll_back();
         self.in_flight_through = None;
         self.uncertain_records.extend(&self.in_flight_records);
+        // Every reply after the last durable transition fails. `None` compares below every `Some`, so all of
+        // them fail if no batch is durable yet.
         let is_lost = |transition: &u64, _: &PendingReply| Some(*transition) > self.durable_through;
         self.undelivered_failures += self.unreleased.remove_matching(is_lost).len();
         let current =
@@ -178,6 +184,8 @@ impl Commits {
                 source_record.short()
             ));
         }
+        // The caller has the result now, so this transition and the earlier ones can no longer be rolled
+        // back.
         tables.commit_through(transition);
         Ok(Some(pending.reply))
     }

@@ -106,6 +106,7 @@ impl Flood {
         if context.plan.ring.is_none() {
             return context.check_path(self.via, self.to);
         }
+        // On a ring, routing chooses the relays, so the flood must not name one.
         context.check_no_relay(self.via)?;
         context.check_can_connect(self.to)
     }
@@ -130,6 +131,7 @@ impl Flood {
         if let Some(forgery) = self.forgery {
             text.push_str(&format!(", with a forged {}", forgery.id()));
         }
+        // `apart` describes the interval between the messages.
         text + &apart(self.count, self.every_us)
     }
 }

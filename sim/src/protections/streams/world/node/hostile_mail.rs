@@ -5,6 +5,9 @@
 //!
 //! The *oracle* is an independent implementation of verification, and `compare(subject, actual, expected)`
 //! reports a violation if the two values differ.
+//!
+//! The engine *defers* a mail by leaving it in the inbox for a later pass. An [`Application`] receives the
+//! steps and the dispatches of a pass, each with a tag that the caller has attached to the mail.
 
 use super::Process;
 use crate::protections::streams::conformance::verification::mail::is_held_ahead;
@@ -43,6 +46,7 @@ pub(super) async fn drain(process: Arc<Process>) {
         let mut verdict = MailVerdict::Deferred;
         let mut is_discarded = false;
         let inbox = vec![Mail::new(PLACEHOLDER_DIGEST, bytes, &mut verdict)];
+        // The closure is called if the engine deletes the mail, which it must do unless it defers it.
         process.engine.drain_inbox(inbox, &VerdictRecorder, |_| is_discarded = true).await;
         process.framing_auditor.compare("the verdict on an invalid mail", verdict, expected);
         process.framing_auditor.compare(
@@ -56,8 +60,9 @@ pub(super) async fn drain(process: Arc<Process>) {
     }
 }
 
-/// Runs a pass over mail with altered fields. Some of it is valid, but the engine must not admit it, because
-/// no carrier of the simulation knows it. Such mail is only verified, outside the pass.
+/// Runs a pass over mail with altered fields. Some of that mail is still valid, and a pass would admit it.
+/// That must not happen, because no carrier of the simulation knows it. Valid mail is therefore left out of
+/// the pass, and only verified.
 async fn drain_mail_with_odd_fields(process: &Process, action: ActionId) {
     let mut inbox = Vec::new();
     for _ in 0..MAILS_PER_PASS {
@@ -75,6 +80,8 @@ async fn drain_mail_with_odd_fields(process: &Process, action: ActionId) {
             inbox.push((PLACEHOLDER_DIGEST, bytes, ()));
         }
     }
+    // `drain_checked` runs the pass and checks the engine's handling of each mail. No carrier stores this
+    // mail, so there is nothing to do when the engine deletes it.
     process.drain_checked(inbox, &RejectionRecorder { process }, |()| {}).await;
 }
 

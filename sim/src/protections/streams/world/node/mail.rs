@@ -37,6 +37,7 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         let discard = |mail_id: &MailId| {
             process.if_alive(|world| world.delete_mail(node, &mail_id.transaction.digest));
         };
+        // Run one pass of the engine over the inbox. It calls `discard` for each mail that it deletes.
         process.drain_checked(inbox, &application, discard).await;
         if has_mail {
             let undispatched = application.undispatched.load(Ordering::Relaxed);
@@ -84,7 +85,8 @@ impl Application<MailId> for MailApplication<'_> {
     fn observe(&self, mail_id: &mut MailId, step: Step<'_>) {
         let Process { node, life, .. } = *self.process;
         let MailId { message, transaction } = *mail_id;
-        // Mail must be charged to the inbox, and must not be admitted again while it waits to be taken.
+        // Mail must be charged to the inbox, and must not count as having arrived over an open connection.
+        // It must not be admitted again while it waits to be taken.
         if let Step::Admitting { introducer, connected, .. } = step {
             self.process.pipeline_auditor.compare(
                 "the source of a mail",
@@ -101,11 +103,13 @@ impl Application<MailId> for MailApplication<'_> {
         if let Step::Answered { result: Ok(_), .. } = step {
             self.undispatched.fetch_add(1, Ordering::Relaxed);
         }
+        // A rejected mail failed verification, so it never reaches admission or custody.
         if let Step::Rejected(error) = step {
             let reason = error.id();
             self.process.record(&Observed::Unverified { message, node, life, reason });
             self.process.if_alive(|world| world.record_mail(node, *mail_id, MailStep::NotTaken { reason }));
         } else {
+            // A `Passage` describes how a transaction reached the node.
             let admission =
                 Admission { message, transaction, passage: Passage::FROM_INBOX, is_link_local: false };
             self.process.record_admission(admission, step);
@@ -130,6 +134,7 @@ pub(super) async fn take(process: Arc<Process>) {
         process.if_alive(|world| world.volatile(node).unfinished_mail_calls += 1);
         let result = process.engine.take_mail(&stream, sequence, &digest).await;
         process.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1);
+        // `drain_checked` adds each dispatched mail to this set, and checks later passes against it.
         process.untaken_mail().remove(&digest);
         process.if_alive(|world| match result {
             Ok(()) => {
