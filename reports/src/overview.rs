@@ -29,13 +29,14 @@ pub(crate) fn period_lines(totals: &Totals) -> Vec<(String, String)> {
     let mut lines = Vec::new();
     for (id, total) in &totals.figures {
         let Shape::Spans(spans) = &total.figure.shape else { continue };
-        // The adjusted settings are stored as spans, but are not periods.
+        // This metric lists the settings that were adjusted. It is stored as spans, but they are not periods.
         if *id == crate::totals::adjusted::ADJUSTMENTS_ID {
             continue;
         }
         let Some(longest) = spans.iter().max_by_key(|span| span.length_ns()) else { continue };
         let label = &longest.label;
         let length = format_period(longest.length_ns());
+        // `total.seed` is the lowest seed that had the longest span.
         let text = match total.seed {
             Some(seed) if totals.seeds > 1 => format!("the longest lasted {length} (seed {seed}): {label}"),
             _ => format!("{}, lasting up to {length}: {label}", count(spans.len() as u64)),
@@ -109,7 +110,7 @@ fn named_count(totals: &Totals, id: &str, name: &str) -> Option<u64> {
     metric_counts(totals, id)?.get(name).copied()
 }
 
-/// The first cell of each row of a table of limits. It holds the peak use in `most`, and the `limit`.
+/// The `LimitUse` in the first cell of each row of a table. It holds the peak use in `most`, and the `limit`.
 fn limit_cells(figure: &Figure) -> Vec<LimitUse> {
     let Shape::Table { rows, .. } = &figure.shape else { return Vec::new() };
     let first = |row: &Vec<Cell>| if let Some(Cell::Limit(used)) = row.first() { Some(*used) } else { None };

@@ -1,5 +1,8 @@
 //! Reports the state of each record in a guard's store, without opening the store. This serves the
 //! `groundhog store` commands.
+//!
+//! A store holds one record for each peer, and the node's own lease under the key `OWN_KEY`. `SEMANTICS` is
+//! the record version that this release writes.
 
 use super::record::{self, OWN_KEY, Row, SEMANTICS};
 use super::regime::Regime;
@@ -74,6 +77,7 @@ pub fn inspect(contents: &StoreContents) -> Vec<Inspected> {
     for stored in &contents.scan.records {
         records.push(describe(stored.name, Some(&stored.record.storage_key), decode_content(&stored.record)));
     }
+    // These are the records that the store itself could not read.
     for bad in &contents.scan.bad {
         // A misfiled record is stored under the name of another key. The key inside it therefore does not
         // identify the peer whose record it overwrote.

@@ -1,7 +1,8 @@
 //! The newest certificate number of each signer, in bounded memory.
 //!
-//! A signer signs its messages under numbered certificates. Once a message with a newer certificate is
-//! reserved, the registry refuses the older ones. This table remembers the numbers for that check.
+//! A signer signs its messages under numbered certificates. Once the registry has *reserved* (recorded) the
+//! id of a message with a newer certificate, it refuses the older ones. This table remembers the numbers for
+//! that check.
 
 use super::Certificate;
 use rustc_hash::FxHashMap;

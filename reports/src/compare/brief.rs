@@ -9,7 +9,8 @@ use std::cmp::Reverse;
 
 const MAX_CHANGES: usize = 10;
 
-/// Added to the base of a relative change, so that a count that goes from 1 to 3 does not lead the list.
+/// A relative change is divided by the smaller value plus this number. Otherwise a count that goes from 1 to
+/// 3 would lead the list.
 const SMALL_COUNT: u128 = 100;
 
 impl Comparison<'_> {
@@ -19,6 +20,7 @@ impl Comparison<'_> {
         let differing: Vec<_> = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged()).collect();
         let Some(first) = differing.first() else { return text };
         text.push('\n');
+        // The settings and the heading are taken from the first scenario that differs.
         let mut intro_lines = changed_settings(first.before_command, first.after_command);
         intro_lines.push(first.heading());
         for line in intro_lines {
@@ -135,6 +137,8 @@ mod tests {
 
     #[test]
     fn only_settings_that_differ_are_named() {
+        // The `--swarm` in `before` is part of a quoted path. The last `--set` in `after` belongs to the
+        // external program. Neither is a setting.
         let before = r"groundhog run a --set nodes=4 --out 'it'\''s --swarm' --set 'x={ min = 1 }'";
         let after = "groundhog run a --set=nodes=4 --swarm --out b -- program --set y=1";
         assert_eq!(

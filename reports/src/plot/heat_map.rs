@@ -35,6 +35,7 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
     let mut passed = Vec::new();
     let mut failed = Vec::new();
     for (row, search) in report.searches.iter().enumerate() {
+        // Each row is one unit high, and the vertical coordinate grows downwards.
         let top = to_f64(row as u64);
         plot.row_captions.push(report.name_of(search));
         let cells = latest_measurements(search, metric);
@@ -47,6 +48,7 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
             let Shade { legend: name, colour, opacity } = shade(scale.coordinate(value), &thresholds);
             let tooltip = format!("{} at {}", metric.unit.format(value), decimal(trial.value));
             let y_range = (top + 1.0, top + CELL_TOP);
+            // A band is a filled rectangle, and its `name` is its entry in the legend.
             plot.bands.push(Band { name, tooltip, colour, opacity, x_range: (left, right), y_range });
             let markers = if trial.passed { &mut passed } else { &mut failed };
             markers.push((centre, top + CELL_MIDDLE));
@@ -59,7 +61,8 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
     Some(plot)
 }
 
-/// One measurement per tried value: a confirmation replaces the shorter trial before it.
+/// One measurement per tried value, in order of value. A search can repeat a value in a longer trial to
+/// confirm its result. Only the later trial is then kept.
 fn latest_measurements<'a>(search: &'a Search, metric: &Metric) -> Vec<(&'a Trial, f64)> {
     let sorted = search.measurements(metric);
     let by_value = sorted.chunk_by(|(trial, _), (next, _)| trial.value.total_cmp(&next.value).is_eq());

@@ -24,13 +24,14 @@ pub struct Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let mut kinds = match arguments.kind {
         None => Kind::visible(),
-        // Recorded behaviours are listed together with the injected bugs.
+        // A behaviour is an accepted cost or a known defect of a modelled system. Behaviours are listed
+        // together with the injected bugs.
         Some(Kind::Bugs) => vec![Kind::Bugs, Kind::Behaviours],
         Some(kind) => vec![kind],
     };
     let width = text::width();
     if !arguments.json {
-        // A third-party protection may have empty topics.
+        // A third-party protection may have empty topics. Hide those, unless the user asked for one by name.
         kinds.retain(|kind| Some(*kind) == arguments.kind || !names::all(*kind).is_empty());
     }
     let output = if arguments.json {
@@ -135,6 +136,7 @@ fn entry_json(kind: Kind, term: &Term) -> serde_json::Value {
         && let Some(point) = protection::coverage().into_iter().find(|point| point.id == term.name)
     {
         entry["due_in_1000_seeds"] = point.per_thousand_seeds.into();
+        // A point can have a separate required count under swarm testing, which turns some faults off.
         entry["due_in_1000_swarm_seeds"] =
             names::swarm_target(point.id).unwrap_or(point.per_thousand_seeds).into();
         entry["scenarios"] = point.scenarios.into();

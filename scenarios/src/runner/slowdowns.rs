@@ -3,6 +3,9 @@
 //! A baseline ([`Measured`]) holds the approved metrics of a scenario's first seeds. [`baseline_seeds`]
 //! lists those seeds, [`measure`] runs them, and [`judge`] compares the results with the baselines. A
 //! *target* is a scenario with its settings; it is `pristine` if it is an unmodified catalogue scenario.
+//!
+//! `with_program` appends the external program under test, if any, to a suggested command. `passed_options`
+//! returns the named options as the user passed them.
 
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::Campaign;
@@ -44,6 +47,7 @@ pub fn measure(
     run_settings: &RunSettings,
     monitor: &Monitor,
 ) -> Measurements {
+    // `ed25519_one_in: None` keeps the signatures that the scenario specifies in every seed.
     let plain_targets = targets
         .iter()
         .map(|target| Target { swarm: false, ed25519_one_in: None, ..target.clone() })
@@ -53,6 +57,7 @@ pub fn measure(
         bugs: Vec::new(),
         jobs,
         run_settings: run_settings.clone(),
+        // No seed is run again to check determinism.
         check_every: None,
     };
     let keep_single_run = false;
@@ -63,6 +68,7 @@ pub fn measure(
     let runs: Vec<(u64, usize)> =
         work.iter().flat_map(|(target, seeds)| seeds.iter().map(|seed| (*seed, *target))).collect();
     let progress = Progress::new(Some(runs.len() as u64), "baseline seeds");
+    // The progress line shows no count of failures.
     let count_failures = || 0;
     campaign.run(runs.into_iter(), &tally, monitor, || progress.step(count_failures));
     progress.finish();
@@ -175,6 +181,7 @@ pub fn judge(baselines: &[Measured], current: &[Measured], targets: &[Target]) -
         let thresholds = counted(slowdowns.len() as u64, "threshold");
         let description = format!("{thresholds} exceeded in {}", counted(slower.len() as u64, "scenario"));
         let mut failure = Failure::new(Exit::Slow, "slowdown", description);
+        // `compare` lists the worst slowdown first.
         for (label, slowdown) in ["worst", "second", "third"].into_iter().zip(&slowdowns) {
             let Failure { what: subject, saw: change, .. } = slowdown;
             failure = failure.detail(label, format!("{subject} {change}"));
@@ -188,8 +195,8 @@ pub fn judge(baselines: &[Measured], current: &[Measured], targets: &[Target]) -
     ((current.len() - slower.len()) as u64, failures)
 }
 
-/// The targets that a suggested command lists. For many catalogue scenarios it lists none, which selects the
-/// whole catalogue.
+/// The targets that a suggested command lists. If there are many and all are unmodified catalogue scenarios,
+/// it lists none. The command then applies to the whole catalogue.
 fn targets_to_name<'t>(targets: &'t [&'t Target]) -> impl Iterator<Item = &'t Target> {
     let is_all = targets.len() > MAX_LISTED && targets.iter().all(|target| target.pristine);
     let named = if is_all { &[] } else { targets };

@@ -1,5 +1,9 @@
 //! Runs every generated sequence against a filter, and returns the text that [`check`](crate::check) prints
 //! or panics with. The first failure is shrunk and ends the check.
+//!
+//! A `Promise` is the guarantee that the filter claims. An item's *position* is its number, from
+//! `promise.first` to `promise.last`. A *jump* is the distance by which an item is above the highest accepted
+//! position. `make` creates a fresh filter.
 
 use crate::failure_message::failure_message;
 use crate::promise::{Full, Memory, Promise};
@@ -14,6 +18,7 @@ use std::time::{Duration, Instant};
 pub(crate) fn run_checks(promise: &Promise, make: &MakeFilter<'_, '_>) -> Result<String, String> {
     let longest_jump_tested = longest_testable_jump(promise, make);
     let tested_promise = if longest_jump_tested < promise.longest_jump() {
+        // The same promise, but with jumps limited to this length.
         promise.ahead(longest_jump_tested)
     } else {
         *promise
@@ -32,6 +37,7 @@ pub(crate) fn run_checks(promise: &Promise, make: &MakeFilter<'_, '_>) -> Result
         for ExecutedStep { step, .. } in executed {
             if let Step::Offer { item: Item { position, authentic, .. }, .. } = step {
                 offer_count += 1;
+                // A forged item does not count as a test of its position.
                 if authentic {
                     highest_position = highest_position.max(position);
                 }
@@ -65,7 +71,8 @@ fn longest_testable_jump(promise: &Promise, make: &MakeFilter<'_, '_>) -> u64 {
         match time_jump(promise, make, jump) {
             Some(time) if time > slow_time => return SLOW_FILTER_JUMP,
             Some(_) => {}
-            // The filter gave a wrong answer. The sequences need long jumps to report that.
+            // The filter gave a wrong answer. Keep the long jumps, so that the generated sequences find and
+            // report that failure.
             None => break,
         }
     }
@@ -97,7 +104,8 @@ fn check_refusal_rate(promise: &Promise, make: &MakeFilter<'_, '_>) -> Result<St
     };
     // At the promised rate, about ten items of this sample are refused.
     let sample_size = 10 * one_in;
-    // A log that refuses items when it is full is replaced before that happens.
+    // A filter with a fixed capacity may refuse items once it is full. Those refusals must not count, so it
+    // is replaced by a fresh one before that happens.
     let items_per_filter = match promise.memory {
         Memory::Capacity(n, Full::Refuses) => n.min(MAX_ITEMS_PER_FILTER),
         _ => sample_size,
@@ -110,7 +118,8 @@ fn check_refusal_rate(promise: &Promise, make: &MakeFilter<'_, '_>) -> Result<St
     let mut next_offset = 0;
     while offered < sample_size {
         let mut filter = make();
-        // Each filter gets other numbers, until too few are left in the range.
+        // Each filter continues after the numbers of the previous one. If too few are left in the range, it
+        // starts from the beginning.
         if next_offset + (items_per_filter - 1) > highest_offset {
             next_offset = 0;
         }

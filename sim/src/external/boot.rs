@@ -71,6 +71,7 @@ impl Boot {
                 with_world(&self.peer, |world| image.copy_to(world.disk_mut(self.peer.id())));
             }
         }
+        // These are the files on the simulated disk, which the process will find in its working directory.
         let contents = self.mirror.start();
         let now = self.now();
         // Only a server needs its random bytes seeded. A program gets a seed in its `open` request.
@@ -80,8 +81,8 @@ impl Boot {
         started.map_err(|error| format!("cannot start the program: {error}"))
     }
 
-    /// Reports that the node can take work. If it reads the real clocks, the `not tested` line will list
-    /// that.
+    /// Reports that the node can take work. If the process does not use the simulated clocks, also reports
+    /// that, for the `not tested` line of the summary.
     pub fn become_ready(&mut self) -> Result<(), String> {
         self.is_ready = true;
         if ExternalProgram::installed().is_some_and(|program| !program.has_simulated_clock()) {
@@ -93,7 +94,7 @@ impl Boot {
         Ok(())
     }
 
-    /// Ends the boot. `gives_up` restarts the node after a delay, and `abort` ends the whole run.
+    /// Ends the boot. `Peer::gives_up` restarts the node after a delay, and `Self::abort` ends the whole run.
     pub fn end(&self, stop: Stop) {
         match stop {
             Stop::Aborted(cause) if self.role == Role::Server => {

@@ -22,9 +22,11 @@ const SCRATCH: &str = "tmp";
 /// What to start, and where.
 pub struct Launch<'a> {
     pub program: &'a ExternalProgram,
+    /// Whether this is the program under test or the shared server.
     pub role: Role,
+    /// The real directory that holds the files of this node.
     pub home: &'a NodeDirectory,
-    /// The value of `{port}`.
+    /// The value that replaces the placeholder `{port}` in the command line.
     pub port: Option<u16>,
     /// The node's clocks at the start.
     pub now: ClockReading,
@@ -54,6 +56,8 @@ impl Launch<'_> {
         let command_line = program.command_line(role).map_err(io::Error::other)?;
         self.create_directories(contents)?;
         let disk = home.join(DISK);
+        // A library that is preloaded into the process supplies the simulated clocks and the seeded random
+        // bytes. It is configured through environment variables.
         let clock = program.has_simulated_clock().then(|| SharedClock::new(home, now)).transpose()?;
         let generator =
             random_seed.map(|seed| SharedGenerator::new(home, seed, program.user(role))).transpose()?;
@@ -75,7 +79,8 @@ impl Launch<'_> {
                 strace_options.extend(["-u".into(), user.name.clone().into()]);
             }
             let trace_path = descriptor_path(trace)?;
-            // strace skips real flushes to save time, unless the directory is on a tmpfs.
+            // To save time, strace is told to skip real flushes. That is unnecessary on a tmpfs, where they
+            // cost nothing.
             let flushes_are_free = workspace::is_in_memory(&disk);
             command = trace::strace(&trace_path, flushes_are_free, &strace_options);
             command.arg(&command_line.executable);
@@ -84,7 +89,8 @@ impl Launch<'_> {
             let mut allowed = AllowedPaths { listed: program.allowed.to_vec() };
             allowed.listed.push(home.join(SCRATCH));
             allowed.listed.extend(generator.map(|generator| generator.path));
-            // The trace names the pipe as this link does, such as `pipe:[7]`.
+            // The recorder must recognise writes to standard output. The trace names that pipe as its link in
+            // `/proc` does, such as `pipe:[7]`.
             let stdout_name = descriptor_path(stdout)?.read_link()?;
             recorder = Some(Recorder::new(disk.clone(), contents.clone(), stdout_name, allowed, port));
         } else {

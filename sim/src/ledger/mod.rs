@@ -64,8 +64,9 @@ pub trait Monitor: Send {
         is_complete: bool,
         violations: &mut Vec<Violation>,
     ) -> Outcome;
-    /// The number of messages that are neither delivered nor lost yet. A run continues past its planned end while this
-    /// keeps falling. It must not depend on which invariants are selected. The default ends every run as planned.
+    /// The number of messages that are neither delivered nor lost yet. A run continues past its planned end
+    /// while this keeps falling. It must not depend on which invariants are selected. The default ends every
+    /// run as planned.
     fn backlog(&self) -> u64 {
         0
     }
@@ -136,7 +137,8 @@ impl Ledger {
         self.readers.monitor.observation(at, node, value, view);
     }
 
-    /// Adds a fact to the line of the next event that it applies to. `annotation` is called only if there is a sink.
+    /// Adds a fact to the line of the next event that it applies to. `annotation` is called only if there is
+    /// a sink.
     #[inline]
     pub(crate) fn annotate(&mut self, annotation: impl FnOnce() -> Annotation) {
         if self.sink.is_some() {
@@ -169,6 +171,7 @@ impl Ledger {
         let names = &self.readers.names;
         let (node, _boot) = event.place();
         sink(&Line {
+            // The line is not counted as an event, so it gets the index of the next one.
             index: self.fingerprint.events(),
             at,
             node,
@@ -201,6 +204,7 @@ impl Ledger {
                 at,
                 node,
                 doer: *actor,
+                // The traffic that the event is about, by which a timeline can be filtered.
                 subjects: subjects.of(at, event, names),
                 lanes: names.lanes,
                 event,
@@ -217,6 +221,7 @@ impl Ledger {
         let mut violations = std::mem::take(&mut self.violations);
         violations.sort_by_key(|violation| violation.at);
         let events = self.fingerprint.events();
+        // Checkpoints are intermediate hashes, which show where two runs begin to differ.
         let (fingerprint, checkpoints) = std::mem::take(&mut self.fingerprint).finish();
         Outcome { fingerprint, checkpoints, events, violations, ..outcome }
     }

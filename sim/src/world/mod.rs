@@ -94,8 +94,9 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 /// The directory that exists on a node's disk before its first boot. Programs create their files below it.
 pub const DATA_DIRECTORY: &str = "data";
 
-/// A handle to the world, shared by the driver and all machines. A run has one thread, so the lock is never
-/// contended.
+/// A handle to the world, shared by the driver and all machines. The *driver* is the loop that runs the event
+/// queue. A *machine* is the host through which a node's code reaches the world. A run has one thread, so the
+/// lock is never contended.
 #[derive(Clone)]
 pub struct Shared(Arc<Mutex<Option<Box<World>>>>);
 
@@ -276,6 +277,7 @@ impl World {
             }
         }
         for (index, _) in (0..).zip(&plan.actions) {
+            // The pacer schedules the actions that are steady traffic.
             if self.pacer.controls(index) {
                 self.pacer.schedule_next(index, &mut self.timeline);
             } else {
@@ -345,7 +347,8 @@ impl World {
         let clocks_differ = |node, peer| wall_now(node) != wall_now(peer);
         self.capacity.event(self.timeline.now(), event, clocks_differ);
         if let Some(meter) = &mut self.meter {
-            // A message is settled once it has been delivered or lost.
+            // A message is settled once it has been delivered or lost. A closed-loop sender then sends
+            // another in its place.
             for settled in meter.event(self.timeline.now(), event) {
                 self.pacer.replace_settled(settled, &mut self.timeline);
             }
@@ -464,6 +467,7 @@ fn new_disk(plan: &Plan, store_root: &DiskPath) -> Disk {
         // Reads the generation from the header of a stored record.
         tag: |bytes| frame::check(bytes).ok().map(|header| header.generation.0),
     });
+    // Count the records of the store for its metrics.
     disk.count_files(store_root.clone(), |name| matches!(FileName::parse(name), FileName::Record(_)));
     if let Some(model) = plan.disk_model() {
         disk.set_model(model, plan.seed);

@@ -89,7 +89,8 @@ async fn disk_follows_memory(actions: Vec<Action>) {
         let _result = ticket.await;
     }
 
-    // Discard the failures that have not fired, so that the last batch can repair the disk.
+    // A failed batch can leave the disk different from memory, and the next batch repairs that. Discard the
+    // injected failures that have not fired, so that this batch succeeds.
     while node.machine.take_failure() {}
     node.set(FINAL_KEY, arbitrary_value + 1).await.expect("nothing fails any more");
     run_until_idle().await;

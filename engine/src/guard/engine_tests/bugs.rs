@@ -5,6 +5,10 @@
 //! `node.issue(count)` returns the first and last sequence issued. A lease covers 1,000 sequences.
 //! `HORIZON_MS` is the longest time for which a message stays fresh, and a quarantine lasts 1 ms longer.
 //! `config.semantics` is the record version that a boot writes and expects; `SEMANTICS` is the current one.
+//!
+//! `node.receive_declaring_durable` is like `receive`, but the connection declares a durable counter. If the
+//! node asks for the kind of counter, a peer's first such message starts a *migration*, which quarantines the
+//! peer. `verdict` converts the result of a direct call to the guard to the same strings.
 
 use super::*;
 use crate::guard::window::Window;
@@ -43,6 +47,7 @@ fn future_dated(node: &Node, sequence: u64) -> Message {
     Message { stamped: WallMs(node.now_ms + MAX_SKEW_MS), ..node.message(ALICE, sequence) }
 }
 
+/// Lets pending writes finish before the restart.
 async fn restart_when_idle(node: &mut Node) {
     run_until_idle().await;
     node.restart().await;
@@ -135,6 +140,7 @@ async fn scoring_bugs_ban_innocent_peers() {
         let mut node = start(bugs).await;
         node.receive(ALICE, 11).await;
         node.restart().await;
+        // The floor is now 11, so this is refused although it may be an honest, reordered message.
         node.receive(ALICE, 10).await;
         node.guard.standing(&ALICE)
     };
@@ -179,7 +185,8 @@ async fn counter_bugs_reuse_sequences_or_start_at_zero() {
     assert_symptom(Bug::FirstSequenceZero, first_issued, Expected { with_bug: 0, without_bug: 1 }).await;
 }
 
-/// Comparing two nodes' clocks cannot distinguish an old message from a new one.
+/// The bug adds a *barrier*: after a restart, it refuses messages with a timestamp before the restart. But
+/// comparing two nodes' clocks cannot distinguish an old message from a new one.
 #[tokio::test]
 async fn a_wall_clock_barrier_refuses_a_slow_clock_and_lets_a_fast_one_replay() {
     let slow_by_a_second = async |bugs| {
@@ -258,6 +265,8 @@ async fn a_short_quarantine_admits_a_replay_and_an_endless_one_admits_nothing() 
 
 #[tokio::test]
 async fn a_peer_that_is_forgotten_too_early_is_replayed() {
+    // The guard must refuse to open unless the time until an idle peer is removed exceeds the horizon. One
+    // bug omits the skew from the horizon, and the other skips the check.
     let opens_with_peer_age = |max_peer_age_ms| {
         async move |bugs| {
             let limits = Limits { max_peer_age_ms, ..Limits::DEFAULT };
@@ -318,7 +327,8 @@ async fn rotation_bugs_admit_replays_or_cause_false_positives() {
         }
         window
     };
-    // A filter takes 8,000 sequences, so 16,001 rotate twice. That discards the one that held 5,000.
+    // A filter takes 8,000 sequences, so accepting 16,001 rotates it twice. That discards the first filter,
+    // which held sequence 5,000.
     let accepts_replay = async |bugs| accept_even(bugs, 16_001).judge(Sequence(5_000)).is_ok();
     assert_symptom(Bug::FloorNotRaised, accepts_replay, Expected { with_bug: true, without_bug: false })
         .await;
@@ -342,6 +352,7 @@ async fn idle_peers_are_never_removed_or_removed_while_blocked() {
         let mut node = start(bugs).await;
         node.receive(ALICE, 5).await;
         node.advance_ms(MAX_PEER_AGE_MS);
+        // An arriving message runs the cleanup, which should remove Alice.
         node.receive(BOB, 1).await;
         run_until_idle().await;
         node.stored_record(ALICE).is_some()
@@ -460,6 +471,8 @@ async fn migration_bugs_trust_a_counter_too_early_or_keep_the_old_floor() {
         Expected { with_bug: "accept", without_bug: "unproven" },
     )
     .await;
+    // Sequence 1 is accepted after the migration. It is then replayed over a connection that declares no
+    // durable counter.
     let replay_without_durable_counter = async |bugs| {
         let mut node = start_asking_for_counter(bugs).await;
         node.receive_declaring_durable(ALICE, 1).await;
@@ -622,6 +635,7 @@ async fn own_name_admitted_accepts_the_nodes_own_message() {
 async fn one_flush_at_a_time_makes_every_peer_wait_for_all_others() {
     let scenario = async |bugs| {
         let node = start(bugs).await;
+        // Discard the operations of the startup.
         node.machine.take_disk_log();
         let judgements = (0..50).map(|peer| node.guard.judge(node.message(Did([peer; 20]), 1)));
         futures_util::future::join_all(judgements).await;

@@ -1,7 +1,8 @@
 //! Tests merging the records that earlier releases stored under several spellings of one peer's DID.
 //!
 //! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
-//! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
+//! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk. The
+//! refusal "floor" means that the sequence is not above the highest stored one.
 
 use super::*;
 
@@ -9,6 +10,7 @@ use super::*;
 /// with 40. Also returns the name of the alias record.
 async fn node_with_two_spellings() -> (Node, RecordName) {
     let mut node = Node::start().await;
+    // `upper_case` respells the hex digits of the DID.
     let alias = upper_case(&ALICE.to_string());
     // Each value is the version, the regime and the highest sequence.
     node.put_record(&ALICE.to_string(), vec![SEMANTICS as u8, Regime::Unproven as u8, 4]);
@@ -33,6 +35,7 @@ async fn records_of_two_spellings_become_one_with_the_next_message() {
 async fn a_crash_while_merging_records_never_lowers_the_floor() {
     for crash_after in 1..20 {
         let (mut node, _) = node_with_two_spellings().await;
+        // The disk hangs at this operation and stays hung until the restart, which is the crash.
         node.machine.hang_after(crash_after);
         let mut accepting = Box::pin(node.guard.judge(node.message(ALICE, 41)));
         let mut accepted = false;
@@ -63,6 +66,7 @@ async fn a_failed_write_leaves_both_records_as_they_were() {
         node.restart().await;
         assert_eq!(node.receive(ALICE, 40).await, "floor", "{operation}");
     }
+    // A write that succeeds does merge the records, and so removes the alias.
     assert_eq!(node.receive(ALICE, 42).await, "accept");
     run_until_idle().await;
     assert_eq!(node.machine.content(&record_path(&store_root(), alias)), None);
@@ -75,6 +79,7 @@ async fn a_failed_removal_of_a_record_with_an_unknown_key_is_repeated() {
     let path = peer_record_path(ALICE);
     node.machine.put(&path, b"damaged");
     node.restart().await;
+    // Alice has now been idle for long enough that the cleanup tries to remove her record.
     node.advance_ms(Limits::DEFAULT.max_peer_age_ms);
     node.machine.fail("flush directory", STORE_DIRECTORY, DiskErrorKind::Io);
     assert!(node.guard.clean_up().await.is_err());

@@ -97,6 +97,7 @@ impl RecordName {
 /// Formats as the continuation of a line: `, 2 sender records, 1 receiver record`.
 impl fmt::Display for Roles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A sender record holds a lease, and a receiver record holds a window.
         for (number, noun) in [(self.leases, "sender record"), (self.windows, "receiver record")] {
             if number > 0 {
                 write!(f, ", {}", pluralize(number, noun))?;

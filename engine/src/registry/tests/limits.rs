@@ -30,6 +30,7 @@ fn a_full_registry_refuses_new_ids_and_still_detects_duplicates() {
 fn zero_selects_the_default_limit_and_a_negative_limit_refuses_everything() {
     let default = server_with_capacity(0);
     let negative = server_with_capacity(-1);
+    // `submit_numbered` submits a valid message whose id is this number.
     for number in 0..DEFAULT_MAX_ENTRIES {
         assert_eq!(default.submit_numbered(number), Ok(()), "{number}");
     }
@@ -45,7 +46,8 @@ fn the_counters_match_the_answers() {
     for submission in [message(1), message(1), rejected, message(3), message(4)] {
         server.submit_and_answer(submission);
     }
-    // The rejected id stays reserved, so it fills the registry together with the first.
+    // The rejected id stays reserved, so it fills the registry together with the first. Only the rejected
+    // submission has a certificate, so there is one signer.
     let refused = [("already-received", 1), ("full", 2)].into();
     let expected = Counters { accepted: 1, rejected: 1, cancelled: 0, refused, ids: 2, signers: 1 };
     assert_eq!(server.registry.counters(), expected);

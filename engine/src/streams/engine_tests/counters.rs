@@ -11,6 +11,7 @@ async fn calls_that_fail_with_their_batch_count_only_as_one_persistence_failure(
     let node = TestNode::start().await;
     assert_eq!(node.verdict(transaction_from(ALICE, 40)).await, "first");
     assert_eq!(node.verdict(transaction_from(ALICE, 40)).await, "replay");
+    // The window covers the 32 sequences up to 40, so 1 is below it.
     assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "stale");
     let before = node.streams.counters();
     assert_eq!((before.replay, before.fork, before.stale), (1, 0, 1));
@@ -18,6 +19,7 @@ async fn calls_that_fail_with_their_batch_count_only_as_one_persistence_failure(
     node.block_commits();
     node.fail_next_disk_operation("flush directory");
     let mut waiting = vec![node.admit(transaction_from(ALICE, 41))];
+    // Let the batch of that admission start. It then waits at its directory flush, which will fail.
     tokio::task::yield_now().await;
     // These would be a replay, a fork, an advance, a replay and stale. They depend on the batch in flight or
     // on the one gathering behind it, so they fail instead and no refusal is counted.
@@ -53,6 +55,7 @@ async fn watch_counters_reads_the_counters_without_keeping_the_engine_alive() {
 #[tokio::test]
 async fn a_failed_open_counts_its_own_persistence_failure() {
     let node = TestNode::start().await;
+    // Stop the running engine, so that the store can be opened again.
     node.machine.crash();
     node.fail_next_disk_operation("list");
     let host = node.machine.host();

@@ -6,7 +6,8 @@
 //!
 //! Origins are numbered, and each has one stream. `verdict_via` admits a transaction through an introducer
 //! and returns the id of the result. `connected` gives a new connection a slot, until the returned
-//! `SlotLease` is dropped. `charges().of(introducer)` counts the streams of an introducer.
+//! `SlotLease` is dropped. `charges().of(introducer)` counts the streams of an introducer. The result
+//! "persistence" means that the batch of the admission failed.
 //!
 //! The last test compares the node with a [`Model`] under random calls, disk failures and restarts.
 
@@ -34,6 +35,7 @@ fn small_config() -> StreamsConfig {
 
 /// A control transaction that is issued at [`NOW`].
 fn with_lifetime(origin: u8, sequence: u64, lifetime_ms: u64) -> Transaction {
+    // The last argument is the timestamp and the lifetime.
     sign(&signer_of(origin), receiver().account(), Class::Control, sequence, CONTENT, (NOW, lifetime_ms))
 }
 
@@ -54,7 +56,10 @@ fn stream_from(origin: u8) -> StreamKey {
 #[tokio::test]
 async fn a_stream_stays_charged_to_its_first_introducer() {
     let mut node = TestNode::start().await;
+    // The default configuration has 328 slots.
     let last_slot = slot(327);
+    // Each of these opens one stream. Later transactions of that stream then arrive through all of them, and
+    // through `last_slot`.
     let introducers = [slot(0), Introducer::Inbox, Introducer::Own];
     for (origin, introducer) in (1..).zip(introducers) {
         assert_eq!(node.verdict_via(introducer, first_from(origin)).await, "first");
@@ -190,6 +195,7 @@ async fn slot_choice_counts_only_unspent_streams_within_the_floor() {
     }
     let first = connect();
     assert_eq!(first.slot().get(), 0, "streams above the floor do not count");
+    // By this time only the two short-lived streams of slot 2 are spent.
     node.set_wall_clock(NOW.plus_ms(100_000));
     assert_eq!(connect().slot().get(), 2, "what is spent does not count");
 }
@@ -397,8 +403,8 @@ impl NodeAndModel {
         self.change_connections(round.disconnect, round.connects)?;
         self.compare()?;
         if round.restart {
-            // Force a batch that rewrites what a failed one left on disk, which the restart would otherwise
-            // load.
+            // A failed batch can leave records on disk that the model does not have, and the restart would
+            // load them. Reserving a sequence forces another batch, which rewrites those records from memory.
             self.node.reserve_range(1).await;
             run_until_idle().await;
             self.node.restart().await;
@@ -415,6 +421,7 @@ impl NodeAndModel {
         calls: Vec<Call>,
         failure: Option<&'static str>,
     ) -> Result<(), TestCaseError> {
+        // No batch becomes durable until all calls have started, so one failure can undo several of them.
         self.node.block_commits();
         if let Some(operation) = failure {
             self.node.fail_next_disk_operation(operation);
@@ -426,6 +433,7 @@ impl NodeAndModel {
                     let admitting =
                         self.node.admit_via(introducer, with_lifetime(origin, sequence, lifetime_ms));
                     waiting.push((call, self.now_ms, admitting));
+                    // Let the writer task run between two admissions.
                     tokio::task::yield_now().await;
                 }
                 Call::Wait { ms } => {

@@ -4,6 +4,9 @@
 //! time *stamp*. That permits references for a limited time. An entry can be evicted only after its
 //! *retention time* without use, when no such reference can still be in flight. If there is no room, the
 //! table *disclaims* the new delegation, and the sender keeps sending it inline.
+//!
+//! A `Slot` here is the field of a frame that holds a delegation or a reference. It is unrelated to the slot
+//! of a connection.
 
 use super::{Answer, DelegationDigest, RETENTION_NS, Slot};
 use crate::bugs::{Bug, Bugs};
@@ -60,6 +63,7 @@ impl Default for ReceivedReferences {
 impl ReceivedReferences {
     /// Creates a table for up to `capacity` delegations.
     pub fn new(capacity: usize, bugs: Bugs) -> Self {
+        // The injected bug evicts the least recently used entry without waiting for the retention time.
         let retention_ns = if bugs.has(Bug::ReferenceTableLru) { 0 } else { RETENTION_NS };
         Self { table: IndexMap::default(), capacity, retention_ns, counters: ReceiverCounters::default() }
     }

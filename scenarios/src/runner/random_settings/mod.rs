@@ -28,7 +28,7 @@ use std::time::{Duration, Instant};
 /// The name of the phase in reports.
 pub const PHASE: &str = "random settings";
 
-/// The work limit of one run.
+/// The work limit of one run, in polls of its tasks.
 const MAX_POLLS: u64 = 300_000;
 
 /// Stops the rare run whose work is not in polls, such as days of millisecond timers outside any node.
@@ -99,6 +99,7 @@ impl RandomRuns<'_> {
         }));
         let mut verdict = match plan {
             Ok(Ok(plan)) => self.run_plan(plan),
+            // Each setting is legal alone, but together they do not form a valid scenario.
             Ok(Err(error)) => Verdict::Contradictory(error),
             Err(_) => incomplete("groundhog itself", "generating the plan panicked"),
         };
@@ -123,7 +124,7 @@ impl RandomRuns<'_> {
             Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),
             Err(error) => return incomplete("groundhog itself", &error.to_string()),
         };
-        // The repeat command reports the most severe violation too.
+        // Report the most severe violation, as the repeat command will. A lower `severity` is more severe.
         if let Some(worst) = outcome.violations.iter().min_by_key(|violation| severity(violation.invariant)) {
             let failure = Failure::new(Exit::Broken, worst.invariant, describe_violation(worst));
             // `explained` runs the plan again, to add the cause to the failure.

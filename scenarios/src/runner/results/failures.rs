@@ -41,8 +41,8 @@ pub fn add_other_violations(
 /// The failures of one scenario or plan other than violations: plans that cannot be run, nondeterminism, and
 /// runs that ended early. `repeat` returns the command for a seed.
 ///
-/// If the monitor stopped all runs (`all_stopped`), the caller reports that once, so the stopped runs are
-/// omitted.
+/// `all_stopped` is true if the whole command was stopped, for example by an interrupt. The caller reports
+/// that once, so only the runs that exceeded a limit of their own are listed here.
 pub fn target_failures(
     results: &TargetResults,
     all_stopped: bool,
@@ -132,6 +132,7 @@ impl ShrinkResult {
             Ok(minimal) if minimal.shrunk.from == minimal.shrunk.to && !minimal.shrunk.one_minimal => {
                 Self::No("time ran out before the plan could be shrunk".to_owned())
             }
+            // The plan failed once during shrinking and never again.
             Ok(minimal) if minimal.never_reproduces() => Self::No(minimal.summary()),
             Ok(minimal) => {
                 // The file is named after the invariant: `at-most-once.json` for `streams/at-most-once`.
@@ -175,6 +176,7 @@ impl ShrinkResult {
                         let corpus = if repository_folder().is_none() { " --corpus corpus" } else { "" };
                         failure.keep = Some(with_program(add + corpus));
                     }
+                    // `with_program` appends the command line of the external program, if one is under test.
                     failure.repeat = Some(with_program(command(["replay", &path])));
                 }
                 failure

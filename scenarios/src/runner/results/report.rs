@@ -28,7 +28,8 @@ pub(super) struct ReportContents {
 }
 
 impl Results<'_> {
-    /// The results of each scenario that has run a seed, or should have in these shards.
+    /// The results of each scenario that has run a seed, or should have. A nightly run can be split into
+    /// *shards*, and a scenario is expected only in the shard that has its first seed.
     fn scenarios(&self, state: State<'_>) -> Vec<ScenarioFacts> {
         let tally = self.tally();
         let mut scenarios = Vec::new();
@@ -44,6 +45,7 @@ impl Results<'_> {
     /// unmodified scenario.
     fn scenario_facts(&self, target: &Target, totals: &Totals, state: State<'_>) -> ScenarioFacts {
         let is_unmodified = target.pristine;
+        // In these messages, "targets" are the required counts of the coverage points.
         let why_not_judged = if !is_unmodified {
             Some("targets not checked: the scenario differs from the catalogue")
         } else if !self.bugs.is_empty() {
@@ -79,7 +81,8 @@ impl Results<'_> {
     /// minimal case has fewer occurrences.
     fn sufficient_ceilings(&self, cause: &Cause, tally: &Tally) -> Vec<String> {
         let mut ceilings = Vec::new();
-        // An exceeded ceiling belongs to no node. No ceiling would excuse any other violation.
+        // Only a violation that names no node can be an exceeded ceiling. Raising a ceiling would not excuse
+        // any other violation.
         if cause.violation.node.is_some() {
             return ceilings;
         }
@@ -102,6 +105,7 @@ impl Results<'_> {
         let is_new = self.bugs.is_empty() && self.minimal_case_invariant().is_none();
         let mut failure = failures::violation_failure(&cause.violation, repeat);
         let violation_key = (cause.target, cause.seed, cause.invariant);
+        // A diagnosis lists what an external program lost in the crashes before the violation.
         if let Some(details) = extra.diagnoses.get(&violation_key) {
             failure.details.extend_from_slice(details);
         }
@@ -152,6 +156,7 @@ impl Results<'_> {
             failures.extend(failures::coverage_failures(scenario, &self.repeat_all_command));
         }
         failures.extend(extra.failures.iter().cloned());
+        // `random` holds the results of the runs with random settings.
         failures.extend(extra.random.failures());
         let not_started = self.scenarios_not_started(&tally);
         if runs > 0 && !not_started.is_empty() && matches!(state, State::Done) {

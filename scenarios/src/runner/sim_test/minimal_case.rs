@@ -41,9 +41,12 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
     let mut description = String::new();
     if let Some(explanation) = explanation {
         failure = explanation.add_to(failure);
+        // `story` is the content of the diagram, and `picture` renders it as text.
         let sequence_diagram = picture(explanation.timeline.story(), WIDTH);
         description = format!("\n{sequence_diagram}");
     }
+    // The plan is saved only if the test names an output directory. It runs once more, because the file name
+    // includes its fingerprint.
     if let Some(directory) = &test.out {
         let outcome = simulate(&plan, &RunSettings::default())?;
         description += &save(directory, &plan, seed, &outcome.fingerprint);
@@ -63,6 +66,7 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
         max_polls: POLL_BUDGET,
         candidate_polls: POLL_BUDGET,
         progress: &|_, _| {},
+        // The runner stores an internal error of a candidate run here.
         defect: None,
     };
     let expected_fingerprint = None;

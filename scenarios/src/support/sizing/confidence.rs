@@ -3,6 +3,8 @@
 //! Each seed gives one [`Sample`], and an [`Assessment`] combines them. A mean or a percentile holds if its
 //! one-sided 99 % confidence bound does. A *worst-case* requirement (a peak, or one that tolerates nothing)
 //! has no such bound: it must hold in every seed, and the search keeps a margin from the first failure.
+//!
+//! A `Check` is a requirement, such as `undelivered<=1%`, together with the metric (`column`) that it limits.
 
 use super::column::{Aggregate, Unit};
 use super::metrics::{Metric, Metrics};
@@ -33,7 +35,8 @@ const NEGLIGIBLE_WIDTH: f64 = 0.01;
 /// The spread between seeds understates the uncertainty of fewer events than this.
 const FEW_EVENTS: f64 = 30.0;
 
-/// Something that happens this many times on average is missed with a probability of 1 %: ln 100.
+/// An event that is expected this many times still has a 1 % chance of never being observed. The value is ln
+/// 100.
 const MAX_UNOBSERVED_EVENTS: f64 = 4.61;
 
 /// The kinds of randomness that make results differ between seeds.
@@ -41,7 +44,8 @@ const MAX_UNOBSERVED_EVENTS: f64 = 4.61;
 pub struct NoiseSources {
     /// Messages fail by chance, so that a few observed failures may be luck.
     pub per_message: bool,
-    /// Faults have a random phase, so that some seeds lose one message more than most.
+    /// Faults start at a random offset between two messages, their *phase*. Some seeds therefore lose one
+    /// message more than most.
     pub per_fault: bool,
 }
 
@@ -128,7 +132,8 @@ impl Assessment {
         }
         // Half the width of the confidence interval of the mean.
         let mut half_width = seed_spread / seeds.sqrt();
-        // `delivered>=99%` bounds the other 1 % of the messages, and those are the rare events to count.
+        // A lower bound on a percentage, such as `delivered>=99%`, really limits the other 1 % of the
+        // messages. Those are the rare events to count, so such a percentage is replaced by its complement.
         let is_complement = estimate.messages.is_some() && check.requirement.side() == Some(Side::Lower);
         let as_bounded_share = |value: f64| if is_complement { 100.0 - value } else { value };
         // Seeds can agree by luck if events are rare, so widen the interval to what counting them allows.
@@ -215,6 +220,7 @@ mod tests {
             assert_eq!(assess(requirement, &lost, NO_NOISE), unclear, "{requirement}");
         }
         assert!(assess("undelivered<=3.1%", &lost, NO_NOISE).fails_clearly);
+        // Equal seeds have no spread, so a mean that is exactly at the threshold holds.
         assert!(assess("undelivered<=5%", &[50, 50], NO_NOISE).holds);
     }
 
@@ -232,6 +238,7 @@ mod tests {
         // 2 % of 8,000 messages is 160. Losing 152 leaves room for 4.61 more, but losing 160 does not.
         assert!(!assess("undelivered<=2%", &[20; 8], faults).holds);
         assert!(assess("undelivered<=2%", &[19; 8], faults).holds);
+        // Faults that lose no message at all add no margin.
         assert!(assess("undelivered<=0.01%", &[0; 8], faults).holds);
     }
 

@@ -1,8 +1,9 @@
 //! One boot of the shared server.
 //!
-//! The gate opens a real connection to the server for each connection of a replica, and passes on one call at
-//! a time. The server then runs for one *turn*, until all of its threads are blocked. A reply leaves once the
-//! simulated disk has completed the file operations that preceded it.
+//! The *gate* is the proxy between the replicas and the server. It opens a real connection to the server for
+//! each connection of a replica, and passes on one *call* (the bytes of a request) at a time. The server then
+//! runs for one *turn*, until all of its threads are blocked. A reply leaves once the simulated disk has
+//! completed the file operations that preceded it.
 
 use super::socket::{Received, Socket};
 use super::{Call, ConnectionId, ToReplica, ToServer, faults, mailbox, with_peer_gate};
@@ -80,6 +81,7 @@ impl Server {
                     self.take_turn().await?;
                 }
                 ToServer::Broken(_) => {}
+                // A tick lets the timers of the server run while a call is still unanswered.
                 ToServer::Tick => self.run_timers().await?,
             }
         }
@@ -101,6 +103,8 @@ impl Server {
                 // Report to the invariants, on the replica's behalf, that the server may now have a record of
                 // this message. `alive` skips this if the server has crashed.
                 peer.node.alive(|world| world.observe(from, &ServerAccess::Reached(message)));
+                // If another replica is deciding a copy of the same packet, report that this run has tested a
+                // race.
                 if with_peer_gate(peer, |gate| gate.is_racing(from, message)) {
                     peer.observe(&TopicReport::Tried(Topic::Races));
                 }
@@ -122,6 +126,7 @@ impl Server {
     /// Sets the server's clocks, and lets it do what has become due.
     async fn run_timers(&mut self) -> Result<(), Stop> {
         let now = self.boot.now();
+        // First send any bytes of earlier calls that the kernel could not take yet.
         self.upstreams.values_mut().for_each(|upstream| upstream.socket.flush());
         self.boot.with_process(|process| {
             process.set_clock(now)?;
@@ -163,6 +168,8 @@ impl Server {
         for PendingReply { position, connection, bytes, is_last } in replies {
             let operations = batch.operations.drain(..position - applied_count).collect();
             applied_count = position;
+            // `mirror` applies the operations to the simulated disk. `is_answered` tells it that a reply
+            // follows them.
             let is_answered = !bytes.is_empty();
             self.boot.mirror.apply(&Batch { operations, ..Batch::default() }, is_answered).await?;
             self.reply(connection, bytes, is_last);

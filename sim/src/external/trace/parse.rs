@@ -94,7 +94,7 @@ impl Value<'_> {
         let (_descriptor, rest) = self.text.split_once('<')?;
         let (target, suffix) = rest.split_once('>')?;
         let target = decode(target)?;
-        // The position of the marker depends on the version of strace.
+        // Depending on its version, strace writes `(deleted)` after the angle brackets or inside them.
         let is_deleted = suffix.starts_with("(deleted)") || target.ends_with(b" (deleted)");
         Some(Target { path: OsString::from_vec(target).into(), is_deleted })
     }

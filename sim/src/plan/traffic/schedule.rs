@@ -73,8 +73,10 @@ impl Iterator for SendTimes {
         let Schedule { arrivals, interval_ns, jitter_us, salt, .. } = self.schedule;
         // The random values of a message depend only on the seed, the salt and its index.
         let random = self.random_source.identity([salt, self.next_index]);
+        // Each `Purpose` selects an independent random value. Its name has no other meaning here.
         let gap_ns = match arrivals {
             Arrivals::Poisson => exponential(interval_ns, random.draw(Purpose::Generate).bits()),
+            // The first message is due at `phase_ns` itself.
             Arrivals::Constant | Arrivals::ClosedLoop if self.next_index == 0 => 0,
             Arrivals::Constant | Arrivals::ClosedLoop => interval_ns,
         };

@@ -15,7 +15,8 @@ use std::collections::VecDeque;
 /// The number of each sender's first packets that are always kept.
 const OLDEST_KEPT: usize = 4;
 
-/// The number of packets that are kept for each sender, which covers a window of 4,096.
+/// The number of packets that are kept for each sender. It is enough to reach past the edge of a replay
+/// window of 4,096 packets, the largest that is tested.
 const CAPACITY: usize = 4_200;
 
 /// Makes the random delay and loss of these replays independent of other frames with the same number.
@@ -27,7 +28,8 @@ const SALT: u64 = 1 << 62;
 pub(crate) struct ReplaySelection {
     /// The number of most recent packets to replay.
     pub latest: u32,
-    /// Whether to add the oldest packets, and those at the edge of each window whose size is a power of two.
+    /// Whether to add the oldest packets, and those at the edges of likely replay windows. The size of the
+    /// node's window is unknown, so every power of two is tried.
     #[serde(default)]
     pub older: bool,
     /// Whether the unsigned parts of the packets are altered.
@@ -73,7 +75,9 @@ impl History {
         if !self.is_enabled {
             return;
         }
-        // If the packet was addressed to another node, its sender may have no link to this one.
+        // Choose the neighbour that will replay the packet. This is normally its original sender. If the
+        // packet was addressed to another node, that sender may have no link to this one, so use the
+        // neighbour that delivered it.
         let from = if packet.sent.message.to == node { packet.sent.sender } else { packet.from };
         let packets = self.accepted.entry(node).or_default().entry(from).or_default();
         if packets.len() == CAPACITY {
@@ -141,8 +145,8 @@ mod tests {
         let latest = ReplaySelection { latest: 2, older: false, altered: false };
         assert_eq!(latest.indices(1_000), [998, 999].into());
 
-        // The latest packet, the edges of windows of 64 and 512, and the first four packets, but few in
-        // total.
+        // Age 0 is the latest packet. Ages 63 to 65 and 511 to 513 are the edges of windows of 64 and 512.
+        // Ages 996 to 999 are the first four packets. The selection must still be small.
         let older = ReplaySelection { older: true, ..latest };
         let ages: SortedSet<usize> = older.indices(1_000).iter().map(|index| 999 - index).collect();
         assert!(SortedSet::from([0, 63, 64, 65, 511, 512, 513, 996, 999]).is_subset(&ages), "{ages:?}");

@@ -143,7 +143,8 @@ impl Clock {
                 }
             }
             clock.step_wall_clock(-behind_units);
-            // The plan's own error applies at every boot, until it is corrected.
+            // Apart from faults, the plan can make the clock wrong after every boot of the machine. That
+            // error is corrected after a delay.
             let ClockPlan { corrected_after_us, wrong_at_boot_ms, .. } = clock.plan;
             if corrected_after_us != 0 && wrong_at_boot_ms != 0 {
                 let by_units = clamp_to_century(i128::from(wrong_at_boot_ms) * UNITS_PER_MS);
@@ -172,6 +173,7 @@ impl Clock {
         assert!(!self.quiesced, "no fault follows quiescence");
         self.apply_change(now, |clock| {
             if let ClockFault::Step { by_ms } = fault {
+                // A step is over at once, so it does not become an active fault.
                 return clock.step_wall_clock(i128::from(by_ms) * UNITS_PER_MS);
             }
             if fault == ClockFault::Freeze && clock.frozen.is_none() {
@@ -206,6 +208,8 @@ impl Clock {
             clock.faults.clear();
             clock.frozen = None;
             clock.boot_error = None;
+            // A clock that is behind steps forward now. One that is ahead keeps its error, which `error_at`
+            // then reduces over time.
             clock.error = clock.error.max(0);
             clock.quiesced = true;
         });

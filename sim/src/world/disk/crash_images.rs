@@ -12,9 +12,10 @@
 //! Branches that reach the same state are merged at once, so indistinguishable outcomes cost nothing. If a
 //! limit is reached, the result is marked as incomplete.
 //!
-//! States are compared by their digest, [`State`]: a sum with one hash, or *term*, per name. It ignores a
-//! name that is *unread*, which a boot deletes without reading, like a temporary file. Such a name matters
-//! only if a rename could move its file to a name that is read, or if it keeps a directory from being empty.
+//! States are compared by their digest, [`State`]: a sum with one hash, or *term*, per name. The digest
+//! ignores *unread* names. These are the names that a boot deletes without reading, like temporary files. An
+//! unread name matters only if a rename could move its file to a name that is read, or if it keeps a
+//! directory from being empty.
 
 use super::content::NO_FORCED_WRITES;
 use super::crash::ForcedWrites;
@@ -102,6 +103,7 @@ impl InterruptionWalk<'_> {
         let mut next = Vec::new();
         let mut known_states = SortedSet::new();
         for branch in &branches {
+            // Each mask is one subset of the choices.
             for mask in 0_u32..1 << enumerated_count {
                 if next.len() >= MAX_INTERRUPTION_BRANCHES {
                     self.complete = false;
@@ -196,7 +198,7 @@ impl Disk {
     ) -> CrashStates {
         let mut walk = InterruptionWalk { is_unread, decided_count: 0, complete: true };
         let mut branches = vec![Branch { disk: self.clone(), kept: Vec::new() }];
-        // A file with an irrelevant name still matters if another operation in flight is about to rename it.
+        // A file with an unread name still matters if another operation in flight is about to rename it.
         let is_rename = |request: &Request| matches!(request, Request::Basic(DiskRequest::Rename { .. }));
         let has_concurrent_rename = interrupted.len() > 1 && interrupted.iter().any(is_rename);
         for request in interrupted {
@@ -208,6 +210,8 @@ impl Disk {
         let mut is_power_complete = complete;
         let survivor_count = |survivors: &Survivors| survivors.kept.len();
         for Branch { mut disk, kept } in branches {
+            // A power failure is a process crash followed by the loss of unflushed changes, so both kinds of
+            // image start from this disk.
             disk.process_crash();
             let images = disk.images(is_unread, max_images);
             is_power_complete &= images.complete;
@@ -341,6 +345,7 @@ impl PowerFailureWalk<'_> {
                         kept.push(self.choice_indices[&Choice::Name { operation: *operation }]);
                         names.apply(change);
                     }
+                    // Forgetting these entries lets branches merge that differ only in them.
                     self.forget_unread(&mut names, |entry| last_change[entry] == *operation);
                     self.merge(&mut next, names, kept);
                 }
@@ -350,8 +355,8 @@ impl PowerFailureWalk<'_> {
         branches
     }
 
-    /// Stops tracking unread entries that no later change involves. At most their presence in a directory
-    /// matters.
+    /// Stops tracking the unread entries that no later change involves. Such an entry can only keep its
+    /// directory from being empty, which `dirs_with_unread_names` records.
     fn forget_unread(&self, names: &mut NameOutcome, has_no_later_change: impl Fn(&EntryId) -> bool) {
         let is_obsolete = |entry: &EntryId| has_no_later_change(entry) && !self.scope.read.contains(entry);
         let obsolete: Vec<EntryId> = names.targets.keys().copied().filter(is_obsolete).collect();
@@ -371,6 +376,8 @@ impl PowerFailureWalk<'_> {
         let mut branches = SortedMap::new();
         let mut changes = self.disk.name_changes.iter();
         loop {
+            // Record the current prefix as an outcome, starting with the empty one. Then extend it by one
+            // change.
             let mut prefix = names.clone();
             self.forget_unread(&mut prefix, |_| true);
             self.merge(&mut branches, prefix, kept.clone());

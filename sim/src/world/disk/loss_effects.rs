@@ -3,7 +3,8 @@
 //!
 //! Each path whose content differs gets an [`Effect`], which invariants use to explain or excuse a violation.
 //! After a power failure, the effect's cause depends on why the lost change was not durable: the program had
-//! not flushed it, its flush had failed, or there was a [`FalsePromise`], such as a lying flush.
+//! not flushed it, its flush had failed, or there was a [`FalsePromise`], such as a lying flush. A false
+//! promise is anything that entitled the program to treat a change as durable although it was not.
 
 use super::history::{EffectOrigin, FalsePromise};
 use super::{Disk, EntryId};
@@ -88,7 +89,8 @@ impl Disk {
             if remaining == state.version {
                 continue;
             }
-            // If several changes were undone, one that the program could rely on is the cause.
+            // If several changes were undone, blame one with a false promise, because the program could rely
+            // on it. Otherwise blame the last one.
             let undone = self.undone_changes(path, &before, &unflushed);
             let promised = undone.iter().find(|change| change.promise.is_some());
             let change = promised.or(undone.last());
@@ -100,7 +102,8 @@ impl Disk {
             self.record_loss(path, state, cause, kind);
             self.history.undone_operation = None;
         }
-        // Writes over damaged bytes have repaired them only if the file survived intact.
+        // A pending write over damaged bytes repairs them only if it survives. If the file differs from what
+        // the page cache held, the damage counts again.
         for inode in self.inodes.iter().map(|(_, inode)| inode) {
             if let (Some(file), Some(content)) = (unflushed.get(&inode.number), &inode.file) {
                 if file.cached == content.version() {
@@ -138,7 +141,8 @@ impl Disk {
         self.history.last_effect_number =
             self.history.last_effect_number.max(replaced.history.last_effect_number);
         let before = replaced.path_states(|_| true);
-        // A backup does not repair a path that it leaves as it was.
+        // A backup does not repair a path that it leaves as it was. So carry over the effects on files that
+        // are still missing, and then those on damaged files whose content is unchanged.
         for (path, effect) in &replaced.history.missing_paths {
             if replaced.inode_at(path).is_none() && self.inode_at(path).is_none() {
                 self.history.missing_paths.insert(path.clone(), effect.clone());
@@ -163,7 +167,8 @@ impl Disk {
 
     /// Records that a path no longer holds what it held `before`.
     fn record_loss(&mut self, path: &DiskPath, before: &PathState, cause: EffectCause, kind: EffectKind) {
-        // The damaged file may be gone now, so its damage must be on record under this name.
+        // The damaged file may be gone now, and its damage with it. Report that damage again, so that it
+        // stays on record for this path.
         self.history.uncollected_effects.extend(before.damage.iter().cloned());
         let remaining = self.version_at(path.as_str());
         let effect = self.history.record(cause, kind, path, before.version.clone(), remaining);
@@ -198,6 +203,8 @@ impl Disk {
     fn is_at_risk(&self, entry: EntryId) -> bool {
         let entry = &self.entries[entry];
         let content = entry.visible.and_then(|inode| self.inodes[inode].file.as_ref());
+        // If the creation of a directory is undone, the paths below it vanish. So every entry counts as at
+        // risk while a change to any directory is pending.
         self.pending_directory_changes > 0
             || !entry.changes.is_empty()
             || content.is_some_and(|content| !content.changes.is_empty())

@@ -10,6 +10,8 @@
 //! An entry belongs to a directory's inode, not to its path. A directory that is recreated under the same
 //! path therefore starts empty, and one whose removal a power failure undoes gets its own entries back. The
 //! entries are dropped once the directory can no longer reappear.
+//!
+//! The *medium* is the storage that survives a power failure. `Disk::name_index` maps each path to its entry.
 
 use super::{Disk, EntryId, InodeId, PENDING_NAMES_MAX};
 use crate::plan::DiskProfile;
@@ -43,7 +45,8 @@ pub(super) struct NameChange {
     pub(super) to: Option<EntryId>,
     /// The inode numbers of the directories whose flush makes it durable (`strict` profile).
     directory_numbers: [u64; 2],
-    /// The operation that gave the inode to `from`, if that was pending. It links a chain of renames.
+    /// The operation that put the inode under the source name, if that operation was still pending. This
+    /// links each rename in a chain to the one before it.
     previous_change: Option<u64>,
     /// Whether it is a creation, which applies only if the name is free.
     pub(super) creates: bool,
@@ -121,6 +124,8 @@ impl Disk {
         if let Some(entry) = self.name_index.get(path) {
             return *entry;
         }
+        // The filter selects the files directly inside one directory that count towards the metrics of the
+        // store.
         let is_counted = self.count_filter.as_ref().is_some_and(|filter| {
             let below_directory = path.as_str().strip_prefix(filter.directory.as_str());
             let name = below_directory.and_then(|rest| rest.strip_prefix('/'));
@@ -182,6 +187,8 @@ impl Disk {
         let replaces = to.is_some_and(|to| self.entries[to].visible.is_some());
         if replaces && self.profile == DiskProfile::Ordered {
             let operation = self.latest_operation;
+            // On this profile, the data of the file must become durable before a rename that replaces another
+            // file does.
             self.content_mut(inode).replacing_renames.push(operation);
         }
         let previous_change = from.and_then(|from| self.entries[from].changes.last().copied());
@@ -357,6 +364,7 @@ impl Disk {
     pub(super) fn hide_entries(&mut self, directory: InodeId) {
         let is_inside = |id: &EntryId| {
             let entry = &self.entries[*id];
+            // The root has the empty path and lists itself as its directory, but it is not inside itself.
             entry.directory == directory && !entry.path.as_str().is_empty()
         };
         for id in self.name_index.values().copied().filter(is_inside).collect::<Vec<_>>() {

@@ -37,7 +37,8 @@ impl StoredFile {
         self.bad_sectors.iter().all(|sector| *sector as usize * SECTOR_BYTES >= self.size)
     }
 
-    /// Parses the file as a record. `tag` returns the generation of a complete record.
+    /// Parses the file as a record. `tag` returns the generation (the version) of a complete record, and
+    /// `None` for any other content.
     pub fn parse_record(&self, tag: Tag) -> RecordContent {
         let generation = if self.is_readable() { tag(&self.content()) } else { None };
         generation.map_or(RecordContent::Torn, RecordContent::Generation)
@@ -116,6 +117,7 @@ mod tests {
     #[test]
     fn old_blocks_remain_visible_if_the_file_was_not_truncated() {
         let mut file = stored_file(&[OLD_BYTE; LENGTH], LENGTH);
+        // This pads the first sector with zeros. The second sector keeps its old bytes.
         file.write_sector(0, b"new");
         let mut expected = vec![0; LENGTH];
         expected[..3].copy_from_slice(b"new");

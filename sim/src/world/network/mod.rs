@@ -10,6 +10,8 @@
 //!
 //! The network schedules nothing itself. It returns the time of each delivery, and the driver calls it again
 //! then.
+//!
+//! A *generation* identifies one of the successive connections between two nodes.
 
 mod connection;
 mod fault;
@@ -76,7 +78,7 @@ pub enum Delivery {
     Held,
     /// An earlier frame in its ordered channel must be delivered first. Retry at this time, after that frame.
     Postponed(SimTime),
-    /// It met a partition on arrival.
+    /// The link was partitioned when the frame arrived.
     Lost {
         /// The frame.
         frame: Frame,
@@ -113,7 +115,8 @@ pub struct Network {
     next_frame_number: u64,
     /// The links that each fault touches.
     faults: SortedMap<FaultId, Vec<u32>>,
-    /// For each node, the number of active faults on its links. It saves looking at links that cannot be cut.
+    /// For each node, the number of active faults on its links. If it is zero, no fault can have cut them, so
+    /// they need not be inspected.
     fault_counts: Vec<u32>,
 }
 

@@ -32,7 +32,8 @@ pub(in crate::world) struct Reads {
     /// The store as the current boot found it. `None` until the boot lists it.
     store: Option<SortedMap<RecordName, ListedRecord>>,
     /// The damage that reads have encountered, by effect number, with the latest boot that encountered it.
-    /// Only unavoidable damage is kept, to which even a correct program loses data.
+    /// Only *unavoidable* damage is kept: damage that makes even a correct program lose data, such as a
+    /// flipped bit.
     damage: SortedMap<u64, (Life, Effect)>,
 }
 
@@ -111,7 +112,8 @@ impl World {
             operation,
             DiskOperation::Open | DiskOperation::Read | DiskOperation::Length | DiskOperation::List
         );
-        // After the startup only damage is recorded, and a disk without effects has none.
+        // While a node starts, all of its reads are recorded. Afterwards only damage is recorded, and a disk
+        // that no fault has affected has none.
         let is_of_interest = is_opening || disk.has_effects();
         if !is_read || !is_of_interest {
             return;
@@ -151,7 +153,8 @@ impl World {
         }
     }
 
-    /// Records that the current boot has read this damage, and logs any of it that the node's record lacks.
+    /// Records that the current boot has read this damage, if it is unavoidable. Also adds it to the node's
+    /// record of fault effects, unless it is already there.
     pub(in crate::world) fn record_damage_read(&mut self, node: NodeId, damage: Vec<Effect>) {
         let state = &mut self.nodes[node.index()];
         for effect in damage.into_iter().filter(|effect| effect.cause.is_unavoidable()) {

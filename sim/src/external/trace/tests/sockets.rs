@@ -2,6 +2,9 @@
 //!
 //! The helpers build lines of strace in the format that the [parent module](super) describes. `recorded`
 //! returns the file operations of a trace, or the reason for ending the run.
+//!
+//! Each line starts with a thread id, and text in backticks is converted to hexadecimal by `encoded`. The
+//! node's working directory is `/d`, and it may also write below `/logs`.
 
 use super::{RESERVED_PORT, encoded, recorded, recorder};
 
@@ -37,7 +40,7 @@ fn a_port_is_permitted_only_if_the_node_has_bound_it() {
         connect(&tcp(PORT), IN_PROGRESS) + &bind(&tcp(PORT)),
         // A refused connection reaches nothing.
         connect(&tcp(PORT), "-1 ECONNREFUSED (Connection refused)"),
-        // `{port}` is always permitted.
+        // The port that replaces `{port}` in the program's command line is always permitted.
         connect(&tcp(RESERVED_PORT), "0"),
     ] {
         assert_eq!(recorded(&trace), Ok(Vec::new()), "{trace}");
@@ -55,6 +58,7 @@ fn a_port_is_permitted_only_if_the_node_has_bound_it() {
 #[test]
 fn a_socket_file_is_not_part_of_the_disk_and_must_be_private() {
     let unix = |path: &str| format!(r#"{{sa_family=AF_UNIX, sun_path="`{path}`"}}"#);
+    // The relative path `s` is `/d/s`. Creating, using and removing this socket records no file operation.
     let trace = bind(&unix("s")) + &connect(&unix("/d/s"), "0") + r#"2 unlink("`s`") = 0"#;
     assert_eq!(recorded(&trace), Ok(Vec::new()));
     assert!(recorded(&bind(&unix("/run/s"))).unwrap_err().contains("outside its working directory"));

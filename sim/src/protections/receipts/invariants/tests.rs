@@ -2,7 +2,9 @@
 //!
 //! A history is a list of events between one sender and one receiver, each with its time in milliseconds.
 //! Unless a test states otherwise, the events concern the first attempt of message 0, and the timing has its
-//! defaults: windows of 10 s and 5 s, and retry delays of 2 s and 5 s.
+//! defaults: windows of 10 s and 5 s, and retry delays of 2 s and 5 s. A window is the time for which the
+//! sender waits for a receipt. Three attempts therefore take at most 37.4 s: three windows of 10 s, both
+//! delays, and 0.2 s of jitter for each delay.
 
 use super::*;
 use crate::invariants::{RecordImage, StoreUse, View};
@@ -182,7 +184,8 @@ const fn accepts(attempt: TestAttempt) -> TestEvent {
     ReceiverNotes(note::TAKEN, attempt)
 }
 
-// What the receiver does with a copy of the first attempt of message 0.
+// What the receiver does with a copy of the first attempt of message 0. `ANSWERED` means that it sends a
+// receipt. `DROPPED` means that it refuses the copy as unauthenticated.
 const ACCEPTED: TestEvent = accepts(FIRST);
 const ANSWERED: TestEvent = ReceiverNotes(note::ANSWERED, FIRST);
 const HANDLED: TestEvent = StartsHandler(FIRST);
@@ -222,6 +225,7 @@ fn each_copy_gets_one_receipt_before_its_handler_starts() {
 fn each_attempt_is_handled_once_while_it_can_be_remembered() {
     let other_message = |ordinal| accepts(first_attempt_of(ordinal));
     assert_verdicts(
+        // The receiver's seen table remembers two attempts.
         || EachAttemptOnce::with_capacity(2),
         &[
             // Violating: a duplicate is handled while the seen table still holds its attempt.
@@ -273,6 +277,7 @@ fn each_send_ends_and_is_refused_only_if_the_wait_table_is_full() {
     let timed_out = SendEnds(note::TIMED_OUT, THIRD);
     let other_message = first_attempt_of(1);
     assert_verdicts(
+        // Only one send can wait for a receipt at a time.
         || SendsEnd::with_waits(1),
         &[
             // Violating: a send never ends, takes longer than 37.4 s, or is refused although no other is
@@ -296,7 +301,8 @@ fn each_send_ends_and_is_refused_only_if_the_wait_table_is_full() {
 
 #[test]
 fn retries_are_on_time_and_jittered() {
-    // Five messages, one more than may have equal gaps, are each retried once after `gap_ms(ordinal)`.
+    // Five messages are each retried once, after `gap_ms(ordinal)`. The invariant tolerates four equal gaps
+    // as a coincidence, so five are needed to show a lack of jitter.
     let five_retries = |gap_ms: fn(u32) -> u64| -> Vec<TimedEvent> {
         let two_attempts = |ordinal| {
             [
@@ -359,7 +365,8 @@ fn load_history(copies_per_s: u32, handlers_per_s: u32) -> Vec<TimedEvent> {
 
 #[test]
 fn a_backlog_that_grows_despite_enough_handler_runs_is_a_violation() {
-    // One message per second is new, so two handlers per second must drain the backlog, but one need not.
+    // One message per second is new, so two handlers per second must drain the backlog, but one need not. The
+    // arguments are the copies that arrive and the handlers that start in each second.
     let sustained_by_retries = load_history(3, 2);
     let draining = load_history(1, 2);
     let too_slow_to_drain = load_history(2, 1);

@@ -4,6 +4,8 @@
 //! that has used up its byte budget refuses new mail. [`CheckedCarrier`] applies each call to both the
 //! engine's carrier and the model, and compares the results. If the engine panics, the auditor reports that,
 //! and the call continues with an empty result.
+//!
+//! The `Auditor` turns each difference into a violation. Its `call` catches a panic, and then returns `None`.
 
 use super::Auditor;
 use crate::sorted::SortedMap;
@@ -117,6 +119,7 @@ impl CheckedCarrier {
     /// Adds mail to the model. Returns the evicted mail, or `None` if there is no room.
     fn store(&mut self, destination: Did, mail: StoredMail) -> Option<Vec<PushedOut>> {
         let inbox = self.inboxes.get(&destination).map_or(&[][..], Vec::as_slice);
+        // Mail that is already stored is accepted, and changes nothing.
         if inbox.iter().any(|stored| stored.digest == mail.digest) {
             return Some(Vec::new());
         }
@@ -168,6 +171,8 @@ mod tests {
             for number in 0..70 {
                 _ = carrier.hold(Did([1; 20]), [number; 32], &Bytes::from_static(b"m"), WallMs(0));
             }
+            // The mail is still valid at 5 ms, the end of its lifetime. The budget was filled with mails of
+            // one byte, so their number equals the budget.
             assert!(carrier.expire(WallMs(5)).is_empty());
             assert_eq!(carrier.expire(WallMs(6)).len() as u64, budget_bytes);
         })

@@ -18,6 +18,7 @@ pub const DELEGATION_EXPIRED: &str = "delegation-expired";
 pub struct SingleEvents;
 
 impl Monitor for SingleEvents {
+    // The kinds of event that this monitor receives.
     reads!(
         World { ClockSet NotSent FrameLost }
         Seen { Unverified Answered Link Relayed Routed Arrived Left HandedOff ConnectionRetired }
@@ -67,6 +68,7 @@ impl Monitor for SingleEvents {
                 _ => return,
             },
             Event::Engine { event: Report::Commit(event), .. } => match event {
+                // While opening its store, a node created a missing marker or removed a temporary file.
                 CommitEvent::Step { step: Step::OpenMarked, .. } => Point::OpenMarked,
                 CommitEvent::Step { step: Step::OpenTemporaryRemoved, .. } => Point::OpenRemovedTemporary,
                 CommitEvent::LoadFailed { reason: "disk" } => Point::ScanFailed,
@@ -88,8 +90,9 @@ impl Monitor for SingleEvents {
                     CapacityLimit::Table { .. } => Point::TableFull,
                     CapacityLimit::Inbox { .. } => Point::InboxShareMet,
                     _ if *introducer == Introducer::Own => Point::SelfShareMet,
-                    // The other limits have no point: a slot that is alone at its claim has filled the pool,
-                    // and a floor is the limit only if there is no pool.
+                    // No coverage point covers the remaining cases. One is the claim of the only slot in the
+                    // pool, which is the whole pool. The other is a floor, which is the limit only if there
+                    // is no pool.
                     _ => return,
                 },
                 _ => return,
@@ -106,7 +109,8 @@ fn is_relayed_namespace_message(message: Option<MessageId>, now: &Now<'_>) -> bo
     if now.plan.config.links.namespace.is_none() || is_link_local {
         return false;
     }
-    // `envelopes` is 0 for a burst that does not use the namespace.
+    // A burst is the action of the plan that sent the message. Its `envelopes` is 0 if it does not use the
+    // namespace.
     message.and_then(|message| now.burst(message)).is_some_and(|(_, burst)| burst.envelopes > 0)
 }
 
@@ -120,8 +124,8 @@ fn count_link_event(event: &LinkEvent, found: &mut Found) {
         // The receiver answered that it has not cached a delegation.
         LinkEvent::Told { known: false, .. } => Point::ReferenceDisclaimed,
         LinkEvent::Dropped { .. } => Point::DroppedAfterAdmission,
-        // While taking a chunk, reassembly may expire partial messages, and evict (`overflowed`) tombstones,
-        // by which it remembers complete ones.
+        // The arrival of a chunk can have three effects. It can complete a message, expire partial messages,
+        // and evict tombstones (`overflowed`). A tombstone is how reassembly remembers a complete message.
         LinkEvent::Chunk { outcome, expired, overflowed, .. } => {
             found.reached_if(outcome == CHUNK_COMPLETES, Point::ChunksReassembled);
             found.reached_if(expired > 0, Point::PartialExpired);

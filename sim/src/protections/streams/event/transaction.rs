@@ -145,7 +145,8 @@ pub enum Answer {
 }
 
 impl Answer {
-    /// Whether the transaction may be dispatched.
+    /// Whether the transaction may be dispatched: the window admitted it, or it is redelivered mail in
+    /// custody.
     pub const fn dispatches(self) -> bool {
         matches!(self, Self::Verdict(verdict) if verdict.dispatches())
     }
@@ -190,6 +191,7 @@ impl fmt::Display for Answer {
 
 impl Encode for Answer {
     fn encode(&self, out: &mut Vec<u8>) {
+        // The tags of the verdicts start above those of the other variants.
         const FIRST_VERDICT_TAG: u8 = 4;
         match self {
             Self::Verdict(verdict) => out.push(FIRST_VERDICT_TAG + *verdict as u8),

@@ -4,6 +4,10 @@
 //! *lasting* while it still affects what the file holds or could hold after a power failure. Every file here
 //! holds a short record whose generation identifies its version. Changes made inside `record_tampering` have
 //! the cause `Operator`.
+//!
+//! Each disk starts with the durable directory `d`. `create_flushed` flushes only a file's content, and
+//! `create_durable` also flushes its name. A power failure keeps the unflushed changes that its callback
+//! selects.
 
 use super::{DiskExt, FIRST_GEN, PROFILES, SECOND_GEN, is_name_change, lose_all, new_disk, path, record};
 use crate::invariants::{EffectCause, EffectKind, FileChange, FileVersion};
@@ -43,6 +47,7 @@ fn take_effects_on(disk: &mut Disk, name: &str) -> Vec<EffectSummary> {
         .collect()
 }
 
+/// The causes of a file's lasting effects, without consecutive repeats.
 fn lasting_causes(disk: &Disk, name: &str) -> Vec<EffectCause> {
     let mut causes: Vec<_> = disk.lasting_effects(&path(name)).iter().map(|effect| effect.cause).collect();
     causes.dedup();
@@ -161,10 +166,12 @@ fn tampering_is_recorded_only_for_the_files_that_it_changes() {
     disk.create_durable("d/b", record(FIRST_GEN, RECORD_LEN));
     disk.record_tampering(|disk| {
         disk.must_succeed(DiskRequest::Remove { path: path("d/a") });
+        // This file does not exist, so `flip_bit` changes nothing and returns `false`.
         assert!(!disk.flip_bit(&path("d/none"), 0));
     });
     assert_eq!(lasting_causes(&disk, "d/a"), [Operator]);
     assert_eq!(disk.take_effects().len(), 1);
+    // Creating the file again ends the effect of its removal.
     disk.create_durable("d/a", record(SECOND_GEN, RECORD_LEN));
     assert_eq!(lasting_causes(&disk, "d/a"), []);
 }
@@ -212,6 +219,7 @@ fn corruption_outlasts_a_bad_sector_that_hid_it() {
     disk.create_durable("d/a", record(FIRST_GEN, RECORD_LEN));
     disk.record_tampering(|disk| disk.break_sector(&path("d/a"), 0));
     disk.record_tampering(|disk| disk.flip_bit(&path("d/a"), FLIPPED_BIT));
+    // `heal` makes bad sectors readable again, but does not restore flipped bits.
     disk.heal();
     let kinds: Vec<_> = disk.visible_damage(&path("d/a")).iter().map(|effect| effect.kind).collect();
     assert_eq!(kinds, [EffectKind::Corrupted]);
@@ -224,6 +232,7 @@ fn a_second_restore_keeps_the_effects_of_the_first() {
     let backup = disk.clone();
     disk.create_durable("d/old", record(SECOND_GEN, RECORD_LEN));
     disk.create_durable("d/young", record(FIRST_GEN, RECORD_LEN));
+    // The first restore rolls back one file and removes the other. The second one changes nothing.
     disk.restore(backup.clone());
     disk.restore(backup);
     assert_eq!(lasting_causes(&disk, "d/old"), [Backup]);

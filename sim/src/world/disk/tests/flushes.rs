@@ -5,6 +5,9 @@
 //!
 //! The last argument of `after_power_failure` selects the unflushed changes (`Choice`) that survive.
 //! `possible_contents` lists every outcome, and `disk.operations()` is the latest operation's number.
+//!
+//! `create_flushed` flushes only a file's content, and `create_durable` also flushes its name. The path `""`
+//! is the root directory. `write_back` makes the selected changes durable without a flush, as the kernel may.
 
 use super::*;
 
@@ -93,9 +96,11 @@ fn sectors_survive_independently() {
 fn a_truncated_file_may_be_empty_old_or_new() {
     let mut disk = new_disk(DiskProfile::Strict);
     disk.create_durable("d/a", record(FIRST_GEN, 2 * SHORT_LEN));
+    // Creating an existing file truncates it.
     let file = disk.create("d/a");
     disk.write(file, record(SECOND_GEN, 2 * SHORT_LEN));
-    // `Some(Some(bytes))` is a file that exists and is readable.
+    // `Some(Some(bytes))` is a file that exists and is readable. The file holds zeros if its new size
+    // survives without its data.
     let contents = disk.surviving(&path("d/a"));
     for expected in [
         Bytes::new(),
@@ -180,9 +185,10 @@ fn losing_an_unflushed_directory_loses_everything_below_it() {
         (None, count - 3),
         "two directories and the file are freed"
     );
-    // The lost directory's name is free again. On the original disk, the last flush makes the file durable.
+    // After a new boot, the name of the lost directory is free again.
     lost.start_life();
     lost.must_succeed(DiskRequest::CreateDirectory { path: path("d/e") });
+    // On the original disk, this last flush makes the file durable.
     disk.flush_directory("d");
     assert_eq!(possible_contents(&disk, "d/e/f/a"), only_generation(FIRST_GEN));
     assert_eq!(after_power_failure(&disk, "d/e/f/a", lose_all), Some(record(FIRST_GEN, TWO_SECTOR_LEN)));
@@ -236,6 +242,7 @@ fn a_repeatedly_renamed_file_has_one_name_once_the_last_rename_is_durable() {
     for (from, to) in [("d/a", "d/b"), ("d/b", "e/x"), ("e/x", "d/b")] {
         disk.rename(from, to);
     }
+    // This flush covers the last two renames. The first becomes durable too, because they depend on it.
     disk.flush_directory("e");
     assert_eq!(possible_contents(&disk, "d/b"), only_generation(FIRST_GEN));
     assert_eq!(possible_contents(&disk, "d/a"), [RecordContent::Absent]);

@@ -50,6 +50,7 @@ fn any_step() -> impl Strategy<Value = Step> {
     ]
 }
 
+/// A link between the nodes `a` and `b`. `number` distinguishes several links between the same nodes.
 fn any_link(a: u16, b: u16, number: u8) -> impl Strategy<Value = LinkPlan> {
     let unlimited_or_low_bandwidth = prop_oneof![Just(0), 10_000u64..900_000];
     (0u64..20_000, 0u64..20_000, unlimited_or_low_bandwidth, 2u8..=4, any::<bool>(), 0u16..300).prop_map(
@@ -76,7 +77,8 @@ fn execute_steps(run: &mut Run, links: &[LinkPlan], steps: &[Step]) -> u64 {
     for step in steps {
         match *step {
             Step::Send { from, to, connection_index, lane } if alive[usize::from(from)] => {
-                // On a loopback link, count the other end as a second connection.
+                // A loopback connection has both ends at this node, and either can send. Count its other end
+                // as a second connection.
                 let other_end =
                     |connection: Connection| (from == to).then(|| connection.other_end(node(to)).1);
                 let connections = run.network.connections(node(from), node(to));
@@ -86,6 +88,8 @@ fn execute_steps(run: &mut Run, links: &[LinkPlan], steps: &[Step]) -> u64 {
                 let route = Route { from, to, lane };
                 match chosen {
                     Some(connection) => run.send_over(now, route, connection, sent),
+                    // There is no connection with this index. `send` uses the first one, or loses the frame
+                    // if there is none.
                     None => run.send(now, route, sent),
                 };
                 sent += 1;
@@ -159,6 +163,7 @@ proptest! {
         execute_steps(&mut run, &links, &steps);
         let mut latest_by_channel = BTreeMap::new();
         for Arrival { frame, .. } in run.arrivals.iter().filter(|arrival| !arrival.duplicate) {
+            // `side` is the direction on the link.
             let channel = (frame.link, frame.side, frame.sent.channel);
             if links[frame.link as usize].ordered
                 && let Some(earlier) = latest_by_channel.insert(channel, frame.number)

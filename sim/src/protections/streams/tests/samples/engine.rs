@@ -3,6 +3,10 @@
 //!
 //! Each group varies one field at a time, so that an encoding that omits a field makes two samples equal. The
 //! values have no other meaning. A test fixes the fingerprint of all samples, so their order matters.
+//!
+//! The parent module defines the other constants. Each `OTHER_X` is a second value for `X`. The streams of
+//! `OTHER_TRANSACTIONS[0]` and `[1]` differ from `STREAM` in their network and their origin. `Report::Commit`
+//! wraps an event of the record store, and `Report::Own` wraps one that is specific to streams.
 
 use super::*;
 use crate::protections::streams::event::Report;
@@ -125,7 +129,8 @@ fn decisions() -> Vec<Report<'static>> {
     ]
 }
 
-/// The steps of a batch, and the release of its callers.
+/// The steps of a batch, and the release of its callers. `Roles` counts the sender records (`leases`) and the
+/// receiver records (`windows`) that a step touches.
 fn group_commit() -> Vec<Report<'static>> {
     vec![
         Report::Commit(CommitEvent::Released { transition: TRANSITION, depends: &[] }),
@@ -248,6 +253,7 @@ fn link_local_decisions() -> Vec<Report<'static>> {
 
 /// A message is charged to its origin's quota.
 fn quota_charges() -> Vec<Report<'static>> {
+    // `limit` is how the message rate is limited, and `refused` is the reason for a refusal, if any.
     let charge = |transition, stream, at_ns, data_bytes, limit, refused| {
         let charge = QuotaCharge { at: MonotonicNs(at_ns), data_bytes, limit, refused };
         Report::Own(EngineEvent::Quota { transition, stream, charge })

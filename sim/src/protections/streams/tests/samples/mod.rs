@@ -101,7 +101,8 @@ pub fn parse_plan(plan: Plan) -> streams::Plan {
     streams::Plan::of(&plan.into()).expect("a plan of streams")
 }
 
-/// A 24 s plan with these faults, in which node 0 sends `messages` messages to node 1.
+/// A 24 s plan with these faults, in which node 0 sends `messages` messages to node 1. The other values are
+/// arbitrary.
 pub fn plan(nodes: u16, messages: u32, faults: Vec<FaultKind>) -> Plan {
     let burst = Burst { count: messages, every_us: 1_000, ..Burst::one(NodeId(1), Class::Application) };
     let fault = |(id, kind)| Fault { id: FaultId(id), at: When::Time { us: 1 }, until_us: None, kind };
@@ -196,6 +197,7 @@ impl View for Store {
         // Each node holds a little more than the one before it.
         StoreUse { bytes: self.bytes + u64::from(node.0), records: self.records + u64::from(node.0) }
     }
+    // No node publishes any state, such as counters.
     fn asked(&self, _: NodeId) -> Option<Box<dyn std::any::Any>> {
         None
     }
@@ -217,7 +219,9 @@ pub const TRANSACTION: Transaction =
 pub const RECORD: RecordName = RecordName([5; 20]);
 pub const OTHER_RECORD: RecordName = RecordName([6; 20]);
 
-// The field values of the samples. Most alternatives are maximal, to test the longest encodings.
+// The field values of the samples. Most alternatives are maximal, to test the longest encodings. A `Passage`
+// describes how a frame reached admission. `Roles` counts the sender records (`leases`) and the receiver
+// records (`windows`) that a step of a batch touches.
 const NODE: NodeId = NodeId(3);
 const OTHER_NODE: NodeId = NodeId(u16::MAX);
 const BOOT: Life = Life(1);
@@ -269,6 +273,7 @@ pub fn distinct_events() -> Vec<Event<'static>> {
         })
     }));
     all.extend(ring_events());
+    // In these events, `node` boots as a second copy of the node `of`.
     all.extend(
         [(NODE, OTHER_NODE), (OTHER_NODE, OTHER_NODE), (NODE, NODE)]
             .map(|(node, of)| Event::Seen(Observed::SecondRuntime { node, of })),
