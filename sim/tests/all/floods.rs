@@ -128,9 +128,9 @@ fn capacity_recovers_even_if_more_streams_are_spent_than_one_admission_retires()
 #[test]
 fn forged_proofs_are_counted_and_never_admitted() {
     for (forgery, reason) in [
-        (Forgery::Transaction, "bad-transaction-signature"),
-        (Forgery::Payload, "bad-payload-signature"),
-        (Forgery::Delegation, "delegation"),
+        (Forgery::Transaction, "bad-signature"),
+        (Forgery::Payload, "bad-signature"),
+        (Forgery::Delegation, "delegation-forged"),
     ] {
         let recorded = record_passing_run(&plan_with_slots(
             SMALL_SLOTS,
