@@ -15,7 +15,7 @@ pub(super) const ROOM_BESIDE_DORMANT: &str = "guard/room-beside-dormant";
 pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
     Point {
         id: COPY_AFTER_RESTART,
-        says: "A replay of a message accepted before a restart was refused by the floor.",
+        says: "A replay of an accepted message was refused by the floor, which a restart or a filter rotation raises.",
         scenarios: &["restart-rejoin"],
         per_thousand_seeds: 500,
     },
@@ -27,7 +27,7 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
     },
     Point {
         id: QUARANTINED,
-        says: "A peer was quarantined because its record was damaged.",
+        says: "A peer was quarantined, after damage to its record or after an upgrade.",
         scenarios: &["corrupt-row"],
         per_thousand_seeds: 300,
     },
@@ -63,8 +63,6 @@ pub(super) fn count_coverage(decision: &Decision, found: &mut Found<'_>) {
         Some("floor") if was_accepted => COPY_AFTER_RESTART,
         // An earlier copy arrived but was not accepted, and a disk operation has failed in this boot.
         None if !decision.is_only_copy && !was_accepted && decision.disk_failed => ACCEPTED_AFTER_FAILURE,
-        // This counts every quarantine, whatever its cause. The point's scenario is the one that damages
-        // records.
         Some("quarantined") => QUARANTINED,
         // The upgraded sender is accepted, so any quarantine that its upgrade caused has ended.
         None if decision.may_be_in_upgrade_quarantine && has_durable_counter => ACCEPTED_AFTER_UPGRADE,
