@@ -92,7 +92,15 @@ fn event_kinds(folder: &Path) -> Vec<String> {
 
 /// The words that `groundhog explain` does not know.
 fn unknown_words(words: &BTreeSet<String>) -> Vec<&String> {
-    words.iter().filter(|word| groundhog(&["explain", word]).status.code() != Some(exit::SUCCESS)).collect()
+    let explains =
+        |terms: &[&str]| groundhog(&[&["explain"], terms].concat()).status.code() == Some(exit::SUCCESS);
+    // One call with many words succeeds only if it explains each, and is much quicker than a call for each.
+    let is_single_word = |term: &str| !term.contains(' ');
+    let single_words: Vec<&str> =
+        words.iter().map(String::as_str).filter(|term| is_single_word(term)).collect();
+    let explains_single_words = explains(&single_words);
+    let is_explained = |term: &str| (explains_single_words && is_single_word(term)) || explains(&[term]);
+    words.iter().filter(|term| !is_explained(term)).collect()
 }
 
 #[test]

@@ -21,14 +21,7 @@ pub const NUMBER_LIMIT: u64 = 1 << NUMBER_BITS;
 #[serde(tag = "do", rename_all = "lowercase")]
 pub enum Request<'a> {
     /// The first request of each boot. `parameter` is the value of the scenario key `exec.parameter`.
-    Open {
-        protocol: u32,
-        node: u16,
-        boot: u32,
-        at_ms: u64,
-        seed: u64,
-        parameter: u64,
-    },
+    Open { protocol: u32, node: u16, boot: u32, at_ms: u64, seed: u64, parameter: u64 },
     /// Asks a program that numbers its own packets for the next number.
     Send {
         at_ms: u64,
