@@ -33,6 +33,8 @@ struct EndMargins {
 impl EndMargins {
     fn of(plan: &Plan) -> Self {
         let action_ends_us = plan.actions.iter().map(|action| {
+            // An action sends `count` messages, `every_us` apart. Each protection has its own action type, so
+            // the fields are read by name.
             let intervals = action.act.number("count").saturating_sub(1);
             action.at_us.saturating_add(action.act.number("every_us").saturating_mul(intervals))
         });
@@ -84,11 +86,12 @@ pub(super) struct Search<'r> {
     /// Whether each candidate is also run without the injected bugs, and not only the result of each pass.
     checks_bugs_each_step: bool,
     /// The digests and schedule seeds of the candidates that did not violate the invariant.
-    passed: SortedSet<(PlanDigest, u64)>,
+    non_violating_trials: SortedSet<(PlanDigest, u64)>,
     /// The candidates that violate the invariant even without the injected bugs.
     unrelated_failures: SortedSet<PlanDigest>,
     /// How often the search has looked for simpler triggers, which are the points at which faults strike. The
-    /// key is the number of actions and faults that the best plan had at the time.
+    /// key is the number of actions and faults that the best plan had at the time. `simplify_triggers` limits
+    /// its rounds for each key, so it tries again only once the plan has lost an item.
     pub(super) trigger_rounds: SortedMap<usize, u32>,
     /// The number of runs so far.
     pub(super) runs: u64,
@@ -115,7 +118,7 @@ impl<'r> Search<'r> {
             removes_earliest_first: false,
             schedule_count: 1,
             checks_bugs_each_step: false,
-            passed: SortedSet::new(),
+            non_violating_trials: SortedSet::new(),
             unrelated_failures: SortedSet::new(),
             trigger_rounds: SortedMap::new(),
             // The runs that confirmed the original failure count too.
@@ -129,9 +132,10 @@ impl<'r> Search<'r> {
         // `covered` is the simulated time that the run reached, and `broken` is its violation.
         let run_end = search.best_run.covered;
         let fails_at_end = search.best_run.broken.as_ref().is_some_and(|violation| violation.at >= run_end);
-        // A violation at the end of a run, such as an undelivered message, can also come from ending too
-        // early. Candidates must therefore keep the original's margins, or else each prove that it has enough
-        // time by passing without the injected bugs.
+        // A violation at the end of a run, such as an undelivered message, can also come from ending the run
+        // too early. If the original needs its bugs, each candidate is also run without them, and a pass then
+        // shows that the candidate leaves enough time. Otherwise there is no such comparison, so candidates
+        // must keep the original's margins.
         if fails_at_end && !search.needs_bugs {
             search.min_margins = Some(EndMargins::of(plan));
         }
@@ -165,6 +169,8 @@ impl<'r> Search<'r> {
         Checkpoint { plan: self.best.clone(), run: self.best_run.clone() }
     }
 
+    /// Returns to an earlier plan. The trigger rounds were spent on plans that are now discarded, so their
+    /// counts start again.
     fn restore(&mut self, checkpoint: Checkpoint) {
         self.replace_best(checkpoint.plan, checkpoint.run);
         self.trigger_rounds.clear();
@@ -236,11 +242,12 @@ impl<'r> Search<'r> {
         // Repeat if the violating candidate turns out not to need the injected bugs.
         loop {
             trials.retain(|trial| {
-                !self.passed.contains(&trial.key()) && !self.unrelated_failures.contains(&trial.digest)
+                !self.non_violating_trials.contains(&trial.key())
+                    && !self.unrelated_failures.contains(&trial.digest)
             });
             let violating = self.first_violating(trials.iter().map(plan_of))?;
-            let passed_count = violating.as_ref().map_or(trials.len(), |(position, _)| *position);
-            self.passed.extend(trials[..passed_count].iter().map(Trial::key));
+            let non_violating_count = violating.as_ref().map_or(trials.len(), |(position, _)| *position);
+            self.non_violating_trials.extend(trials[..non_violating_count].iter().map(Trial::key));
             let Some((position, run)) = violating else { return Ok(None) };
             let trial = &trials[position];
             if self.try_accept(plan_of(trial), run)? {
@@ -331,6 +338,8 @@ impl<'r> Search<'r> {
         let without_bugs = Plan { bugs: Vec::new(), ..self.best.clone() };
         match self.fails_without_bugs(&without_bugs) {
             Ok(fails) => !fails,
+            // Unlike `first_violating`, `Runner::run` ignores the deadline. `breaks` is true if the run
+            // violates the invariant.
             Err(OutOfTime) => self.runner.run(self.invariant, &without_bugs).is_ok_and(|run| !run.breaks()),
         }
     }
@@ -351,7 +360,7 @@ impl<'r> Search<'r> {
         self.weight = Weight::of(&plan);
         self.best = plan;
         self.best_run = run;
-        // Report progress.
+        // `Runner::at` is the callback that reports the progress of the search.
         self.runner.at(Size::of(&self.best), self.runs);
     }
 }

@@ -84,9 +84,11 @@ impl MonitorChecker {
     #[cold]
     fn report(&mut self, checked_before: u64, now: &Now<'_>, violations: &mut Vec<Violation>) {
         // A case that ended in a tolerated deviation is *excused*, and counts as skipped instead of checked.
-        // Only the cases that this event has added can be moved in that way.
+        // A monitor can also tolerate a deviation without having counted a case. The minimum keeps such a
+        // deviation from uncounting the case of an earlier event.
         let cases = &mut self.findings.cases;
-        let excused = std::mem::take(&mut self.findings.excused).min(cases.checked - checked_before);
+        let checked_in_this_event = cases.checked - checked_before;
+        let excused = std::mem::take(&mut self.findings.excused).min(checked_in_this_event);
         cases.checked -= excused;
         cases.skipped += excused;
         for (violation, subject) in std::mem::take(&mut self.findings.pending) {
@@ -100,7 +102,8 @@ impl MonitorChecker {
     }
 }
 
-/// The default subject of a violation: the record that the current event refers to.
+/// The default subject of a violation: the record that the current event refers to. Its history includes the
+/// previous boot, whose crash decided what the current boot read from disk.
 fn subject_of_event(node: NodeId, now: &Now<'_>) -> Option<Subject> {
     let record = now.numbers.named_record()?;
     Some(Subject::in_current_boot(node, record, now).since_previous_boot())
@@ -215,8 +218,9 @@ impl StreamsMonitor {
 
 impl ledger::Monitor for StreamsMonitor {
     fn backlog(&self) -> u64 {
-        // `endings` gives the status that each message would have if the run ended now. A message is still
-        // pending if it was neither dispatched nor lost for a known cause.
+        // The backlog is the number of messages that are neither dispatched nor lost for a known cause.
+        // `fates` tracks the delivery of each message, and `endings` gives the status that each would have if
+        // the run ended now. The status of a message in the backlog would be `Unexplained`.
         let statuses = self.model.fates.endings().map(|(_, status)| status);
         statuses.filter(|status| *status == DeliveryStatus::Unexplained).count() as u64
     }
@@ -231,8 +235,9 @@ impl ledger::Monitor for StreamsMonitor {
     ) {
         // Convert the ledger's generic event to the typed event of streams.
         let event = &Event::of(event);
-        // The model is updated in two steps. The monitors see the changes of `before_monitors`, but not yet
-        // those of `after_monitors`.
+        // The model is updated in two steps. `before_monitors` adds what the monitors need in order to read
+        // this event, such as the record that it refers to. `after_monitors` updates the state that they
+        // check the event against, such as custody, which they must see as it was before the event.
         self.model.before_monitors(event, view);
         let now = Now { at, view, model: &self.model };
         self.collector.event(event, &now);

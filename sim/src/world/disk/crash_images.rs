@@ -94,7 +94,8 @@ impl InterruptionWalk<'_> {
         let first_index = self.decided_count;
         self.decided_count += choices.len() as u32;
         if !has_concurrent_rename && !first_disk.affects_next_boot(self.is_unread, request) {
-            // Its outcome does not matter, so it has no effect in any branch.
+            // No outcome of this operation changes what the next boot reads, so one outcome represents them
+            // all. Use the one in which no part of the operation takes effect.
             branches.iter_mut().for_each(|branch| branch.disk.interrupt(request, &mut |_| false));
             return branches;
         }
@@ -153,9 +154,11 @@ const fn mask_contains(mask: u32, index: usize) -> bool {
 /// The directory entries after some of the name changes have been decided.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct NameOutcome {
-    /// The inode of each changed entry that is still relevant.
+    /// The inode that each entry with a pending change refers to in this outcome, or `None` if its name does
+    /// not exist. `forget_unread` removes the entries that can no longer matter.
     targets: SortedMap<EntryId, Option<InodeId>>,
-    /// Directories that might hold only unread names, and in which such a name is known to survive.
+    /// The directories that an unread name keeps from being empty in this outcome. A directory in which a
+    /// read name is certain to survive is not listed, because it is never empty anyway.
     dirs_with_unread_names: SortedSet<InodeId>,
     /// The writes that surviving renames force to survive (`ordered` profile).
     forced_writes: ForcedWrites,
@@ -311,14 +314,19 @@ impl PowerFailureWalk<'_> {
         }
     }
 
-    /// The directories that might hold only unread names, and that have a durable one with no pending change.
-    fn directories_with_stable_unread_name(&self, changed: &SortedMap<EntryId, u64>) -> SortedSet<InodeId> {
+    /// The initial value of `NameOutcome::dirs_with_unread_names`. An unread name that is durable and has no
+    /// pending change survives in every outcome. The keys of `last_change` are the entries that do have a
+    /// pending change.
+    fn directories_with_stable_unread_name(
+        &self,
+        last_change: &SortedMap<EntryId, u64>,
+    ) -> SortedSet<InodeId> {
         let mut directories = SortedSet::new();
         for id in &self.scope.relevant {
             let entry = &self.disk.entries[*id];
-            let is_among_unread_only =
-                !self.scope.read.contains(id) && !self.scope.dirs_with_read_names.contains(&entry.directory);
-            if is_among_unread_only && entry.durable.is_some() && !changed.contains_key(id) {
+            let is_unread = !self.scope.read.contains(id);
+            let may_lack_read_names = !self.scope.dirs_with_read_names.contains(&entry.directory);
+            if is_unread && may_lack_read_names && entry.durable.is_some() && !last_change.contains_key(id) {
                 directories.insert(entry.directory);
             }
         }
@@ -345,7 +353,8 @@ impl PowerFailureWalk<'_> {
                         kept.push(self.choice_indices[&Choice::Name { operation: *operation }]);
                         names.apply(change);
                     }
-                    // Forgetting these entries lets branches merge that differ only in them.
+                    // Forget each unread entry after its last change, so that branches which differ only in
+                    // that entry can merge.
                     self.forget_unread(&mut names, |entry| last_change[entry] == *operation);
                     self.merge(&mut next, names, kept);
                 }
@@ -384,6 +393,7 @@ impl PowerFailureWalk<'_> {
             let Some((operation, change)) = changes.next() else { return branches };
             kept.push(self.choice_indices[&Choice::Name { operation: *operation }]);
             names.apply(change);
+            // On this profile, a rename over a file survives only with the content written before it.
             if change.replaces {
                 names.forced_writes.insert(change.inode, *operation);
             }
@@ -395,6 +405,7 @@ impl PowerFailureWalk<'_> {
     fn merge<K: Ord>(&mut self, branches: &mut SortedMap<K, SurvivorIndices>, key: K, kept: SurvivorIndices) {
         self.explored_branches += 1;
         let is_over_budget = self.explored_branches > self.max_images.saturating_mul(BRANCHES_PER_IMAGE);
+        // With a limit of 0, `insert_smallest` adds no key, but still merges into an existing one.
         let max_branches = if is_over_budget { 0 } else { self.max_images };
         self.complete &= insert_smallest(branches, key, kept, max_branches, Vec::len);
     }
@@ -413,10 +424,10 @@ impl PowerFailureWalk<'_> {
             let contents = self.content_outcomes(inode, forced_up_to);
             let mut next = SortedMap::new();
             for (state, kept) in branches {
-                for (content, content_kept) in &contents {
+                for (content_digest, content_kept) in &contents {
                     let mut state = state;
                     for entry in &entries {
-                        state = state.plus_term(file_term(&self.disk.entries[*entry].path, *content));
+                        state = state.plus_term(file_term(&self.disk.entries[*entry].path, *content_digest));
                     }
                     self.merge(&mut next, state, kept.iter().chain(content_kept).copied().collect());
                 }
@@ -453,8 +464,9 @@ impl PowerFailureWalk<'_> {
                 None => state = state.plus_term(directory_term(&entry.path)),
                 Some(content) if content.changes.is_empty() => {
                     let outcomes = self.content_outcomes(inode, NO_FORCED_WRITES);
-                    let (content, _) = outcomes.first_key_value().expect("a flushed file has one content");
-                    state = state.plus_term(file_term(&entry.path, *content));
+                    let (content_digest, _) =
+                        outcomes.first_key_value().expect("a flushed file has one content");
+                    state = state.plus_term(file_term(&entry.path, *content_digest));
                 }
                 Some(_) => pending_files.entry(inode).or_insert_with(Vec::new).push(id),
             }

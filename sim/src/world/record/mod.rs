@@ -31,9 +31,9 @@ use reads::Reads;
 #[derive(Debug)]
 struct LoggedEffect {
     effect: Effect,
-    /// A query for the effects since a boot returns this effect if that boot is no later than this one.
-    /// Normally this is the boot in which the effect happened. It is raised if another fault replaces the
-    /// damaged file in a later boot.
+    /// The last boot to which the effect is relevant. A query with a later `since` omits the effect. Normally
+    /// this is the boot in which the effect happened. If another fault replaces the damaged file in a later
+    /// boot, this becomes that later boot.
     last_relevant_boot: Life,
 }
 
@@ -143,15 +143,18 @@ impl World {
         self.with_effects(node, self.effect_origin(node, fault), |disk| disk.record_tampering(edit))
     }
 
-    /// Gives a node that is down a copy of another node's durable data, including its damage.
+    /// Gives a node that is down a copy of another node's durable data. Damaged content is copied too, but
+    /// bad sectors are readable in the copy.
     pub fn copy_durable_data(&mut self, from: NodeId, to: NodeId) {
         *self.disk_mut(to) = self.disk(from).clone();
         // The copy inherits the logged effects too. An invalid value that a fault wrote can still be in the
         // data, even if the file that first held it has been replaced.
         let inherited: Vec<Effect> =
             self.nodes[from.index()].fault_record.effects(Life(0)).cloned().collect();
+        // The effects happened in another node's boots, so the new owner logs them under its own first boot.
+        let first_boot = Life(0);
         for effect in inherited {
-            self.nodes[to.index()].fault_record.add(effect, Life(0));
+            self.nodes[to.index()].fault_record.add(effect, first_boot);
         }
         // A power failure in which no unflushed change survives leaves exactly the durable data.
         self.with_effects(to, self.origin_without_fault(to), |disk| {

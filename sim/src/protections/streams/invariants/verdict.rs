@@ -9,7 +9,9 @@
 //!
 //! - An admission is *abandoned* if its caller stops waiting, so that its result is never observed. It still
 //!   takes effect, unless a disk error has failed its batch.
-//! - A stream may have been retired if it was spent by the clock at another admission, but not at its own.
+//! - Any admission can retire a spent stream, and a wall clock can be set back. If an earlier admission read
+//!   a time at which the stream was spent, and the current one does not, the stream may or may not have been
+//!   retired.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 //! Answers can come in another order than arrivals, so each stream queues its arrivals and checks them from
@@ -31,7 +33,7 @@ struct Arrival {
     sequence: u64,
     /// The first 64 bits of its digest.
     digest_word: u64,
-    /// When it is spent.
+    /// The wall time after which the transaction is spent, so that no copy of it can be valid.
     spent: WallMs,
     /// The clock at its admission.
     wall: WallMs,
@@ -164,10 +166,12 @@ impl WindowModel {
                 // These leave the window unchanged.
                 Answer::FailedBatch | Answer::Refused(_) => {}
                 Answer::Unscheduled => {
-                    // The admission was abandoned. Whether its batch can have failed is known only once a
-                    // later admission of the stream has its result.
-                    let settles = |answer| matches!(answer, Some(Answer::Verdict(_) | Answer::FailedBatch));
-                    if !self.queue.iter().skip(1).any(|later| settles(later.answer)) {
+                    // The admission was abandoned, and its batch may still be in flight and fail. Batches end
+                    // in order, so wait until a later admission of the stream has the result of its batch. By
+                    // then, `error_count` includes any error that failed this one.
+                    let is_batch_result =
+                        |answer| matches!(answer, Some(Answer::Verdict(_) | Answer::FailedBatch));
+                    if !self.queue.iter().skip(1).any(|later| is_batch_result(later.answer)) {
                         return None;
                     }
                     self.apply_unanswered(error_count);
@@ -175,9 +179,11 @@ impl WindowModel {
                 Answer::Verdict(actual) => {
                     self.retire_spent();
                     if !self.explains(sequence, digest_word, actual) {
-                        // The `?` waits for the answer to an identical copy, which may turn out to fit.
+                        // The verdict may belong to an identical copy that is further back in the queue. If
+                        // such a copy has no answer yet, the `?` stops the check until it has one.
                         let has_swapped = self.swap_with_identical_copy(sequence, digest_word)?;
                         if has_swapped {
+                            // Check the front arrival again, with its new answer.
                             continue;
                         }
                     }
@@ -199,9 +205,13 @@ impl WindowModel {
         self.candidates.iter().any(|candidate| candidate.window.classify(sequence, digest_word) == actual)
     }
 
-    /// Indistinguishable copies may have been answered in another order. If a later copy of the front arrival
-    /// has a verdict that fits, swaps their answers and returns true. Returns `None` while such a copy has no
-    /// answer.
+    /// Corrects an answer that was attached to the wrong one of two identical arrivals. `record_answer`
+    /// cannot distinguish arrivals with the same sequence, digest and passage, and their answers can come in
+    /// either order.
+    ///
+    /// If a later copy of the front arrival has a verdict that fits the window, swaps the two answers and
+    /// returns `Some(true)`. Returns `Some(false)` if no copy has one, and `None` if the search reaches a
+    /// copy that has no answer yet.
     fn swap_with_identical_copy(&mut self, sequence: u64, digest_word: u64) -> Option<bool> {
         let identity = |arrival: &Arrival| (arrival.sequence, arrival.digest_word, arrival.passage);
         for later in 1..self.queue.len() {
@@ -220,8 +230,9 @@ impl WindowModel {
         Some(false)
     }
 
-    /// Applies retirement before the front arrival. A candidate that is spent at this admission becomes
-    /// empty. If only an earlier admission's clock was past it, an empty candidate is added beside it.
+    /// Models the retirement that precedes the front arrival's admission. A candidate that is spent by the
+    /// clock of this admission is certainly retired, and becomes empty. A candidate that is spent only by a
+    /// higher, earlier clock reading may have been retired, so it stays and an empty candidate is added.
     fn retire_spent(&mut self) {
         let Some(Arrival { wall, highest_wall, .. }) = self.queue.front() else { return };
         let mut may_be_retired = false;
@@ -292,7 +303,8 @@ pub struct Verdict {
     streams: DenseMap<RecordNumber, Option<WindowModel>>,
     /// Counts the events at each node that may have failed a batch.
     error_count: PerNode<u32>,
-    /// Whether a disk error has occurred since the last directory flush.
+    /// Whether a batch may be cleaning up after a disk error. An error sets this, and the next successful
+    /// directory flush clears it.
     is_failing: PerNode<bool>,
 }
 

@@ -13,7 +13,7 @@
 
 use super::prelude::*;
 use crate::plan::Dice;
-use crate::protections::streams::ring::{View, next_hop};
+use crate::protections::streams::ring::{View, next_hop as closest_preceding_peer};
 use crate::sorted::SortedSet;
 use groundhog_engine::units::MonotonicNs;
 
@@ -33,7 +33,9 @@ pub(super) struct Member {
     pub present: bool,
     /// The members that it knows.
     pub view: View,
-    /// The run's count of reachability changes, `ring_changes`, when its view was last refreshed.
+    /// The value of `RunState::ring_changes` when the view was last refreshed. That counter rises whenever
+    /// reachability changes anywhere in the run. While the two are equal, the view is up to date and a
+    /// maintenance pass need not refresh it.
     changes_seen: u64,
     /// The peers that it has a ring connection to.
     connected: SortedSet<NodeId>,
@@ -140,10 +142,11 @@ impl StreamsWorld<'_> {
         member.view = view;
         member.changes_seen = changes_seen;
         for peer in member.connected.clone() {
-            let member = self.member(node);
-            let other = self.member(peer);
+            let this_end = self.member(node);
+            let peer_end = self.member(peer);
             // A leaving peer keeps its connections until it stops, for the frames in flight.
-            let is_wanted = !other.present || member.view.holds(peer) || other.view.holds(node);
+            let is_peer_leaving = !peer_end.present;
+            let is_wanted = is_peer_leaving || this_end.view.holds(peer) || peer_end.view.holds(node);
             if self.network().is_cut(node, peer) {
                 self.lose_peer(node, peer);
             } else if !is_wanted {
@@ -177,6 +180,7 @@ impl StreamsWorld<'_> {
         if hand_off && self.is_ready(node) {
             self.announce_departure(node, life);
         } else if self.is_up(node) {
+            // The node does not boot again, because `should_run` is now false.
             self.crash_without_downtime(node);
         }
     }
@@ -249,8 +253,7 @@ impl StreamsWorld<'_> {
         let connected = nodes[node.index()].member.connected.iter().copied();
         // A leaving member no longer relays.
         let candidates = connected.filter(|peer| nodes[peer.index()].member.present);
-        // This calls `streams::ring::next_hop`, not the method below.
-        next_hop(ring_order, node, ring_order.position(to), candidates)
+        closest_preceding_peer(ring_order, node, ring_order.position(to), candidates)
     }
 
     /// Selects and records the next hop of a message that has taken `hops` so far, or returns why it is lost.

@@ -67,7 +67,7 @@ fn no_space_strikes_create_write_flush_and_rename() {
     assert_eq!(
         after_power_failure(&disk, "d/a", lose_all),
         Some(record(FIRST_GEN, SHORT_LEN)),
-        "as after any failed flush"
+        "the failed flush marked the pages clean, so the retry wrote nothing"
     );
 }
 
@@ -129,6 +129,7 @@ fn a_rewrite_after_a_failed_flush_also_persists_the_size() {
 fn later_flushes_do_not_persist_the_names_of_a_failed_directory_flush() {
     for profile in PROFILES {
         let mut disk = new_disk(profile);
+        // The name `d/a` must still be pending when the directory flush fails.
         if profile == DiskProfile::Ordered {
             // On this profile a file flush would commit the name, so leave the file unflushed.
             disk.create("d/a");
@@ -139,7 +140,8 @@ fn later_flushes_do_not_persist_the_names_of_a_failed_directory_flush() {
         let failed =
             disk.try_request(flush, Some(DiskFault::FailedDirectoryFlush { read_only: false }.into()));
         assert_eq!(failed, Err(DiskErrorKind::Io));
-        // A later name becomes durable, but `d/a` does not. An empty file counts as a torn record.
+        // A later name becomes durable, but `d/a` does not. `d/b` is empty, which reads as a torn record.
+        // `Torn` as its only possible content shows that the file exists after any power failure.
         disk.create("d/b");
         disk.flush_directory("d");
         disk.write_back(&mut keep_all);
@@ -202,7 +204,7 @@ fn a_bad_sector_cannot_be_read_until_it_is_written_again() {
     let file = disk.create("d/a");
     let write =
         |generation| DiskRequest::Write { file, offset: 0, bytes: record(generation, THREE_SECTOR_LEN) };
-    // The index is taken modulo the three sectors of the write, so the second one is damaged.
+    // The fault's sector index wraps around the three sectors of the write, so index 4 damages sector 1.
     disk.try_request(write(FIRST_GEN), Some(OpFault { sector: 4, ..DiskFault::BadSector.into() }))
         .expect("the write reports success");
     assert_eq!(disk.read("d/a"), Ok(record(FIRST_GEN, THREE_SECTOR_LEN)), "the page cache has it");
@@ -269,7 +271,8 @@ fn a_misdirected_sector_leaves_the_old_bytes_and_overwrites_another_file() {
     disk.create_durable("d/b", victim_record.clone());
     let file = disk.create_durable("d/a", old_record.clone());
 
-    // The second sector of the write lands in the first sector of `d/b`.
+    // The second sector of the write lands in the first sector of `d/b`. `sector` is an index into the
+    // sectors of the write, and `place` an index into the sectors of all other files.
     let write = DiskRequest::Write { file, offset: 0, bytes: new_record.clone() };
     let fault = OpFault { kind: DiskFault::MisdirectedWrite, sector: 1, place: 0 };
     disk.try_request(write.clone(), Some(fault)).expect("the write reports success");
