@@ -17,7 +17,7 @@ use crate::support::simulate::RunSettings;
 use groundhog_reports::timeline::picture;
 use groundhog_reports::{Failure, ReportError, counted, write_files};
 use groundhog_sim::explore::shrink::{
-    self, CandidateResult, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size,
+    self as search, CandidateResult, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size,
 };
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::ledger::LedgerOptions;
@@ -74,8 +74,10 @@ pub struct ShrunkPlan {
     reproduction: Option<Reproduction>,
 }
 
-/// Shrinks `plan` while it violates `invariant`. The original run must reproduce `fingerprint`, if given,
-/// unless it is that of an external program.
+/// Shrinks `plan` while it violates `invariant`.
+///
+/// `fingerprint` comes from the run that found the failure. If it is given, running `plan` again must produce
+/// the same one. This check is skipped for an external program, which may not be deterministic.
 pub fn shrink(
     plan: &Plan,
     invariant: &str,
@@ -141,7 +143,7 @@ pub fn shrink_from(
                 external_shrinking::shrink(plan, invariant, first_run.result, &mut runner, &run_settings);
             shrunk.map(|(shrunk, reproduction)| (shrunk, Some(reproduction)))
         } else {
-            shrink::shrink(plan, invariant, &mut runner, first_run.fingerprint).map(|shrunk| (shrunk, None))
+            search::shrink(plan, invariant, &mut runner, first_run.fingerprint).map(|shrunk| (shrunk, None))
         }
     })?;
     // A plan that always fails identically needs no note on how often it fails.
@@ -184,7 +186,8 @@ impl ShrunkPlan {
         )
     }
 
-    /// Whether the plan failed once during shrinking and never again.
+    /// Whether the shrunk plan passed in all the runs that measured how often it fails. This can happen only
+    /// with an external program that is not deterministic.
     pub fn never_reproduces(&self) -> bool {
         self.reproduction.as_ref().is_some_and(|reproduction| reproduction.failures == 0)
     }
@@ -271,7 +274,8 @@ pub struct CandidateRunner<'a> {
     pub stop: Arc<AtomicBool>,
     /// The maximum number of task polls in a run of the original plan.
     pub max_polls: u64,
-    /// The maximum number of task polls in a candidate run. It is set once the original plan has run.
+    /// The maximum number of task polls in a candidate run. `Runner::run` derives it from the size of the
+    /// original run, so that a candidate that loops is stopped early.
     pub candidate_polls: u64,
     /// Receives the current size and the number of runs.
     pub progress: &'a (dyn Fn(Size, u64) + Sync),
@@ -365,11 +369,19 @@ mod tests {
 
     const INVARIANT: &str = "commit/release";
 
+    /// A plan without faults or bugs, in which each action sends one message.
+    fn passing_plan(action_count: usize) -> Plan {
+        // `admissions` needs at least nine nodes.
+        let nodes = 9;
+        let messages_per_stream = 1;
+        let mut plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
+        plan.actions.truncate(action_count);
+        plan
+    }
+
     /// Shrinks a plan of six actions whose injected bug violates [`INVARIANT`].
     fn shrink_buggy_plan(fingerprint: Option<[u8; 32]>, time: Duration) -> Result<ShrunkPlan, ShrinkError> {
-        // The smallest plan of this kind: nine nodes, and one message per stream.
-        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
-        plan.actions.truncate(6);
+        let mut plan = passing_plan(6);
         plan.bugs.push("early-release".to_owned());
         let budget = Budget { time, jobs: 2, max_polls: 10_000_000, shows_progress: false };
         shrink(&plan, INVARIANT, fingerprint, &budget, &|| unreachable!("every run ends"))
@@ -379,7 +391,9 @@ mod tests {
     fn a_plan_shrinks_to_a_minimal_case_unless_time_has_run_out() {
         let minimal = shrink_buggy_plan(None, Duration::from_secs(600)).expect("it shrinks");
         assert!(minimal.shrunk.one_minimal && minimal.defect.is_none());
+        // The bug returns a result before its batch is durable. One message between two nodes shows that.
         assert_eq!((minimal.shrunk.to.actions, minimal.shrunk.to.nodes), (1, 2), "{:?}", minimal.shrunk.plan);
+        // Without any time, the size after shrinking (`to`) is the original size (`from`).
         let unshrunk = shrink_buggy_plan(None, Duration::ZERO).expect("the plan violates the invariant");
         assert_eq!((unshrunk.shrunk.to, unshrunk.shrunk.one_minimal), (unshrunk.shrunk.from, false));
     }
@@ -397,8 +411,7 @@ mod tests {
     #[test]
     fn the_first_candidate_in_order_wins_on_any_number_of_cores_and_none_after_the_deadline() {
         // A short plan that passes, and the same plan with a bug that violates `commit/release`.
-        let mut sound = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
-        sound.actions.truncate(2);
+        let sound = passing_plan(2);
         let mut buggy = sound.clone();
         buggy.bugs.push("early-release".to_owned());
         let plans = [sound, buggy];

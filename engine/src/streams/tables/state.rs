@@ -19,8 +19,10 @@ use crate::streams::window::WindowUndo;
 
 /// Undoes one effect on the tables.
 pub enum Undo {
-    /// A stream was created. `newest_before` was its table's newest stream until then. The tables track that
-    /// stream, because a table's size is durable once that stream's record is.
+    /// A stream was created. `newest_before` was its table's newest stream until then.
+    ///
+    /// A failed batch could remove the streams that filled a table. A refusal for lack of room therefore
+    /// waits until the record of the newest stream is durable, which is why the tables track that stream.
     Created { key: RecordKey, newest_before: Option<RecordKey> },
     /// Sequence numbers were reserved.
     Reserved { stream: StreamKey, counter_before: Counter },
@@ -32,7 +34,8 @@ pub enum Undo {
     LeftCustody { delivery: HeldDelivery, index: usize, counter: DepartureCounter },
     /// A stream was retired.
     Retired(Box<ReceiverStream>),
-    /// An origin's quota was charged, or refilled by a refused attempt.
+    /// An origin's quota was checked. Even a check that refuses the message can change the token buckets,
+    /// because it first refills them for the time that has passed.
     Quota(QuotaUndo),
     /// A link's volatile window accepted a transaction.
     LinkLocal(LinkUndo),
@@ -111,8 +114,9 @@ impl State for Tables {
                 let receiver = self.receivers.get_mut(&stream).expect(IN_ORDER);
                 receiver.window.undo(&window_undo);
                 receiver.spent = spent;
-                // `indexed_time` is the time under which the spent index lists the stream. It must never be
-                // later than the spent time, which just moved back.
+                // The spent index lists the stream under `indexed_time`. It is updated lazily, so that time
+                // may be earlier than the spent time. It must never be later, or retirement would overlook a
+                // spent stream. The spent time has just moved back, so the entry may have to follow.
                 if receiver.indexed_time > spent {
                     self.spent_index.move_stream(receiver.introducer, receiver.indexed_time, spent, stream);
                     receiver.indexed_time = spent;

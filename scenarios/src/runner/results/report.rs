@@ -1,9 +1,11 @@
 //! Builds the one `Report` from which all outputs are rendered.
 //!
-//! Most of the work is listing the command's failures. A *target* is the index of a scenario or plan, and a
-//! [`Cause`] is a group of failing runs that probably show the same bug. `self.repeat` returns the command
-//! line that repeats a single seed. The [`Tally`] holds the results of the seeds, and [`ExtraResults`] holds
-//! everything else, such as minimal cases and the results of other phases.
+//! Most of the work is listing the command's failures. A [`Cause`] is a group of failing runs that probably
+//! show the same bug. The [`Tally`] holds the results of the seeds, and [`ExtraResults`] holds everything
+//! else, such as minimal cases and the results of other phases.
+//!
+//! A *target* is a scenario or plan that the command runs, and is identified by its index in `self.targets`.
+//! `(self.repeat)(target, seed)` builds the command line that runs one of its seeds again.
 
 use super::causes::Cause;
 use super::failures::{self, ShrinkResult};
@@ -16,7 +18,7 @@ use crate::support::names;
 use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit, first_of};
 
-/// With fewer seeds, a missed coverage target may be chance.
+/// With fewer seeds, a coverage point may miss its required count by chance.
 const SEEDS_FOR_COVERAGE: u64 = 200;
 
 /// The data that a `Report` borrows.
@@ -41,8 +43,8 @@ impl Results<'_> {
         scenarios
     }
 
-    /// The totals of one scenario with its coverage targets, which apply only to enough complete runs of an
-    /// unmodified scenario.
+    /// The totals of one scenario with the required counts of its coverage points. These counts apply only
+    /// to enough complete runs of an unmodified scenario.
     fn scenario_facts(&self, target: &Target, totals: &Totals, state: State<'_>) -> ScenarioFacts {
         let is_unmodified = target.pristine;
         // In these messages, "targets" are the required counts of the coverage points.
@@ -81,8 +83,8 @@ impl Results<'_> {
     /// minimal case has fewer occurrences.
     fn sufficient_ceilings(&self, cause: &Cause, tally: &Tally) -> Vec<String> {
         let mut ceilings = Vec::new();
-        // Only a violation that names no node can be an exceeded ceiling. Raising a ceiling would not excuse
-        // any other violation.
+        // A ceiling applies to the whole run, so exceeding it is reported as a violation without a node.
+        // A violation that names a node is of another kind, and raising a ceiling would not remove it.
         if cause.violation.node.is_some() {
             return ceilings;
         }
@@ -133,7 +135,7 @@ impl Results<'_> {
 
     /// All failures of the command: violations, runs that did not finish, missed coverage, the failures of
     /// the other phases, and work that was not done.
-    fn failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
+    fn all_failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
         let causes = self.causes();
         let tally = self.tally();
         let extra = self.extra();
@@ -209,7 +211,7 @@ impl Results<'_> {
 
     pub(super) fn contents(&self, state: State<'_>) -> ReportContents {
         let scenarios = self.scenarios(state);
-        let failures = self.failures(&scenarios, state);
+        let failures = self.all_failures(&scenarios, state);
         let extra = self.extra();
         let parts = extra.parts.iter().cloned().chain(extra.random.part()).collect();
         ReportContents { scenarios, parts, failures }

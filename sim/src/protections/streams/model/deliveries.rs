@@ -3,6 +3,12 @@
 //! No event reports the messages that a crashed node held, so this module tracks who holds each one. It reads
 //! only what the simulator observes, and none of the engine's reports. A `Life` is the number of one of a
 //! node's incarnations.
+//!
+//! The simulator labels each honest frame with the workload's message that it carries. An attacker's copy has
+//! no label, so the events that it causes have `message: None`. This matters if a long message is sent in
+//! chunks, and a replayed chunk arrives before the original and completes the message. The events then show
+//! a dispatch without a message, and possibly the rejection of the original chunk. `follow_replayed_chunks`
+//! handles the dispatch, and `note_chunk` the rejection.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::deliveries::*;
@@ -147,9 +153,9 @@ impl Deliveries {
         false
     }
 
-    /// Notices a dispatch of a message that a replayed chunk completed. Such a dispatch names no message, so
-    /// the message is looked up by the digest that was recorded when its transaction left the sender
-    /// (`Exposed`).
+    /// Notices the dispatch of a message that a replayed chunk completed. The event names no message, so the
+    /// message is looked up by its transaction's digest. `Exposed` supplies that digest when the transaction
+    /// leaves its sender.
     #[inline]
     fn follow_replayed_chunks(&mut self, event: &Event<'_>) {
         let Some(message_by_digest) = &mut self.message_by_digest else { return };
@@ -207,10 +213,12 @@ impl Deliveries {
             Stage::Sender | Stage::Receiver | Stage::Network => DeliveryStatus::Unexplained,
         };
         if let DeliveryStatus::Lost(cause) = state.reported {
-            // `lose` keeps the stronger of the two causes.
+            // A crash and a reported loss may both apply. `lose` keeps the cause that `LossCause::strength`
+            // ranks higher, or the crash if they rank equally.
             status.lose(cause);
         }
-        // The dispatch after a replayed chunk names no message, so the stage does not show it.
+        // If a replayed chunk completed the message, its dispatch did not advance the stage. It counts as
+        // dispatched only if no loss explains it. A loss that `note_chunk` has recorded takes precedence.
         if status == DeliveryStatus::Unexplained && state.completed_by_replay {
             DeliveryStatus::Dispatched
         } else {

@@ -4,6 +4,13 @@
 //! Most bursts run between a *hub* and one of its neighbours, its *spokes*. They start in *waves*, so that
 //! the hub commits many streams in one batch. The *fault period* is the start of the run, up to
 //! `draft.chaos_us`. `draft.roll` samples a scenario key from `dice`, a seeded random stream.
+//!
+//! A scenario can also have *steady traffic*, a continuous background load. Its bursts are then aimed at that
+//! traffic: `dice.aim` holds the start time, and possibly the sender, that were chosen for a burst in
+//! advance.
+//!
+//! `plan::Draft` is the part of a plan under construction that all protections share. `Draft` adds the parts
+//! that only streams has, and dereferences to `plan::Draft`.
 
 use super::draft::prelude::*;
 use super::ring::RING;
@@ -59,7 +66,8 @@ const FINAL_BURST_MAX_INTERVAL_US: u64 = 1_000;
 const MIN_ROTATION_INTERVAL_US: u64 = 1_000;
 
 /// Returns the streams of each hub in the order in which they open, and sets the times of its waves. Each
-/// wave falls into its own equal part of the fault period, so that every incarnation has work.
+/// wave falls into its own equal part of the fault period. This spreads the traffic out, so that a hub still
+/// has work after it restarts from a crash.
 pub(crate) fn sample_hub_streams_and_waves(draft: &mut plan::Draft) -> Vec<Vec<PlannedStream>> {
     let chaos_us = draft.chaos_us;
     let mut requested_counts = Vec::new();
@@ -252,8 +260,10 @@ fn add_final_bursts(draft: &mut Draft<'_>) {
         signers.extend(burst.via);
         draft.add_action(at_us, sender, Act::Send(burst));
     }
-    // The factor 2 is a safety margin.
-    let delegations_may_expire = draft.config.delegation_lifetime_ms * 1_000 <= draft.end_us * 2;
+    // These bursts must arrive, so they must not be signed under an expired delegation. To leave a margin,
+    // a delegation counts as safe only if it lasts more than twice as long as the run.
+    let delegation_lifetime_us = draft.config.delegation_lifetime_ms * 1_000;
+    let delegations_may_expire = delegation_lifetime_us <= draft.end_us * 2;
     if delegations_may_expire {
         for node in signers {
             draft.add_key_rotation(draft.chaos_us + fault_free_us / 4, node);

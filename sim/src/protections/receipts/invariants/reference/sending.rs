@@ -12,8 +12,10 @@ use super::{
 use crate::protections::receipts::calls::{SendResult, WriteResult};
 use crate::sorted::SortedMap;
 use groundhog_engine::identity::Did;
-use groundhog_engine::receipts::waits::NoPlace;
-use groundhog_engine::receipts::{Attempt, Dropped, Jitter, Kind, Message, MessageId, Received};
+use groundhog_engine::receipts::waits::NoPlace as WaitRefusal;
+use groundhog_engine::receipts::{
+    Attempt, Dropped as DroppedFrame, Jitter, Kind, Message, MessageId, Received,
+};
 use std::fmt;
 use std::time::Duration;
 
@@ -74,7 +76,10 @@ impl ActiveSend {
         if step != self.next_step {
             return Err(format!("produced {step} for message {id}; the model expects {}", self.next_step));
         }
-        match timing_error(now, self.due_at, self.due_at) {
+        // A step is due at one instant. `timing_error` itself allows it to be `TIMER_SLACK` late.
+        let earliest = self.due_at;
+        let latest = self.due_at;
+        match timing_error(now, earliest, latest) {
             Some(error) => Err(format!("produced {step} for message {id} {error}")),
             None => Ok(()),
         }
@@ -89,7 +94,8 @@ pub struct SenderModel {
     sends: SortedMap<SendKey, ActiveSend>,
     /// The number of sends in the wait table.
     waiting: usize,
-    /// A send that must be refused at once. It may have the same key as one in `sends`.
+    /// A send that must be refused at once. It is kept outside `sends`, because it may be refused for
+    /// repeating a send that is still waiting there under the same key.
     pending_refusal: Option<ActiveSend>,
 }
 
@@ -115,9 +121,9 @@ impl SenderModel {
         let send =
             ActiveSend { message: message.clone(), jitter, is_waiting, window: None, next_step, due_at: now };
         let refusal = if is_waiting && self.sends.contains_key(&(to, message.id)) {
-            NoPlace::AlreadyWaiting { message: message.id }
+            WaitRefusal::AlreadyWaiting { message: message.id }
         } else if is_waiting && self.waiting == config.waits {
-            NoPlace::WaitsFull { limit: config.waits }
+            WaitRefusal::WaitsFull { limit: config.waits }
         } else {
             self.waiting += usize::from(is_waiting);
             self.sends.insert((to, message.id), send);
@@ -190,14 +196,15 @@ impl SenderModel {
         match result {
             WriteResult::Written => send.schedule(SendStep::Return(SendResult::Sent), now),
             WriteResult::Failed => send.schedule(SendStep::Return(SendResult::NotSent), now),
-            // `write` has already scheduled the result for the end of the window.
+            // The engine has stopped waiting for the write. `Self::write` has already scheduled `NotSent` for
+            // the end of the window, so that step stays.
             WriteResult::Dropped => {}
         }
     }
 
     /// Returns the expected verdict for a receipt. It ends its send only if it is for the latest attempt and
     /// the window is still open.
-    pub fn receive_receipt(&mut self, receipt: Attempt, now: Duration) -> Result<Received, Dropped> {
+    pub fn receive_receipt(&mut self, receipt: Attempt, now: Duration) -> Result<Received, DroppedFrame> {
         if let Some(send) = self.sends.get_mut(&(receipt.peer, receipt.message))
             && let Some(ReceiptWindow { attempt, closes_at }) = send.window
             && send.is_waiting
@@ -209,7 +216,7 @@ impl SenderModel {
             send.schedule(SendStep::Return(SendResult::Acknowledged { attempt }), now);
             return Ok(Received::Acknowledged);
         }
-        Err(Dropped::NobodyWaits(receipt))
+        Err(DroppedFrame::NobodyWaits(receipt))
     }
 
     /// Checks the result of a send and its time, and returns the coverage point that it reaches, if any.
@@ -227,7 +234,7 @@ impl SenderModel {
         }
         send.check_step(SendStep::Return(result), now)?;
         Ok(match result {
-            SendResult::Refused(NoPlace::AlreadyWaiting { .. }) => Some(SEND_REPEATED),
+            SendResult::Refused(WaitRefusal::AlreadyWaiting { .. }) => Some(SEND_REPEATED),
             SendResult::TimedOut { .. } => Some(SEND_TIMED_OUT),
             SendResult::NotSent => Some(WRITE_FAILED),
             _ => None,
