@@ -105,7 +105,10 @@ async fn failed_writes_are_accepted_or_remembered() {
     let scenario = async |bugs| {
         let node = start(bugs).await;
         node.fail_next_flush();
-        (node.receive(ALICE, 5).await, node.receive(ALICE, 5).await)
+        let first_copy = node.receive(ALICE, 5).await;
+        // Only one flush fails, so the retry can be stored.
+        let retry = node.receive(ALICE, 5).await;
+        (first_copy, retry)
     };
     let correct = ("not-durable", "accept");
     assert_symptom(
@@ -232,12 +235,15 @@ async fn a_short_quarantine_admits_a_replay_and_an_endless_one_admits_nothing() 
             verdict(&node.guard.judge(captured).await)
         }
     };
+    // The captured message stays fresh for the maximum age plus the skew. This bug ends the quarantine after
+    // the maximum age alone.
     assert_symptom(
         Bug::OneSidedHorizon,
         replay_after_ms(MAX_AGE_MS + 1),
         Expected { with_bug: "accept", without_bug: "quarantined" },
     )
     .await;
+    // This bug ends the quarantine 1 ms early, in the last millisecond in which the message is fresh.
     assert_symptom(
         Bug::WaitEndsAtHorizon,
         replay_after_ms(HORIZON_MS),
@@ -255,6 +261,7 @@ async fn a_short_quarantine_admits_a_replay_and_an_endless_one_admits_nothing() 
         Expected { with_bug: "unsupported", without_bug: "accept" },
     )
     .await;
+    // This bug starts no quarantine, so the replay passes at once.
     assert_symptom(
         Bug::UndecodableRecordDiscarded,
         replay_after_ms(0),
@@ -334,7 +341,9 @@ async fn rotation_bugs_admit_replays_or_cause_false_positives() {
         .await;
     let has_many_false_positives = async |bugs| {
         let window = accept_even(bugs, 50_000);
-        // No odd sequence was accepted, so each refusal of one is a false positive.
+        // No odd sequence was accepted, so each refusal of one is a false positive. A single filter that
+        // holds all 50,000 sequences refuses about 70% of these 5,000 queries. Rotating filters refuse almost
+        // none.
         let refused = (45_000..50_000).filter(|n| window.judge(Sequence(2 * n + 1)).is_err());
         refused.count() > 3_000
     };
@@ -359,6 +368,8 @@ async fn idle_peers_are_never_removed_or_removed_while_blocked() {
     };
     assert_symptom(Bug::NeverForgets, keeps_idle_record, Expected { with_bug: true, without_bug: false })
         .await;
+    // Another release stores Alice's record, and this one cannot read it. She must stay blocked however long
+    // she is idle. The bug removes her, and then accepts a sequence below the stored one.
     let idle_with_unknown_version = async |bugs| {
         let mut node = Node::start_with(GuardConfig { semantics: UNKNOWN_VERSION, ..config(bugs) }).await;
         node.receive(ALICE, 400).await;
@@ -378,7 +389,9 @@ async fn idle_peers_are_never_removed_or_removed_while_blocked() {
     let idle_during_quarantine = async |bugs| {
         let mut node = start_asking_for_counter(bugs).await;
         node.receive(ALICE, 5).await;
-        // The quarantine starts 100 s before the peer has been idle for the maximum time.
+        // Alice starts a migration 100 s before she has been idle for the maximum time. A refused message
+        // does not count as activity, so the cleanup finds her both idle and quarantined. The bug removes
+        // her, and then accepts a replay of sequence 5.
         node.advance_ms(MAX_PEER_AGE_MS - 100_000);
         assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
         node.advance_ms(100_000);
@@ -395,6 +408,8 @@ async fn idle_peers_are_never_removed_or_removed_while_blocked() {
 
 #[tokio::test]
 async fn record_bugs_trust_legacy_versions_and_unknown_regimes() {
+    // A legacy release stores a high sequence for Alice, and the node is then upgraded. The stored sequence
+    // must not become her floor: she is quarantined instead. The bug trusts it, and refuses sequence 1.
     let after_upgrade = async |bugs| {
         let mut node = Node::start_with(GuardConfig { semantics: LEGACY_VERSION, ..config(bugs) }).await;
         node.receive(ALICE, HIGH_SEQUENCE).await;
@@ -445,7 +460,8 @@ async fn migration_bugs_trust_a_counter_too_early_or_keep_the_old_floor() {
         Expected { with_bug: "accept", without_bug: "quarantined" },
     )
     .await;
-    // The peer migrates from a high sequence, serves its quarantine, and then sends sequence 1.
+    // The peer migrates from a high sequence, serves its quarantine, and then sends sequence 1. That must be
+    // accepted if its connection declares the durable counter, and refused as "unproven" if it does not.
     let after_quarantine = |declared: Shown| {
         async move |bugs| {
             let mut node = start_asking_for_counter(bugs).await;
@@ -471,8 +487,9 @@ async fn migration_bugs_trust_a_counter_too_early_or_keep_the_old_floor() {
         Expected { with_bug: "accept", without_bug: "unproven" },
     )
     .await;
-    // Sequence 1 is accepted after the migration. It is then replayed over a connection that declares no
-    // durable counter.
+    // Sequence 1 arrives three times. The first copy starts the migration, and the second is accepted after
+    // the quarantine. The third is a replay over a connection that declares no durable counter. The bug then
+    // discards the peer's state, and accepts the replay as a new peer's message.
     let replay_without_durable_counter = async |bugs| {
         let mut node = start_asking_for_counter(bugs).await;
         node.receive_declaring_durable(ALICE, 1).await;
@@ -514,9 +531,14 @@ fn alice() -> KeyPair {
 
 async fn receive_spelled(node: &Node, message: SpelledMessage) -> &'static str {
     let SpelledMessage { case, sequence, shown, .. } = message;
-    let header = (Sequence(sequence), WallMs(node.now_ms));
-    let mut envelope =
-        Envelope::sign(&alice(), header, (PAYLOAD_KIND, "".into()), NetworkId(1), Crypto::KeyedHash);
+    let sequence_and_timestamp = (Sequence(sequence), WallMs(node.now_ms));
+    let mut envelope = Envelope::sign(
+        &alice(),
+        sequence_and_timestamp,
+        (PAYLOAD_KIND, "".into()),
+        NetworkId(1),
+        Crypto::KeyedHash,
+    );
     if case == Case::Upper {
         envelope.from = upper_case(&envelope.from).into();
     }

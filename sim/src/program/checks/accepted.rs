@@ -131,9 +131,11 @@ impl AcceptedAsGuaranteed {
         let Some(boot) = self.boots.get(&node) else { return };
         let name = found.name(message);
         let sender = route.sender;
-        // A retry that this boot did not ask for carries the token of an earlier boot, so it may be
-        // challenged.
-        let is_needless = copy == 0 && boot.accepted_senders.contains(&sender);
+        // Once a boot has accepted a packet from a sender, it need not challenge that sender's originals. A
+        // retry is different: it may carry the token of an earlier boot. Challenging a retry is therefore
+        // wrong only if this boot asked for it.
+        let is_original = copy == 0;
+        let is_needless = is_original && boot.accepted_senders.contains(&sender);
         let text = if boot.challenged.contains(&message) {
             format!("challenged the retry of message {name}, which answered its last challenge")
         } else if is_needless && self.guarantee.new_packets != NewPackets::AlwaysChallenge {
@@ -161,6 +163,8 @@ impl Judge for AcceptedAsGuaranteed {
         self.forgeries.track(found.at, event);
         self.track(event);
         self.check_decision(event, found);
+        // The request ends only now, because judging its decision needs the faults that it met. Its end may
+        // be what a postponed refusal has been waiting for.
         self.server_requests.end_request(event);
         self.check_postponed(found);
     }
@@ -171,7 +175,10 @@ impl Judge for AcceptedAsGuaranteed {
 }
 
 impl AcceptedAsGuaranteed {
-    /// Judges the postponed refusals whose message no other replica is still deciding.
+    /// Judges the postponed refusals that no longer have a *rival request*.
+    ///
+    /// A rival request is another replica's request for the same message, which has reached the server and is
+    /// still undecided. If that replica goes on to accept the message, the refusal was right.
     fn check_postponed(&mut self, found: &mut Found<'_>) {
         let is_due =
             |refusal: &mut Refusal| !self.server_requests.has_rival_request(refusal.node, refusal.message);
@@ -210,7 +217,7 @@ impl AcceptedAsGuaranteed {
             _ if found.is_expected(node, why) || self.server_requests.excuses(node, message) => {
                 found.skipped()
             }
-            // Another replica may have recorded the message at the server, and has not decided it yet.
+            // Another replica may have recorded the message at the server. Wait for its decision.
             _ if self.server_requests.has_rival_request(node, message) => self.postponed.push(refusal),
             _ => {
                 found.checked();

@@ -16,6 +16,7 @@ use groundhog_engine::host::disk::DiskPath;
 /// A change that was not durable.
 #[derive(Clone, Copy)]
 struct PendingChange {
+    /// The number of the disk operation that made the change.
     operation: u64,
     kind: FileChange,
     has_failed_flush: bool,
@@ -54,6 +55,9 @@ struct UnflushedFile {
 type UnflushedFiles = SortedMap<u64, UnflushedFile>;
 
 /// Why a power failure left a path with the `remaining` version, and which fault of the plan is to blame.
+///
+/// `undone` is the lost change that explains the difference, if there is one. `crash_fault` is the fault that
+/// caused the power failure.
 fn cause_of_loss(
     undone: Option<&PendingChange>,
     before: &PathState,
@@ -68,8 +72,9 @@ fn cause_of_loss(
         return (EffectCause::PowerFailure, crash_fault);
     }
     match before.damage.last() {
-        // Only a rewrite repairs a failed flush, and a program cannot rewrite a file that it could not read.
-        // So if a damaged file has vanished, the damage is to blame.
+        // After a failed flush, a correct program writes the file again to make it durable. It cannot do that
+        // if an earlier fault has damaged the file, because it no longer knows the content. So if such a file
+        // has vanished, the earlier fault is to blame, and not the program.
         Some(damage) if *remaining == FileVersion::Absent => (damage.cause, damage.fault),
         _ => (EffectCause::FailedFlush, crash_fault),
     }
@@ -96,7 +101,8 @@ impl Disk {
             let change = promised.or(undone.last());
             let (cause, fault) = cause_of_loss(change, state, &remaining, crash_origin.fault);
             let kind = change.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
-            // `record_loss` copies these two fields of the history into the new effect.
+            // The history gives each new effect its current `origin` and `undone_operation`. Set them for
+            // this path, so that its effect names the fault to blame and the latest operation that was lost.
             self.history.origin = EffectOrigin { fault, ..crash_origin };
             self.history.undone_operation = undone.iter().map(|change| change.operation).max();
             self.record_loss(path, state, cause, kind);
@@ -172,6 +178,8 @@ impl Disk {
         self.history.uncollected_effects.extend(before.damage.iter().cloned());
         let remaining = self.version_at(path.as_str());
         let effect = self.history.record(cause, kind, path, before.version.clone(), remaining);
+        // A loss that even a correct program would suffer can excuse a violation in a later boot, so it must
+        // stay attached to the path.
         if cause.is_unavoidable() {
             self.make_effect_lasting(path, effect);
         }

@@ -72,27 +72,32 @@ impl Judge for TrueRefusal {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(decision) = self.history.event(event, found) else { return };
         let Some(reason) = decision.refusal else { return };
-        if !found.checked_if(!self.needs_reference_model(&decision)) {
+        let can_judge = !self.needs_reference_model(&decision);
+        if !found.checked_if(can_judge) {
             return;
         }
         let Decision { node, message, signed, arrived_ms, previous_acceptance, highest_before_boot, .. } =
             decision;
         let now_ms = found.view.wall_clock(node, found.at).map_or(arrived_ms, |wall| wall.0);
-        // Only an overtaken message is looked up in the Bloom filter. If its first copy was a false positive,
-        // so are the later ones.
+        // The Bloom filter can report a new message as a replay, but only an overtaken message is looked up
+        // in it. That excuses the refusal of the first copy. It excuses a later copy only if an earlier one
+        // was refused too, because all copies test the same bits.
         let may_be_false_positive = !decision.is_accepted_or_pending
             && decision.is_overtaken
             && (decision.is_only_copy || decision.was_refused_as_replay);
         // A rotation of the filter can raise the floor above a sequence that enough others have overtaken.
         let may_have_left_filter = decision.accepted_since_overtaken >= FILTER_CAPACITY;
         let limits = self.history.config.limits;
-        // The sender may have reused the sequence if a fault lost its lease.
+        // A sender reuses a sequence if a fault, in any of its boots, destroyed the version of its lease that
+        // covered the sequence. The receiver then rightly takes the new message for a replay.
         let is_sequence_reused = || {
             let lease = GuardRecord::lease(signed.sender);
             let has_durable_counter = signed.legacy_boot.is_none();
-            has_durable_counter && lease.has_lost(found.view, Life(0), signed.sequence, CURRENT_VERSION)
+            let first_boot = Life(0);
+            has_durable_counter && lease.has_lost(found.view, first_boot, signed.sequence, CURRENT_VERSION)
         };
         let is_justified = match reason {
+            // The peer table can be full only if the receiver may remember enough other senders to fill it.
             "full" => decision.other_senders >= limits.max_peers,
             "own" => signed.sender == node,
             "stale" => {
@@ -123,7 +128,8 @@ impl Judge for TrueRefusal {
                 let this_boot_read_damage = decision.damaged_at == Some(decision.ready_at);
                 this_boot_read_damage || decision.may_be_in_upgrade_quarantine
             }
-            // An attacker's connection does not show the sender's kind of counter.
+            // This reason means that the sender is known to have a durable counter, but the message came over
+            // a connection that declares none. Only an attacker's replay arrives that way.
             "unproven" => decision.is_replayed,
             _ => false,
         };
@@ -143,9 +149,12 @@ impl Judge for TrueRefusal {
         let did = format!(
             "refused message {message} (sequence {sequence} of {sender}) as {reason}, but {evidence}"
         );
+        // The subject selects the faults that the report lists as causes: those of the clocks for a refused
+        // timestamp, and otherwise those of the sender's record.
+        let start_of_run = SimTime(0);
         let subject = match reason {
             "stale" | "future" => ViolationSubject::message(node, message).with_clocks(decision.arrived_at),
-            _ => decision.record.subject(found.view, SimTime(0)),
+            _ => decision.record.subject(found.view, start_of_run),
         };
         found.violation_about(subject, did);
     }

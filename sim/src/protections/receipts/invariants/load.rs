@@ -58,7 +58,7 @@ struct MinuteStats {
 struct NodeLoad {
     /// Copies that wait for a handler.
     backlog: u64,
-    /// The backlog at the time when the run settled. `None` before that.
+    /// The backlog at the time when the run settled. `None` before that, and 0 once an overload has drained.
     initial_backlog: Option<u64>,
     /// Messages that have arrived for the first time since then.
     new_messages: u64,
@@ -85,8 +85,11 @@ impl LoadFalls {
         // Only the delay since the faults ended counts. Assume that the way back takes as long.
         let round_trip_ns = 2 * (now.0 - sent_at.max(faults_ended_at).0);
         let is_late = round_trip_ns.saturating_add(self.max_signing_ns) > self.shortest_window_ns;
-        let may_be_forgotten = duplicate && self.accepted_messages.len() as u64 > self.seen_capacity;
-        self.is_disabled |= is_late || may_be_forgotten;
+        // A seen table evicts entries only when it is full. The messages of all receivers are counted
+        // together here, which errs on the side of disabling the check.
+        let seen_table_may_have_evicted = self.accepted_messages.len() as u64 > self.seen_capacity;
+        let may_handle_duplicate = duplicate && seen_table_may_have_evicted;
+        self.is_disabled |= is_late || may_handle_duplicate;
     }
 
     /// Updates the receiver's backlog, and checks it if the run has settled.
@@ -96,8 +99,9 @@ impl LoadFalls {
         let load = self.nodes.entry(node).or_default();
         let settled_at = self.faults_ended_at.map(|ended_at| ended_at.plus_ns(self.longest_send_ns));
         let is_settled = settled_at.is_some_and(|settled_at| settled_at < now);
-        // Until the run has settled, the code below resets `initial_backlog` at each step. The value that is
-        // kept is therefore the backlog just before the first step of the settled run.
+        // No event marks the moment at which the run settles. So each step notes the backlog that it finds,
+        // and discards the note below if the run has not settled yet. The first note that is kept is the
+        // backlog at that moment.
         let initial_backlog = *load.initial_backlog.get_or_insert(load.backlog);
         let minute = self.minutes.entry(now.0 / (60 * SECOND_NS)).or_default();
         match step {
@@ -122,7 +126,7 @@ impl LoadFalls {
         let did_extra_work = load.handlers_started > load.new_messages + initial_backlog;
         let is_still_overloaded = load.backlog >= initial_backlog.max(MIN_OVERLOAD);
         if !is_settled {
-            // Counting starts over at each step until the run has settled.
+            // Only the work after the run has settled is judged, so discard what this step has counted.
             load.initial_backlog = None;
             load.new_messages = 0;
             load.handlers_started = 0;
@@ -155,8 +159,10 @@ impl Judge for LoadFalls {
         // A receipt that waits for a slow handler is as good as lost.
         self.is_disabled = self.timing.is_receipt_after_handler();
         self.shortest_window_ns = u64::MAX;
-        // Allow for a burst of as many signatures as a sender can have sends waiting.
-        self.max_signing_ns = plan.profile.costs.signature_ns.saturating_mul(plan.config.number("waits"));
+        // A sender's waiting sends can all arrive at once. The receiver signs a receipt for each, so the last
+        // receipt waits for all of those signatures.
+        let max_waiting_sends = plan.config.number("waits");
+        self.max_signing_ns = plan.profile.costs.signature_ns.saturating_mul(max_waiting_sends);
         self.seen_capacity = plan.config.number("seen_capacity");
     }
 
@@ -169,7 +175,8 @@ impl Judge for LoadFalls {
                 // Start with the bounds of a clock that neither drifts nor pauses.
                 self.widen_bounds(ClockSpan::default());
             }
-            // A frame without a message is a receipt or a notice.
+            // A frame without a message may be a receipt. If one is lost after the faults have ended, its
+            // message is rightly sent again.
             Event::FrameLost { message: None, .. } => self.is_disabled |= self.faults_ended_at.is_some(),
             Event::FrameSent { frame, from, .. } => {
                 self.in_flight.insert(frame, now);

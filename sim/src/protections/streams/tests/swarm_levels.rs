@@ -261,6 +261,7 @@ const fn belongs_to_scope(scope: Scope, act: &Act) -> bool {
     match scope {
         Scope::Floods => matches!(act, Act::Flood(_)),
         Scope::Acts => matches!(act, Act::Reconnect { .. } | Act::Signalling { .. } | Act::PutBack { .. }),
+        // These kinds also add the messages and replays that exercise the affected mail or stream.
         Scope::Mail | Scope::Stores => {
             matches!(act, Act::Mail(_) | Act::Send(_) | Act::Replay(_))
         }
@@ -309,14 +310,11 @@ fn assert_nothing_else_changed(kind: Kind, lower: &Plan, higher: &Plan) {
     let seed = lower.seed;
     let assert_unchanged =
         |is_unchanged: bool, part: &str| assert!(is_unchanged, "{kind}, seed {seed}: {part} changed");
-    assert_unchanged(
-        matches!(scope, Scope::Links | Scope::SecondRuntimes) || lower.links == higher.links,
-        "links",
-    );
-    assert_unchanged(
-        matches!(scope, Scope::Clocks | Scope::SecondRuntimes) || lower.nodes == higher.nodes,
-        "nodes",
-    );
+    let may_change_links = matches!(scope, Scope::Links | Scope::SecondRuntimes);
+    assert_unchanged(may_change_links || lower.links == higher.links, "links");
+    // A node's entry in the plan includes the errors of its clock.
+    let may_change_nodes = matches!(scope, Scope::Clocks | Scope::SecondRuntimes);
+    assert_unchanged(may_change_nodes || lower.nodes == higher.nodes, "nodes");
     assert_unchanged(lower.profile == higher.profile && lower.config == higher.config, "machines");
     assert_unchanged((lower.quiesce_us, lower.end_us) == (higher.quiesce_us, higher.end_us), "times");
     // Actions other than replays. A kind that adds traffic moves everything that targets busy nodes, so the
@@ -346,10 +344,13 @@ fn assert_nothing_else_changed(kind: Kind, lower: &Plan, higher: &Plan) {
             is_subset(&actions_where(lower, is_replay), &actions_where(higher, is_replay)),
             "replays",
         ),
+        // With other copies to choose from, a replay may pick another one. Only the number of replays is
+        // fixed.
         Scope::Messages => assert_unchanged(
             actions_where(lower, is_replay).len() == actions_where(higher, is_replay).len(),
             "replays",
         ),
+        // These kinds add replays of their own, so the replays cannot be compared.
         Scope::Mail | Scope::Stores => {}
         _ => assert_unchanged(actions_where(lower, is_replay) == actions_where(higher, is_replay), "replays"),
     }
@@ -465,7 +466,9 @@ fn a_misspelt_name_in_a_plan_is_rejected_with_a_helpful_error() {
 
 #[test]
 fn a_quiet_seed_has_levels_only_for_its_remaining_kinds() {
-    // A quiet seed drops all faults except the stalls of `[scenes]`, and keeps its load.
+    // In a *quiet* seed, the only faults are the stalls that the scenario's `[scenes]` section configures.
+    // The load is unchanged. So the plan has levels for a stall and for copies, but not for other faults. A
+    // share of 1,000 per mille makes every seed quiet.
     let mut scenario = base_scenario();
     scenario.draws.insert("scenes.quiet_per_mille", Draw::Fixed(1_000));
     let plan = generate_swarm(&scenario, 1);
