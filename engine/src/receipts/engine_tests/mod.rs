@@ -11,7 +11,7 @@ mod deferral;
 mod handlers;
 mod sends;
 
-use super::bugs::ALL;
+use super::bugs::ALL as ALL_BUGS;
 use super::deferred::GaveUp;
 use super::events::{ReceiptEvent, ReceiptKind};
 use super::frame::Frame;
@@ -234,12 +234,15 @@ async fn handler_taking_20_s(host: Host, _: u32) -> Handled {
 
 #[test]
 fn every_event_has_a_timeline_word_and_every_bug_a_unique_id() {
-    // `word` starts an event's line in a timeline, and the cast gives the number of its kind. It must stay
-    // below 60, which the simulator uses for an event of its own.
-    assert!(ReceiptKind::ALL.iter().all(|kind| !kind.word().is_empty() && (*kind as u8) < 60));
-    // This `ALL` lists the injected bugs of receipts.
-    let mut ids: Vec<_> = ALL.iter().map(|bug| bug.id()).collect();
+    // The simulator gives this number to its own `Event::Seen`, so the engine's kinds must stay below it.
+    const SEEN_EVENT_NUMBER: u8 = 60;
+    for kind in ReceiptKind::ALL.iter() {
+        assert!(!kind.word().is_empty(), "an event's line in a timeline starts with this word");
+        assert!((*kind as u8) < SEEN_EVENT_NUMBER);
+    }
+
+    let mut ids: Vec<_> = ALL_BUGS.iter().map(|bug| bug.id()).collect();
     ids.sort_unstable();
     ids.dedup();
-    assert_eq!(ids.len(), ALL.len());
+    assert_eq!(ids.len(), ALL_BUGS.len());
 }

@@ -265,9 +265,10 @@ fn lower_repetitions(
         .filter_map(|count| Some((*count, plan_with(*count)?)))
         .unzip();
     let accepted_index = search.try_any(candidates)?;
-    // Bisect between the highest count that was rejected and the lowest that is known to fail.
-    let rejected = &counts[..accepted_index.unwrap_or(counts.len())];
-    let lowest_untried = rejected.last().map_or(1, |count| count + 1);
+    // The counts before the accepted one were too low to reproduce the failure. Bisect between the highest of
+    // those and the lowest count that does reproduce it.
+    let too_low = &counts[..accepted_index.unwrap_or(counts.len())];
+    let lowest_untried = too_low.last().map_or(1, |count| count + 1);
     let lowest_failing = accepted_index.map_or(value, |index| counts[index]);
     let untried = usize::try_from(lowest_failing - lowest_untried).unwrap_or(0);
     let has_lowered = search.bisect(untried, |index| plan_with(lowest_untried + index as i128))?;
@@ -479,10 +480,10 @@ fn detail_costs(plan: &Plan) -> DetailCosts {
         match (as_integer(value), as_integer(&default)) {
             (Some(number), Some(default)) => {
                 costs.numbers += cost(number, default);
-                if default == 1
-                    && let Some(count) = value.as_u64()
-                {
-                    // A count of 0 means "always", so it must not weigh less than 1.
+                let is_repetition_count = default == 1;
+                if is_repetition_count && let Some(count) = value.as_u64() {
+                    // A `count` of 0 can mean "without limit". That is not fewer repetitions than 1, so the
+                    // shrinker must not see it as progress.
                     costs.repetitions = costs.repetitions.saturating_add(count.max(1));
                 }
             }
@@ -498,7 +499,8 @@ fn detail_costs(plan: &Plan) -> DetailCosts {
 fn trigger_cost(fault: &Fault) -> u64 {
     let is_crash = matches!(fault.kind, FaultKind::Crash { .. });
     match fault.at {
-        // A crash that may wait for some event between its start time and a deadline.
+        // A crash with both a start time and a deadline can strike at any time between them, so the plan does
+        // not show the reader when it happens.
         When::Time { .. } if fault.can_have_trigger() => 25,
         When::Time { .. } if is_crash => 14,
         When::Time { .. } => 0,

@@ -50,8 +50,9 @@ impl WaitEnds {
         self.boots.get(&node).copied().unwrap_or_default()
     }
 
-    /// Starts, extends or ends an outage. Only the first copy of a message counts, and only until this boot
-    /// first accepts a message of the sender.
+    /// Starts, extends or ends an outage. An outage concerns new messages, so a message that has arrived more
+    /// than once is ignored, and so is the refusal of an attacker's replay. Once a boot has accepted a
+    /// sender, it can have no further outage for that sender.
     fn track_outage(&mut self, at: SimTime, decision: &Decision) {
         // `node` is the receiver, `signed` describes the message, and `refusal` is `None` if it was accepted.
         let Decision { node, signed, refusal, is_only_copy, ready_at, .. } = *decision;
@@ -69,14 +70,16 @@ impl WaitEnds {
         }
     }
 
-    /// Adds an outage to the table. A sender that was never refused counts as an outage of length zero.
+    /// Adds an outage to the table's row for the receiver's boot. A sender that was never refused counts as
+    /// an outage of length zero. The table shows how long senders waited until they were accepted, so an
+    /// interrupted outage adds only its refused messages.
     fn end_outage(&mut self, pair: Pair, at: SimTime, end: OutageEnd) {
         let (receiver, _) = pair;
         let outage = self.outages.remove(&pair).unwrap_or(Outage { refused_messages: 0, since: at });
         let boot = self.current_boot(receiver);
         let is_accepted = end == OutageEnd::SenderAccepted;
         let length_ns = if is_accepted { at.0 - outage.since.0 } else { 0 };
-        // `add_row` merges this into the boot's row. `figures` has the titles of the columns.
+        // A row sums the accepted senders and the refused messages, and keeps the longest outage.
         let row = [
             Cell::Count(is_accepted.into()),
             Cell::Count(outage.refused_messages),
@@ -116,10 +119,11 @@ impl Judge for WaitEnds {
         self.track_outage(at, &decision);
         let Decision { node, signed, refusal, is_replayed, quarantined_since, .. } = decision;
         let is_blocked = matches!(refusal, Some("quarantined" | "unsupported")) && !is_replayed;
-        // Two cases are skipped. A node can start with *inherited* records of the sender, which may really be
-        // unsupported. And a dormant sender that was evicted starts a new quarantine at an unknown time.
+        // A scenario can fill a store with random records before the first boot. If such an *inherited*
+        // record has an unknown version, the node is right to block its sender for ever.
         let may_be_permanent =
             refusal == Some("unsupported") && self.history.config.inherits(node, signed.sender);
+        // An evicted sender starts a new quarantine at an unknown time, so its wait cannot be measured.
         let can_judge = !may_be_permanent && !decision.may_be_evicted;
         if !is_blocked || !found.checked_if(can_judge) {
             return;
@@ -129,12 +133,13 @@ impl Judge for WaitEnds {
         let clocks = found.view.clock_span(node, quarantined_since, at);
         // `longest_ns` is the most true time that the quarantine can take on the receiver's clock.
         if waited_ns > clocks.longest_ns(self.history.config.limits.quarantine_ns()) {
-            let did = format!("still quarantines {} after {} s", signed.sender, waited_ns / 1_000_000_000);
+            let description =
+                format!("still quarantines {} after {} s", signed.sender, waited_ns / 1_000_000_000);
             // The report covers faults on the sender's record since the run began, and clock errors since the
             // quarantine began.
             found.violation_about(
                 decision.record.subject(found.view, SimTime(0)).with_clocks(quarantined_since),
-                did,
+                description,
             );
         }
     }

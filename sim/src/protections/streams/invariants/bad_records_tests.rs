@@ -4,8 +4,9 @@
 //! violations. An *open* is the reading of the store at boot. A record is *bad* if the node could not restore
 //! it at boot.
 //!
-//! `ledger.view` is the fake disk, and an `Image` is the content of a record file on it. `crashed` and
-//! `restarted` both crash a node and boot it until it is ready. No node is ready before the first such call.
+//! `ledger.view` is the fake disk, and an `Image` is the content of a record file on it. `crashed` crashes
+//! a node and also boots it again, so that it opens its store and becomes ready. `restarted` is short for
+//! `crashed` with a process crash. No node is ready before the first of these calls.
 //! A `Passage` describes how a transaction arrived, and `HONEST` is that of an original copy.
 
 use super::*;
@@ -54,6 +55,7 @@ fn violations_after_boot(
         ledger.view.set_visible(RECEIVER, bad, image, Marker::Present);
     }
     ledger.view.set_visible(RECEIVER, good, other_senders_record(), Marker::Present);
+    // The node boots twice, because the invariant checks that a bad record is still bad at the next open.
     ledger.crashed(RECEIVER, Death::Process);
     ledger.restarted(RECEIVER);
     arrive_and_answer(&mut ledger, SENDER, to_bad_stream);
@@ -112,11 +114,12 @@ fn a_node_whose_store_is_removed_admits_nothing_new_until_it_restarts() {
     ledger.arrived(RECEIVER, &before, HONEST);
     ledger.remove_store(RECEIVER);
     ledger.answered(RECEIVER, &before, HONEST, FIRST);
-    // Later arrivals must fail, so the admission of sequence 7 is the violation.
+    // A later transaction cannot become durable, so a failed batch is the correct answer.
     arrive_and_answer(&mut ledger, SENDER, Answer::FailedBatch);
+    // Admitting a later transaction instead is the only violation of this test.
     let from_other_sender = |sequence: u8| transaction(OTHER_SENDER, RECEIVER, u64::from(sequence), sequence);
     ledger.arrived_and_judged(RECEIVER, &from_other_sender(7), HONEST, VerdictKind::First);
-    // The restart creates a new store.
+    // The restart creates a new store, so the node may admit transactions again.
     ledger.restarted(RECEIVER);
     ledger.arrived_and_judged(RECEIVER, &from_other_sender(8), HONEST, VerdictKind::First);
     let descriptions = ledger.finish();

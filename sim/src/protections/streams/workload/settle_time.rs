@@ -229,11 +229,12 @@ mod tests {
             (|plan| plan.links.iter_mut().for_each(|link| link.jitter_us += 1_000_000), 2_000),
             // At this bandwidth, a frame of the maximum size takes a second.
             (|plan| plan.links.iter_mut().for_each(|link| link.bandwidth_bytes_per_s = 65_536), 1_000),
-            // Four files are flushed: a record and its marker at the sender, and again at the receiver.
+            // `idle_latency_us` allows for four commits, and each commit flushes a file and its directory.
             (|plan| plan.profile.disk_latency.flush_ns += 1_000_000_000, 4_000),
             (|plan| plan.profile.disk_latency.flush_directory_ns += 1_000_000_000, 4_000),
             // A message has at least two signatures to verify.
             (|plan| plan.profile.costs.verification_ns += 1_000_000_000, 2_000),
+            // The receiver runs its handler once for a message.
             (|plan| plan.profile.costs.handler_ns += 1_000_000_000, 1_000),
         ];
         for (index, (edit, min_increase_ms)) in slowdowns.into_iter().enumerate() {

@@ -88,7 +88,11 @@ fn a_delay_holds_frames_up_until_it_ends() {
     // Frame 0 is delayed from 10 ms to 30 ms. Frame 1 goes the other way and is unaffected.
     let run = send_during_and_after(LinkFault::Delay { us: 20_000 }, OneWay { from: 0, to: 1 });
     assert_eq!(run.arrived(), [[(1, 10), (0, 30)].as_slice(), &ARRIVALS_AFTER_FAULT].concat());
-    // Frames still in flight when the fault ends are rescheduled, in order.
+}
+
+#[test]
+fn frames_in_flight_are_rescheduled_in_order_when_a_delay_ends() {
+    // Frames are sent at 0, 2, 4 and 6 ms, under delays of an hour and of 7 ms. The first ends at 20 ms.
     let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
     run.begin_fault(FaultId(0), BothWays(0, 1), LinkFault::Delay { us: 3_600_000_000 });
     run.begin_fault(FaultId(1), BothWays(0, 1), LinkFault::Delay { us: 7_000 });
@@ -98,7 +102,8 @@ fn a_delay_holds_frames_up_until_it_ends() {
     run.run_until(at_ms(20));
     run.end_fault(at_ms(20), FaultId(0));
     run.finish();
-    // Only the 7 ms delay remains, so each arrives 17 ms after it was sent, but not before now.
+    // With the latency and the remaining delay, the frames are due at 17, 19, 21 and 23 ms. The first two are
+    // already overdue at 20 ms, so they arrive at once.
     assert_eq!(run.arrived(), [(0, 20), (1, 20), (2, 21), (3, 23)]);
 }
 
@@ -107,7 +112,12 @@ fn a_low_bandwidth_queues_frames_until_it_ends() {
     // At 50,000 bytes a second, a frame takes 20 ms to leave.
     let run = send_during_and_after(LinkFault::Bandwidth { bytes_per_s: 50_000 }, OneWay { from: 0, to: 1 });
     assert_eq!(run.arrived(), [[(1, 10), (0, 30)].as_slice(), &ARRIVALS_AFTER_FAULT].concat());
-    // When the fault ends at 100 ms, the queued frames leave at the link's own speed of 1 ms each.
+}
+
+#[test]
+fn queued_frames_leave_at_the_speed_of_the_link_when_a_low_bandwidth_ends() {
+    // The fault holds four frames back until 100 ms. They and a fifth frame then take 1 ms each to leave, and
+    // 10 ms more to arrive.
     let link = LinkPlan { bandwidth_bytes_per_s: 1_000_000, ..plain_link(0, 1) };
     let mut run = Run::with_nodes(2, &[link]);
     run.begin_fault(FaultId(0), BothWays(0, 1), LinkFault::Bandwidth { bytes_per_s: 1 });
@@ -226,7 +236,8 @@ fn quiescence_ends_every_combination_of_faults() {
         let scheduled = run.network.heal_all(at_ms(500));
         run.schedule(scheduled);
         assert!(run.network.is_healed());
-        // Frames in flight arrive within one latency, and new frames are unaffected.
+        // Frames in flight must now arrive within one latency, and new frames must be unaffected. Each frame
+        // must be counted once, so duplicates are removed before both counts of the arrivals.
         run.arrivals.retain(|arrival| !arrival.duplicate);
         let arrived_before = run.arrivals.len();
         let lost = run.lost.len();
@@ -272,7 +283,8 @@ fn a_signal_arrives_once_a_partition_or_delay_ends() {
                 SignalArrival::Gone => panic!("the connection is open"),
             }
         };
-        // Retries are at most 200 ms apart, so it takes about three to outlast the fault.
+        // Retries are at most `RETRY_NS` (200 ms) apart. The signal is held back at 20, 220 and 420 ms, and
+        // arrives at 620 ms. For a delay, the test tolerates one further retry.
         assert!(arrived_at < SimTime(500 * MS + RETRY_NS), "{arrived_at}");
         assert!(attempts >= 3 && attempts <= max_attempts, "{attempts}");
     }

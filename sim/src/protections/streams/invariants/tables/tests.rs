@@ -7,7 +7,6 @@
 //! *open* is the reading of the store at boot.
 //!
 //! `short_lived(origin, destination, sequence)` is a transaction that is spent after `SHORT_LIVED_SPENT_MS`.
-//! A `Reservation` builds the report that the engine has reserved one sequence for sending.
 //! `ledger.finish()` returns the violations.
 
 use super::*;
@@ -28,7 +27,28 @@ const ADMITTED: Option<u32> = None;
 /// The correct `reported_streams` for [`with_one_stream`].
 const CORRECT_USAGE: Option<u32> = Some(1);
 
+const SHARE_OF_ONE: u32 = 1;
 const SHARE_OF_TWO: u32 = 2;
+
+/// The last sequence of a stream's first lease, which covers 64 sequences from 0.
+const FIRST_LEASE_END: u64 = 63;
+
+/// Reports that the node under test reserves sequence 0 in transition 0, and writes its lease in batch 1.
+///
+/// These tests run only the node `RECEIVER`, so it also makes the reservations. The fixture always names the
+/// stream from `SENDER` to `RECEIVER` in them.
+fn reserve_first_sequence(ledger: &mut Ledger) {
+    let reservation =
+        Reservation { transition: 0, sequence: 0, lease_end: FIRST_LEASE_END, written_in_batch: Some(1) };
+    ledger.engine_reported(RECEIVER, reservation.report());
+}
+
+/// Reports a further reservation. The first lease already covers its sequence, so it writes nothing.
+fn reserve_within_lease(ledger: &mut Ledger, transition: u64, sequence: u64) {
+    let reservation =
+        Reservation { transition, sequence, lease_end: FIRST_LEASE_END, written_in_batch: None };
+    ledger.engine_reported(RECEIVER, reservation.report());
+}
 
 /// The receiver has opened an empty store.
 fn opened(self_share: u32) -> Ledger {
@@ -96,10 +116,14 @@ fn violations_after_second_stream(mut ledger: Ledger, full_share: Option<u32>) -
 
 #[test]
 fn a_share_is_neither_exceeded_nor_enforced_early() {
-    // A second stream must be refused with a share of 1, and admitted with a share of 2.
-    for (share, refused_at_share, expected_violations) in
-        [(1, Some(1), 0), (1, None, 1), (2, Some(2), 1), (2, None, 0)]
-    {
+    for (share, refused_at_share, expected_violations) in [
+        // The first stream fills the share, so the second must be refused.
+        (SHARE_OF_ONE, Some(SHARE_OF_ONE), 0),
+        (SHARE_OF_ONE, ADMITTED, 1),
+        // The share has room, so the second stream must be admitted.
+        (SHARE_OF_TWO, Some(SHARE_OF_TWO), 1),
+        (SHARE_OF_TWO, ADMITTED, 0),
+    ] {
         assert_eq!(
             violations_after_second_stream(with_one_stream(share, CORRECT_USAGE), refused_at_share),
             expected_violations
@@ -111,7 +135,7 @@ fn a_share_is_neither_exceeded_nor_enforced_early() {
 fn a_failed_batch_frees_its_share() {
     // The only stream of the share is rolled back, so a second one must be admitted.
     let share = 1;
-    for (refused_at_share, expected_violations) in [(None, 0), (Some(share), 1)] {
+    for (refused_at_share, expected_violations) in [(ADMITTED, 0), (Some(share), 1)] {
         let mut ledger = with_one_stream(share, CORRECT_USAGE);
         let undone_transitions = 1;
         ledger.batch_failed(RECEIVER, BatchNumber(1), undone_transitions);
@@ -150,23 +174,16 @@ fn a_stream_is_retired_in_the_first_millisecond_after_it_is_spent() {
 #[test]
 fn only_the_sequences_of_failed_reservations_are_reused() {
     for (next_sequence, expected_violations) in [(0, 1), (1, 0), (2, 1)] {
-        let mut ledger = opened(1);
-        ledger.engine_reported(
-            RECEIVER,
-            Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) }.report(),
-        );
-        ledger.engine_reported(
-            RECEIVER,
-            Reservation { transition: 1, sequence: 1, lease_end: 63, written_in_batch: None }.report(),
-        );
-        // Only the second reservation is rolled back, so the next sequence must be 1.
+        let mut ledger = opened(SHARE_OF_ONE);
+        reserve_first_sequence(&mut ledger);
+        let transition = 1;
+        let sequence = 1;
+        reserve_within_lease(&mut ledger, transition, sequence);
+        // Only the second reservation is rolled back, so the next sequence must be 1. Sequence 0 is still in
+        // use, and sequence 2 would skip a number.
         let undone_transitions = 1;
         ledger.batch_failed(RECEIVER, BatchNumber(2), undone_transitions);
-        ledger.engine_reported(
-            RECEIVER,
-            Reservation { transition: 2, sequence: next_sequence, lease_end: 63, written_in_batch: None }
-                .report(),
-        );
+        reserve_within_lease(&mut ledger, transition + 1, next_sequence);
         assert_eq!(ledger.finish().len(), expected_violations, "{next_sequence}");
     }
 }
@@ -177,11 +194,8 @@ fn a_result_names_the_record_that_it_was_computed_from() {
     for (named_record, expected_violations) in
         [(sender_record(SENDER, RECEIVER), 0), (sender_record(SENDER, other_receiver), 1)]
     {
-        let mut ledger = opened(1);
-        ledger.engine_reported(
-            RECEIVER,
-            Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) }.report(),
-        );
+        let mut ledger = opened(SHARE_OF_ONE);
+        reserve_first_sequence(&mut ledger);
         let transition = 0;
         let batch = 1;
         // The result of the reservation is released, and claims to depend on this record and batch.
@@ -193,7 +207,7 @@ fn a_result_names_the_record_that_it_was_computed_from() {
 #[test]
 fn an_open_must_restore_exactly_what_it_has_read() {
     let record = sender_record(RECEIVER, SENDER);
-    let intact = || Image::Lease { generation: 1, ends: (RECEIVER, SENDER), lease_end: 63 };
+    let intact = || Image::Lease { generation: 1, ends: (RECEIVER, SENDER), lease_end: FIRST_LEASE_END };
     // The store has one file, `image`. The engine reports that it has restored `restored` records.
     for (image, restored, is_reported_bad, mistake) in [
         (intact(), 1, false, None),

@@ -1,4 +1,4 @@
-//! The process of a simulated node: the engine's [`Node`], connected to the simulated network and workload.
+//! The process of a simulated node: an `EngineNode`, connected to the simulated network and workload.
 //!
 //! The engine decides what is verified, admitted and dispatched. The code here feeds it, records what it
 //! does, and compares that with reference models. An [`Auditor`] reports a difference as a violation of its
@@ -33,7 +33,7 @@ use crate::sorted::SortedSet;
 use crate::world::nondeterminism::InjectedNondeterminism;
 use crate::world::{self, DATA_DIRECTORY, StateProvider};
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::streams::node::Node;
+use groundhog_engine::streams::node::Node as EngineNode;
 use groundhog_engine::streams::window::Digest;
 use groundhog_engine::streams::{OpenError, Streams, StreamsConfig};
 use std::future::poll_fn;
@@ -52,7 +52,7 @@ struct Process {
     node: NodeId,
     /// The number of this boot.
     life: Life,
-    engine: Node,
+    engine: EngineNode,
     config: StreamsConfig,
     connections: Mutex<Connections>,
     plan: Arc<Plan>,
@@ -108,7 +108,8 @@ impl Process {
             streams = streams.declaring(namespace::declaration(settings.delegates_message_limit));
             namespace = Some(application);
         }
-        let mut engine = Node::new(streams, move || shared.with(|world| StreamsWorld(world).signer(node)));
+        let mut engine =
+            EngineNode::new(streams, move || shared.with(|world| StreamsWorld(world).signer(node)));
         let limits = configuration::reassembly_limits(&plan);
         if let Some(chunks) = plan.config.links.chunks {
             engine = engine.with_chunk_bytes(chunks.chunk_bytes as usize).with_reassembly_limits(limits);
@@ -171,7 +172,8 @@ pub async fn run_boot(machine: world::Node) {
         Ok(process) => Arc::new(process),
         Err(reason) => return machine.open_failed(reason),
     };
-    // `role` and `traffic` name the task in reports.
+    // Reports name a task by its `role` and the `traffic` that it handles. `traffic` is empty if the role
+    // alone identifies the task.
     let start =
         |role, traffic, task| machine.start(Task::Program { does: role, of: traffic, peer: None }, task);
     for class in Class::ALL {
@@ -184,6 +186,7 @@ pub async fn run_boot(machine: world::Node) {
     }
     let mut hostilities = process.plan.hostilities.values();
     if hostilities.any(|hostility| matches!(hostility, Hostility::Mail | Hostility::MailFields)) {
+        // Hostile mail bypasses the relay inbox, so a separate task offers it to the engine.
         start("drain", "hostile mail", Box::pin(hostile_mail::drain(Arc::clone(&process))));
     }
     if process.plan.ring.is_some() {
