@@ -88,13 +88,20 @@ fn a_full_store_has_the_expected_size() {
     let receiver_key = storage_key(Table::Receiver, &widest_key()).len();
     // A storage key is the prefix (36), `:sender:` (8) or `:receiver:` (10), and the key in hex (2 x 92).
     assert_eq!((sender_key, receiver_key), (228, 230));
-    // A pair is a storage key and a value, each with a length prefix of one or two bytes. The receiver's
-    // constant includes its value's prefix. Custody is limited for the whole store, so it is added once.
-    let sender_pair = 2 + sender_key + 1 + SENDER_RECORD_MAX_BYTES;
-    let receiver_pair =
-        2 + receiver_key + RECEIVER_RECORD_MAX_BYTES - CUSTODY_MAX_ENTRIES * CUSTODY_ENTRY_MAX_BYTES;
-    assert_eq!((sender_pair, receiver_pair), (334, 1_417));
+
+    // `RECEIVER_RECORD_MAX_BYTES` allows for the maximum number of custody entries. That limit applies to the
+    // whole store, so custody is subtracted from each record here and added once to the total.
     let custody = CUSTODY_MAX_ENTRIES * CUSTODY_ENTRY_MAX_BYTES;
+    let receiver_value_with_prefix = RECEIVER_RECORD_MAX_BYTES - custody;
+
+    // A pair is a storage key and a value, each after its length. A length takes one byte if it is below 128,
+    // and two bytes otherwise.
+    let sender_pair = 2 + sender_key + 1 + SENDER_RECORD_MAX_BYTES;
+    let receiver_pair = 2 + receiver_key + receiver_value_with_prefix;
+    assert_eq!((sender_pair, receiver_pair), (334, 1_417));
+
+    // The total is pinned because a test in `store/frame.rs` uses the same number to check that a full store
+    // fits its budget. If the total changes, update that test too.
     let streams_per_table = 16_384;
     assert_eq!(streams_per_table * (sender_pair + receiver_pair) + custody, 28_692_288);
 }
@@ -160,11 +167,16 @@ fn a_record_from_a_build_without_charges_is_recognised_and_refused() {
     let full = encode_receiver(&widest_key(), &full_window(), &[], Introducer::Own, WallMs(9));
     // This introducer and this time take one byte each. So does the empty custody list before them.
     let charge_bytes = 1 + 1;
-    let uncharged = &full[..full.len() - charge_bytes];
-    assert_eq!(decode(uncharged), Err(RecordError::WithoutCharge), "key, window and custody");
-    assert_eq!(decode(&uncharged[..uncharged.len() - 1]), Err(RecordError::WithoutCharge), "key and window");
-    assert_eq!(decode(&uncharged[..uncharged.len() - 2]), Err(RecordError::Undecodable), "half a window");
-    assert_eq!(decode(&full[..full.len() - 1]), Err(RecordError::Undecodable), "half a charge");
+    let custody_end = full.len() - charge_bytes;
+    let window_end = custody_end - 1;
+
+    // Earlier builds ended a record after its window or after its custody list.
+    assert_eq!(decode(&full[..custody_end]), Err(RecordError::WithoutCharge));
+    assert_eq!(decode(&full[..window_end]), Err(RecordError::WithoutCharge));
+
+    // A record that ends inside a field is damaged, and must not be mistaken for an old one.
+    assert_eq!(decode(&full[..window_end - 1]), Err(RecordError::Undecodable), "ends inside the window");
+    assert_eq!(decode(&full[..full.len() - 1]), Err(RecordError::Undecodable), "ends inside the charge");
 }
 
 #[test]

@@ -47,8 +47,6 @@ struct PostcardTransaction<'a> {
     issued: u64,
     lifetime_ms: u64,
     seal: PostcardSeal,
-    /// Always `None`. It adds one byte, which is not part of a transaction.
-    hop: Option<PostcardSeal>,
 }
 
 /// A delegation and a signature. Signatures are split in halves, because serde supports arrays of at most 32
@@ -106,11 +104,9 @@ proptest! {
             issued,
             lifetime_ms,
             seal: postcard_seal(&transaction.seal.delegation, &transaction.seal.signature),
-            hop: None,
         };
-        // Drop the last byte, which encodes `hop: None`.
-        let with_hop_tag = postcard::to_allocvec(&layout).unwrap();
-        let expected = &with_hop_tag[..with_hop_tag.len() - 1];
+        let reference_encoding = postcard::to_allocvec(&layout).unwrap();
+        let expected = &reference_encoding[..];
         prop_assert_eq!(transaction.encoded(), expected);
         prop_assert_eq!(transaction.digest(), sha256(&[expected]));
 

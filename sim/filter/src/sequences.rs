@@ -146,7 +146,9 @@ fn variations(promise: &Promise) -> Vec<Variation> {
     if let Some(Lifetime { ms: lifetime_ms, unit_ms }) = promise.lifetime {
         let third_ms = round_down(lifetime_ms / 3, unit_ms);
         let half_ms = round_down(lifetime_ms / 2, unit_ms);
-        // With waits of just over a third, a log stays full for two phases and has room in the last.
+        // A pattern waits three times between its four phases. If each wait is just over a third of the
+        // lifetime, the items of the first phase are still valid in the next two, and have expired in the
+        // last. A log that they fill therefore has room again only in the last phase.
         let waits_ms =
             [unit_ms, third_ms + unit_ms, half_ms, lifetime_ms - unit_ms, lifetime_ms, lifetime_ms + unit_ms];
         all.extend(waits_ms.map(Variation::Wait));
@@ -304,6 +306,7 @@ fn log_patterns(promise: &Promise, capacity: u64) -> Vec<Pattern> {
         let newest_first =
             [first_batch.clone(), reversed(&first_batch), second_batch.clone(), reversed(&final_replay)];
         let oldest_first = [first_batch.clone(), first_batch, second_batch, final_replay];
+        // The two orders also cover two restart points: after the first batch, and after the second.
         patterns.push(Pattern { phases: oldest_first, variation, restart_after_phase: 0 });
         patterns.push(Pattern { phases: newest_first, variation, restart_after_phase: 2 });
     };
@@ -327,7 +330,8 @@ fn random_sequence(promise: &Promise, seed: u64, sender: u32) -> Vec<Step> {
     let mut rng = Rng { seed, counter: 0 };
     let (Memory::Window(size) | Memory::Capacity(size, _)) = promise.memory;
     let boundaries = boundary_distances(size);
-    // Start where a pattern of one word without a jump would.
+    // Reuse the starting positions of the systematic patterns. Each is at the first number, or at most one
+    // word below a boundary such as the last number, so that the random steps can reach that boundary.
     let no_jump = 0;
     let start = rng.pick(&start_positions(promise, WORD_BITS, no_jump, Variation::Plain));
     let mut builder = SequenceBuilder::new(promise);

@@ -1,8 +1,8 @@
 //! Starts and ends the plan's faults, and applies active disk faults to operations.
 //!
 //! A fault begins at a time, or when an incarnation (one boot of a node, `Life`) reaches a [`TriggerPoint`].
-//! Crashes can also wait for a point that is counted from a time, which [`WaitingCrashes`] tracks. Faults are
-//! identified by their index in the plan.
+//! A crash can also combine the two, as in "the second rename after 5 ms". [`WaitingCrashes`] tracks such
+//! crashes. Faults are identified by their index in the plan.
 //!
 //! At quiescence, the end of the period with faults, all active faults end and pending ones are cancelled.
 //! Damage to data remains.
@@ -79,7 +79,7 @@ pub struct ActiveFaults {
     pub(super) is_active: Vec<bool>,
     /// Faults that have begun but have had no effect yet, such as a disk fault that no operation has matched.
     pub(super) without_effect: SortedSet<FaultId>,
-    /// The crashes that wait for a point which is counted from a time.
+    /// The crashes that have reached their start time and now count operations, steps or polls.
     pub(super) crashes: WaitingCrashes,
 }
 
@@ -176,7 +176,8 @@ impl World {
                 continue;
             }
             let id = self.plan.faults[active.index].id;
-            // Attribute the operation to the fault that decides its result, or else to one that delays it.
+            // `struck_by` names one fault per operation. Each matching fault replaces the previous one until
+            // an error has been chosen, so a fault that decides the result wins over one that only delays it.
             if call.effect.fault.is_none() && *fault != DiskFault::WriteBack {
                 call.struck_by = Some(id);
             }
@@ -187,7 +188,8 @@ impl World {
                 DiskFault::Stuck { .. } => {
                     call.effect.held_by_fault = call.effect.held_by_fault.or(Some(active.index))
                 }
-                // This leaves the operation alone, and writes cached changes to the medium below.
+                // A write-back does not affect the operation. It makes some unflushed changes durable early,
+                // which is done after this loop.
                 DiskFault::WriteBack => writes_back = true,
                 // An operation gets at most one error.
                 _ if call.effect.fault.is_some() => continue,
@@ -320,7 +322,8 @@ impl World {
         let plan = Arc::clone(&self.plan);
         let fault = &plan.faults[index];
         match &fault.kind {
-            // A crash is active until its node boots again. No boot needs to end it now.
+            // A crash normally ends when its node boots, but quiescence can end it sooner. Clear the node's
+            // reference to it, so that the boot does not try to end it again.
             FaultKind::Crash { node, .. } => self.node(*node).fault_ended_by_boot = None,
             FaultKind::Disk { node, fault: disk_fault, .. } => {
                 self.faults.disks[node.index()].retain(|active| active.index != index);

@@ -160,8 +160,8 @@ pub struct NodeState {
     pub(crate) fault_ended_by_boot: Option<usize>,
     /// Returns the state that this incarnation publishes. `None` until it is ready.
     pub(crate) state_provider: Option<StateProvider>,
-    /// The number of engine tasks that do not count as leaked: those that existed when the node became ready,
-    /// and those that the application has since blocked permanently.
+    /// The number of engine tasks that the leak check allows. It starts as the number that existed when the
+    /// node became ready, and grows by one for each task that calls a handler which will never return.
     pub(super) expected_engine_tasks: u64,
     /// What faults have done to the node.
     pub(super) fault_record: NodeRecord,
@@ -243,7 +243,8 @@ impl World {
         if let Some(index) = state.fault_ended_by_boot.take() {
             self.end_fault(index);
         }
-        // `with_effects` changes the disk, and adds any loss of data to the node's fault record.
+        // Prepare the disk for this boot. That can lose data, because a restart may evict the cached pages
+        // whose flush failed. `with_effects` adds such losses to the node's fault record.
         self.with_effects(node, self.origin_without_fault(node), Disk::start_life);
         self.record(&Event::Booted { node, life, wall });
         self.clock_changed(node, clock_change);
@@ -290,7 +291,8 @@ impl World {
         self.invalidate_probe_cache();
     }
 
-    /// Ends an incarnation and schedules the next boot. `survival` decides which disk changes survive.
+    /// Crashes a node and schedules its next boot. `survival` identifies the node, its incarnation and any
+    /// fault that causes the crash. It also decides which disk changes survive.
     pub(super) fn end_incarnation(&mut self, death: Death, down_us: u64, mut survival: Survival) {
         let Survival { node, life, fault, .. } = survival;
         // The time, boot and fault with which the fault record labels whatever this crash loses.

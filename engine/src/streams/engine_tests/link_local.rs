@@ -112,6 +112,7 @@ async fn relayed_copies_other_namespaces_and_other_classes_keep_the_durable_wind
         "advance",
         "it belongs to no namespace"
     );
+    // Neither admission was link-local. No connection has a window, and both admissions survive a restart.
     assert!(!direct.link().has_window() && !relay.link().has_window());
     restart_node(&mut node).await;
     assert_eq!(outcome_id(node.admit(transaction_from(ALICE, 2)).await), "replay");
@@ -126,29 +127,33 @@ async fn a_namespace_acts_once_on_a_payload_that_the_engine_dispatches_many_time
     let payload = namespace_sender().payload(EPOCH, PAYLOAD_CONTENT);
     let mut acted = 0;
     let mut dispatched = 0;
-    // If the engine admits the payload, it is dispatched to the namespace, whose `act` refuses duplicates.
+    // Stands in for a node's dispatch. If the engine has admitted the transaction, its payload goes to the
+    // namespace, whose `act` refuses a payload that it has seen before.
     let mut deliver = |namespace: &mut ReferenceNamespace, result: Result<VerdictKind, AdmitError>| {
         dispatched += u32::from(result.is_ok());
         let data = bytes::Bytes::copy_from_slice(&payload);
         acted += u32::from(result.is_ok() && namespace.act(alice.account(), &data).is_ok());
     };
-    // Two transactions carry the same payload. Each of two connections has a new window and admits both,
-    // which makes four dispatches. The durable window admits `first_copy` in the first round only: the fifth.
-    for _ in 0..2 {
+    // Each round opens a new connection, and sends two different transactions that carry the same payload.
+    for _round in 0..2 {
         let connection = connect(&node, &alice);
         let first_copy = with_data(&alice, 1, &payload);
         let second_copy = with_data(&alice, 2, &payload);
+        // The new connection has an empty window, so it admits both transactions in every round.
         deliver(&mut namespace, admit_on(&node, &connection, first_copy.clone()).await);
         deliver(&mut namespace, admit_on(&node, &connection, second_copy).await);
+        // The durable window outlasts the connection, so it admits this one only in the first round.
         deliver(&mut namespace, node.admit(first_copy).await);
     }
     restart_node(&mut node).await;
-    // The sixth dispatch is refused by the namespace too, because its payload is for the old epoch.
+    // After the restart, the engine dispatches the payload once more. The namespace has forgotten it, but
+    // still refuses it, because it is addressed to the old epoch.
     let new_epoch = Epoch([6; 16]);
     let mut restarted_namespace = ReferenceNamespace::open(NAMESPACE, new_epoch).unwrap();
     let connection = connect(&node, &alice);
     deliver(&mut restarted_namespace, admit_on(&node, &connection, with_data(&alice, 1, &payload)).await);
-    assert_eq!((dispatched, acted), (6, 1));
+    assert_eq!(dispatched, 3 + 2 + 1, "the first round, the second round, and after the restart");
+    assert_eq!(acted, 1);
 }
 
 #[tokio::test]

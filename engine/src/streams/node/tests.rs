@@ -206,9 +206,12 @@ async fn a_relay_splits_a_long_lookup_and_its_last_hop_dispatches_it_once() {
     // The relay forwards chunks again, and not one large frame. Signatures add to the size of each chunk.
     assert_eq!(chunks.len(), frames.len());
     assert!(chunks.iter().all(|chunk| chunk.len() < 2 * CHUNK_BYTES));
-    // A later relay forwards these chunks one by one, without reassembling them.
+    // The origin's chunks were addressed to the relay, so it reassembled them. Chunks that a relay has signed
+    // are routed by their header instead, so later relays forward them one by one. The same node plays such a
+    // later relay here.
     assert_eq!(receive(&relay, Route::Forward, &chunks).await, vec!["forwarded"; chunks.len()]);
 
+    // The last hop reassembles the lookup and dispatches it. After a restart, it refuses the same chunks.
     let machine = TestMachine::new();
     for expected in ["dispatched", "replay"] {
         let last_hop = boot(&machine, Arc::new(third_party())).await;

@@ -131,7 +131,8 @@ fn target_value(key: &Key, original: i64, dice: &mut Dice) -> i64 {
         }
     };
     let magnitude = i64::try_from(magnitude).unwrap_or(i64::MAX);
-    // If the range extends below -1, half of the values are negative.
+    // If the key has a range of negative values, half of the targets are negative. A minimum of -1 does not
+    // count, because it is a single special value, as in `registry.max_entries`.
     let is_negative = min < -1 && dice.per_mille(500);
     let value = if is_negative { -magnitude } else { magnitude };
     value.clamp(min, max)
@@ -145,6 +146,8 @@ fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
     let start = if is_never { *key.range.end() } else { original };
     let mut current = start.max(1);
     let mut steps = Vec::new();
+    // Approach a positive target from below or from above, until it is about one step away. At most one of
+    // the two loops runs. A target of zero or less cannot be approached by factors, so it is the only step.
     while target > 0 && current < target / STEP_FACTOR {
         current *= STEP_FACTOR;
         steps.push(current);
@@ -175,8 +178,9 @@ fn estimate_work(plan: &Plan) -> u64 {
         let factors = [count, copies, keys, bytes / BYTES_PER_MESSAGE];
         factors.into_iter().fold(1_u64, |work, factor| work.saturating_mul(factor.max(1)))
     });
-    let boots = plan.nodes.len() + plan.faults.len();
-    let fixed_work = MESSAGES_PER_BOOT * boots + plan.links.len();
+    // Each node boots once at the start. To keep the estimate simple, every fault counts as one more boot.
+    let estimated_boots = plan.nodes.len() + plan.faults.len();
+    let fixed_work = MESSAGES_PER_BOOT * estimated_boots + plan.links.len();
     actions.fold(fixed_work as u64, u64::saturating_add)
 }
 

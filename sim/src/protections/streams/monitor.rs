@@ -78,9 +78,10 @@ pub struct Found {
     pub(super) at: SimTime,
     /// The violations from the current event, each with the record that it is about, if it names one.
     pub(super) pending: Vec<(Violation, Option<Subject>)>,
-    /// The number of deviations that were tolerated during the current event.
+    /// The number of deviations that were tolerated during the current event. After the event, the monitor's
+    /// caller resets it, and moves up to that many of the event's cases from checked to skipped.
     pub(super) excused: u64,
-    /// The total of each tolerated deviation, by id.
+    /// How often each deviation has been tolerated in the whole run, by id.
     pub(super) deviations: BTreeMap<&'static str, u64>,
     /// The numbers of checked and skipped cases.
     pub(super) cases: CaseCounts,
@@ -143,8 +144,8 @@ impl Found {
         self.pending.push((violation, subject.into()));
     }
 
-    /// Counts a tolerated deviation instead of a violation. If the case was counted as checked, it becomes a
-    /// skipped one.
+    /// Counts a tolerated deviation instead of a violation. Such a case is no evidence that the invariant
+    /// holds. If it was counted as checked, it is therefore recounted as skipped when the event ends.
     pub fn tolerated(&mut self, deviation: &'static str) {
         *self.deviations.entry(deviation).or_default() += 1;
         self.excused += 1;

@@ -215,19 +215,26 @@ fn a_verdict_follows_from_the_accepted_sequences() {
 #[test]
 fn a_refusal_waits_for_the_write_that_justifies_it() {
     let refusal = Verdict(5, REPLAY);
-    // The refusal follows the two steps of the common prefix.
-    let release = Release { transition: 2 };
+    // Step 0 accepts sequence 5, step 1 begins its write, and step 2 refuses its replay. If that write
+    // failed, the refusal would be wrong, so it may be released only once the batch is durable.
+    let refusal_transition = 2;
+    let release = Release { transition: refusal_transition };
     assert_distinguishes(&[refusal, Durable, release], &[refusal, release], "before its batch");
 }
 
 #[test]
 fn a_failed_batch_is_undone_exactly() {
-    // The failure undoes the acceptance, so sequence 5 is new again, and a second failure must restore the
-    // same state.
+    // Sequence 5 has been accepted, and its batch fails. A retry is accepted, and its batch fails too.
     let retry = Verdict(5, ADVANCE);
     let passing = [FAIL, retry, CloseBatch, FAIL];
-    assert_distinguishes(&passing, &[FAIL, Verdict(5, REPLAY)], "expects \"accepted\"");
-    assert_distinguishes(&passing, &[FAIL, retry, CloseBatch, Fail { digest: 2 }], "two different states");
+
+    // The first failure undoes the acceptance, so the retry must not be refused as a replay.
+    let retry_refused = [FAIL, Verdict(5, REPLAY)];
+    assert_distinguishes(&passing, &retry_refused, "expects \"accepted\"");
+
+    // Nothing became durable between the failures, so both must roll back to the same state.
+    let different_rollbacks = [FAIL, retry, CloseBatch, Fail { digest: 2 }];
+    assert_distinguishes(&passing, &different_rollbacks, "two different states");
 }
 
 #[test]
@@ -269,7 +276,8 @@ fn a_new_sequence_is_a_replay_only_if_the_filter_matches_it() {
 
 #[test]
 fn each_call_that_fails_was_rolled_back() {
-    // The failed batch holds one call, so it explains only one failure.
+    // The batch that fails holds only the call that accepted sequence 5. That call may end as `not-durable`,
+    // but a second call that ends in this way has no failed batch to explain it.
     assert_distinguishes(&[FAIL, NotDurable], &[FAIL, NotDurable, NotDurable], "no batch of it");
 }
 
