@@ -6,6 +6,9 @@
 //! The generators add to a [`Draft`], the plan under construction, whose period with faults ends at
 //! `chaos_us`. Each burst, replay or fault has its own random stream ([`Dice`]), and `draft.roll` samples a
 //! key from it.
+//!
+//! In a scenario with steady traffic, a `Dice` can also carry an *aim*: a time and a target that were chosen
+//! in advance, so that the replay or fault affects the measured traffic.
 
 use super::attacks::{Attack, ReplaySelection};
 use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
@@ -168,17 +171,24 @@ impl Act {
     }
 }
 
-/// An [`Act`] or an [`Attack`], in the form in which the simulator executes it. `Replay` sends the recorded
-/// packet to `target`. The last five variants are the `Attack` variants of the same names.
+/// An [`Act`] or an [`Attack`], in the form in which the simulator executes it.
 #[derive(Clone)]
 pub(super) enum ParsedAction {
+    /// Sends a series of messages.
     Send(Burst),
+    /// Sends a recorded packet to `target`.
     Replay { recorded: RecordedPacket, target: NodeId },
+    /// Restores the node's disk from a snapshot.
     Restore(DiskRollback),
+    /// Replays packets that the node has accepted, as soon as it is ready and idle.
     ReplayAccepted(ReplaySelection),
+    /// Precedes the node's next packet to `to` with a forgery whose number is higher by `ahead`.
     Forge { to: NodeId, ahead: u64 },
+    /// Makes the node retry the next message that `to` accepts from it, `after_us` later.
     Retry { to: NodeId, after_us: u64 },
+    /// Sends up to `count` messages whose packet numbers skip ahead to each power of two.
     NumberGaps { to: NodeId, count: u32, every_us: u64 },
+    /// Hands `target` a copy of the node's next packet to `to`, at the instant when `to` gets the original.
     Race { to: NodeId, target: NodeId },
 }
 
@@ -292,7 +302,8 @@ pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<Route
         by_route.entry((node, to)).or_default().push(TimedBurst { start_us: at_us, burst: burst.clone() });
         // Faults strike busy nodes more often.
         draft.busy.push(node);
-        // Attach the schedule that gives the send times of the steady traffic.
+        // A `Burst` can only express evenly spaced messages. Steady traffic can also be random or wait for
+        // earlier messages, so the sender's schedule is added to the action as its `options`.
         let act = sender.scheduled(&Entry::of(&Act::Send(burst)));
         draft.actions.push(Action { id: ActionId(0), at_us, node, act });
     }
@@ -311,10 +322,10 @@ pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<Route
             // burst, because skipping the sample would change the plans of existing seeds.
             let after_faults_us = draft.chaos_us + fault_free_us / 4 + dice.below(fault_free_us / 4 + 1);
             let is_during_faults = key.path == LOAD.bursts.path;
-            // Only the start of the burst has to fall into the period with faults.
-            let duration_us = 0;
+            // A burst may continue after the period with faults, so no room is reserved after its start.
+            let reserved_us = 0;
             let at_us = if is_during_faults {
-                draft.start_us(&mut dice, draft.chaos_us, duration_us)
+                draft.start_us(&mut dice, draft.chaos_us, reserved_us)
             } else {
                 after_faults_us
             };
@@ -365,7 +376,7 @@ pub(super) fn generate_replays(draft: &mut Draft, routes: &[RouteBursts]) {
         let first_us = bursts.iter().map(|timed| timed.start_us).min().unwrap_or_default();
         let mut at_us = dice.between(first_us, draft.chaos_us - 1);
         let mut number = dice.below(bursts.iter().map(|timed| u64::from(timed.burst.count)).sum());
-        // With steady traffic, the stream comes with an `aim`, which fixes the time of the replay.
+        // An aim replaces the random time, and the packet must then be one that was sent before it.
         if let Some(aim) = dice.aim {
             at_us = aim.at_us;
             // Arrivals may be random, so pick from the older half of the packets that are expected by then.

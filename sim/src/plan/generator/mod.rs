@@ -2,8 +2,8 @@
 //! stream.
 //!
 //! The same scenario and seed give the same plan in any process. Everything that a plan refers to exists,
-//! every fault ends by `quiesce_us`, and no two clocks differ by more than a declared tolerance. Every
-//! changed setting is recorded in the plan.
+//! every fault ends by `quiesce_us`, and no two clocks differ by more than a declared tolerance. If a
+//! setting cannot be applied as the scenario requests, the plan records the adjustment.
 //!
 //! [`generate`] creates a [`Draft`], lets the protection add its configuration, workload and faults, and then
 //! adds the clocks and machines. The *fault period* is the first `time.chaos_ms` of the run. A [`Dice`] is a
@@ -11,6 +11,9 @@
 //!
 //! A *burst* is an action that sends a series of messages. In a scenario with steady traffic, each fault and
 //! burst is *aimed*: its time and target are chosen in advance, so that it affects the measured traffic.
+//!
+//! *Swarm testing* varies the mix of faults between seeds. It gives each kind of fault a random *level*: off,
+//! light or heavy.
 
 pub(crate) mod adjust;
 pub mod clocks;
@@ -74,8 +77,9 @@ pub struct Draft {
     pub near: Vec<(NodeId, NodeId)>,
     /// The sender of each burst. Faults affect these nodes more often than others.
     pub busy: Vec<NodeId>,
-    /// One entry for each node that is added beyond the scenario's number. The entry names the node whose
-    /// cores and clock the added node copies. An independent node names itself.
+    /// The nodes that are added beyond the scenario's number, such as a shared server or a second runtime of
+    /// one account. Each entry names the node whose cores and clock the added node copies. An added node that
+    /// copies nothing has its own id here.
     pub more: Vec<NodeId>,
     /// The actions. They get their ids at the end, in order of time.
     pub actions: Vec<Action>,
@@ -93,8 +97,8 @@ pub struct Draft {
     pub(crate) steady: Option<Steady>,
     /// The node that runs a database server for all others, if there is one.
     pub(crate) server: Option<NodeId>,
-    /// With `time.fit_faults`: the time at the end of the period with faults that is kept for the last
-    /// restart.
+    /// The time at the end of the fault period that is reserved for the last crashed node to restart. It is
+    /// set only with `time.fit_faults`, which lengthens the fault period so that no fault is cut short.
     pub(super) restart_margin_us: Option<u64>,
 }
 
@@ -159,7 +163,8 @@ impl Draft {
         self.intensity(key).count(self.count(key, purpose))
     }
 
-    /// One random stream for each of this seed's faults of one kind.
+    /// One random stream for each of this seed's faults of one kind. Unlike those of `each`, the streams are
+    /// aimed if the scenario has steady traffic, and a fault that strikes several places gets one for each.
     pub fn each_fault(&self, key: &Key, purpose: &str) -> Vec<Dice> {
         self.occurrence_streams(key, self.faults_of(key, purpose), purpose)
     }

@@ -19,8 +19,8 @@ use super::prelude::*;
 /// How many epochs after a record its marker must be durable: one, for the next batch.
 const EPOCHS_TO_MARK: u64 = 1;
 
-/// The epochs until markers must be durable after a disk error: the failing batch, the repairing batch and
-/// the next.
+/// How many epochs after a disk error the markers must be durable again. One batch meets the error, a second
+/// creates the affected markers again, and the directory flush of a third makes them durable.
 const EPOCHS_TO_REPAIR: u64 = 3;
 
 /// The epochs and durable records of one node.
@@ -63,14 +63,14 @@ impl Node {
     /// Checks a finished open, which must have marked every record and flushed the directory.
     fn check_after_open(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
         let had_errors = self.had_error_since_boot;
-        // The open counts as a batch, so the markers of the records that it found are due at once.
         let reported = std::mem::take(&mut self.reported);
+        // The open flushes the directory, so the markers that it leaves must already be durable. To make them
+        // due at once, their records are dated to epoch 0 and the count restarts at `EPOCHS_TO_MARK`.
         *self = Self { reported, epoch: EPOCHS_TO_MARK, ..Self::default() };
         for (record, has_marker) in now.view.visible_records(node) {
             // After a disk error a marker may be missing, so that case counts as skipped.
             findings.checked_if(has_marker || !had_errors);
             if has_marker {
-                // The record was durable before the open, which is epoch 0.
                 self.durable_by.insert(record, 0);
             } else if !had_errors && is_file_complete(now, node, record) {
                 let description = format!(
@@ -148,14 +148,15 @@ impl Monitor for Markers {
                 // `admits` excludes mail that is already in custody, which is dispatched again without a
                 // batch.
                 if answer.admits() {
-                    // The result is returned only once the record is durable, so the next epoch starts with
-                    // it.
+                    // The result is returned only once the record is durable, so the record is durable by the
+                    // start of the next epoch.
                     let durable_by = state.durable_by.entry(*record).or_insert(state.epoch + 1);
                     // A record that was retired starts again and needs a new marker.
                     if now.lifespans.may_be_retired(*node, Some(now.record())) {
                         *durable_by = state.epoch + 1;
                     }
-                    // It arrived after the result that began this epoch, so a later batch wrote it.
+                    // A transaction that arrived during this epoch cannot be in the batch whose result began
+                    // the epoch. Its admission therefore proves that a later batch is durable.
                     if arrival_epoch == Some(state.epoch) {
                         state.epoch += 1;
                     }
@@ -193,10 +194,20 @@ mod tests {
         Ledger::checking(Markers::ID, Ledger::plan())
     }
 
+    /// Selects a different digest for each origin and each sequence below 16.
+    fn digest_tag(origin: u16, sequence: u64) -> u8 {
+        u8::try_from(u64::from(origin) * 16 + sequence).unwrap()
+    }
+
+    /// A complete record that holds sequence 0 from `SENDER`.
+    fn first_window() -> Image {
+        let sequences_and_tags = vec![(0, digest_tag(SENDER, 0))];
+        Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags }
+    }
+
     /// The receiver admits a transaction, in a batch of its own.
     fn admit(ledger: &mut Ledger, origin: u16, sequence: u64) {
-        // A different digest for each origin and sequence.
-        let tag = u8::try_from(u64::from(origin) * 16 + sequence).unwrap();
+        let tag = digest_tag(origin, sequence);
         ledger.arrived_and_judged(
             RECEIVER,
             &transaction(origin, RECEIVER, sequence, tag),
@@ -227,22 +238,23 @@ mod tests {
             disk_error(&mut ledger);
         }
         (0..later_batches).for_each(|sequence| admit(&mut ledger, OTHER_SENDER, sequence));
-        ledger.view.set_visible(
-            RECEIVER,
-            receiver_record(SENDER, RECEIVER),
-            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 16)] },
-            Marker::Missing,
-        );
+        ledger.view.set_visible(RECEIVER, receiver_record(SENDER, RECEIVER), first_window(), Marker::Missing);
         ledger.crashed_without_restart(RECEIVER, Death::Power);
         ledger.finish().len()
     }
 
     #[test]
     fn a_record_has_its_marker_once_a_later_batch_was_durable() {
-        // After a disk error, the marker is due only once `EPOCHS_TO_REPAIR` batches have passed.
-        for (later_batches, has_disk_error, expected_violations) in
-            [(0, false, 0), (1, false, 1), (1, true, 0), (4, true, 1)]
-        {
+        for (later_batches, has_disk_error, expected_violations) in [
+            // No directory flush has followed the creation of the marker, so the marker may be lost.
+            (0, false, 0),
+            // One later batch must have made the marker durable.
+            (1, false, 1),
+            // After a disk error, the store has three batches (`EPOCHS_TO_REPAIR`) to repair the marker.
+            (1, true, 0),
+            // Four batches are more than that.
+            (4, true, 1),
+        ] {
             assert_eq!(
                 violations_without_marker(later_batches, has_disk_error),
                 expected_violations,
@@ -279,10 +291,12 @@ mod tests {
 
     #[test]
     fn a_spent_record_needs_no_marker_until_its_stream_starts_again() {
-        // The stream is spent, and may be retired, only once the clock is past `SHORT_LIVED_SPENT_MS`.
         for (clock_ms, admits_again, later_batches, expected_violations) in [
+            // The stream is not spent until the clock is past `SHORT_LIVED_SPENT_MS`, so it needs its marker.
             (SHORT_LIVED_SPENT_MS, false, 1, 1),
+            // The stream is spent, so its retirement may have removed the marker.
             (SHORT_LIVED_SPENT_MS + 1, false, 1, 0),
+            // The new admission continues a stream that is not spent, so the original marker is still due.
             (SHORT_LIVED_SPENT_MS, true, 0, 1),
             // The stream has started again, so its new marker is due only after a later batch.
             (SHORT_LIVED_SPENT_MS + 1, true, 0, 0),
@@ -334,7 +348,7 @@ mod tests {
         unmarked.view.set_visible(
             RECEIVER,
             receiver_record(SENDER, RECEIVER),
-            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 16)] },
+            first_window(),
             Marker::Missing,
         );
         unmarked.restarted(RECEIVER);

@@ -35,8 +35,10 @@ enum Acknowledged {
 }
 
 impl Acknowledged {
-    /// Describes how a record fails to cover this. `is_absent` is whether its file is absent, `decoded` its
-    /// decoded value, and `highest_clock` the node's highest clock reading at an admission.
+    /// Compares a record with what was acknowledged, and describes the record's defect if it has one.
+    ///
+    /// `decoded` is `None` if the record's file is absent or cannot be decoded, and `is_absent` distinguishes
+    /// the two. `highest_clock` is the node's highest clock reading at an admission.
     fn find_defect(
         &self,
         is_absent: bool,
@@ -120,14 +122,14 @@ impl OldOrNew {
         let empty = || Acknowledged::Receiver { window: Box::default(), spent: WallMs::default() };
         let entry = self.acknowledged.at(node).entry(now.record());
         let (_, acknowledged) = entry.or_insert_with(|| (now.numbers.stream(), empty()));
-        if let Acknowledged::Receiver { window, spent: acknowledged_until } = acknowledged {
+        if let Acknowledged::Receiver { window, spent: stream_spent } = acknowledged {
             let highest_clock = now.lifespans.latest(node);
-            if highest_clock > *acknowledged_until {
+            if highest_clock > *stream_spent {
                 // Everything acknowledged so far is spent, so the stream may have started again.
                 **window = ReferenceWindow::default();
             }
             window.observe(transaction.sequence.0, DigestKey::word(&transaction.digest));
-            *acknowledged_until = spent(transaction).max(*acknowledged_until);
+            *stream_spent = spent(transaction).max(*stream_spent);
         }
     }
 
@@ -162,6 +164,7 @@ impl OldOrNew {
                     if matches!(acknowledged, Acknowledged::Sender { .. }) { "sender" } else { "receiver" };
                 let stream = now.names.stream(now.numbers.key(*stream));
                 let description = format!("after a crash of {node} its {table} record of {stream} {defect}");
+                // The new boot has not touched the disk yet, so look for excuses in the boot that crashed.
                 let subject = Subject::in_current_boot(node, name, now).since_previous_boot();
                 findings.violation_unless_excused(
                     acknowledged.excuse(subject, &image, now),
@@ -308,44 +311,47 @@ mod tests {
         Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, sequence) }
     }
 
+    /// The last clock reading at which sequence 1 of the short-lived stream is not spent.
+    const NOT_YET_SPENT_MS: u64 = SHORT_LIVED_SPENT_MS;
+
+    /// The first clock reading at which the short-lived stream may be retired.
+    const JUST_SPENT_MS: u64 = SHORT_LIVED_SPENT_MS + 1;
+
     #[test]
     fn a_record_may_disappear_only_after_it_is_spent() {
+        let when_spent = violations_of_short_lived_stream(JUST_SPENT_MS, &[], Image::Absent);
+        assert_eq!(when_spent, Vec::<String>::new());
+        let too_early = violations_of_short_lived_stream(NOT_YET_SPENT_MS, &[], Image::Absent);
+        assert!(too_early[0].contains("is missing"));
+    }
+
+    #[test]
+    fn a_spent_record_may_remain_but_must_be_complete() {
+        // The power failure can undo the removal of a retired record.
         let old_window =
-            || Image::Window { generation: 4, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] };
-        let restarted_window =
+            Image::Window { generation: 4, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] };
+        let if_complete = violations_of_short_lived_stream(JUST_SPENT_MS, &[], old_window);
+        assert_eq!(if_complete, Vec::<String>::new());
+        let if_torn = violations_of_short_lived_stream(JUST_SPENT_MS, &[], Image::Torn);
+        assert!(if_torn[0].contains("is incomplete"));
+    }
+
+    #[test]
+    fn a_stream_may_start_again_only_after_it_is_spent() {
+        // Sequence 9 is admitted into a new window, which has forgotten sequence 1.
+        let new_window =
             || Image::Window { generation: 5, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(9, 9)] };
-        assert_eq!(
-            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS + 1, &[], Image::Absent),
-            Vec::<String>::new()
-        );
-        assert_eq!(
-            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS + 1, &[], old_window()),
-            Vec::<String>::new(),
-            "a retired record may reappear"
-        );
-        assert!(
-            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS, &[], Image::Absent)[0]
-                .contains("is missing"),
-            "not yet spent at exactly 4,000 ms"
-        );
-        assert_eq!(
-            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS + 1, &[9], restarted_window()),
-            Vec::<String>::new(),
-            "the stream started again"
-        );
-        assert!(
-            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS, &[9], restarted_window())[0]
-                .contains("would let 1 be dispatched again")
-        );
-        assert!(
-            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS + 1, &[9], Image::Absent)[0]
-                .contains("is missing"),
-            "the restarted stream must survive"
-        );
-        assert!(
-            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS + 1, &[], Image::Torn)[0]
-                .contains("is incomplete")
-        );
+        let when_spent = violations_of_short_lived_stream(JUST_SPENT_MS, &[9], new_window());
+        assert_eq!(when_spent, Vec::<String>::new());
+        let too_early = violations_of_short_lived_stream(NOT_YET_SPENT_MS, &[9], new_window());
+        assert!(too_early[0].contains("would let 1 be dispatched again"));
+    }
+
+    #[test]
+    fn the_record_of_a_restarted_stream_must_survive() {
+        // Sequence 1 is spent, but sequence 9 has restarted the stream and is still valid.
+        let violations = violations_of_short_lived_stream(JUST_SPENT_MS, &[9], Image::Absent);
+        assert!(violations[0].contains("is missing"));
     }
 
     #[test]
@@ -354,12 +360,12 @@ mod tests {
             let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
             ledger.exposed(SENDER, &with_sequence(4));
             ledger.exposed(SENDER, &with_sequence(5));
-            // A loss is reported once, although the node crashes twice.
             ledger.view.set_durable(
                 SENDER,
                 sender_record(SENDER, RECEIVER),
                 Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end },
             );
+            // The second crash checks that a loss is reported only once.
             ledger.crashed(SENDER, Death::Process);
             ledger.crashed(SENDER, Death::Process);
             assert_eq!(ledger.finish().len(), usize::from(is_violation), "lease {lease_end}");

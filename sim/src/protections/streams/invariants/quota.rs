@@ -5,7 +5,8 @@
 //! clock under that lock, so the readings never go back within a boot.
 //!
 //! The shared model runs the reference buckets, and provides their result for the current charge as
-//! `quota_answer`. A result is `None` for a successful charge, or else the reason for the refusal.
+//! `quota_answer`. A result is `None` for a successful charge, or else the reason for the refusal. After a
+//! failed batch the model can lose track of the buckets. It then provides no result, and the case is skipped.
 
 use super::prelude::*;
 
@@ -20,7 +21,8 @@ impl Monitor for Quota {
         let Event::Engine { node, event: Report::Own(event), .. } = event else { return };
         let EngineEvent::Quota { stream, charge, .. } = event else { return };
         let actual = charge.refused;
-        findings.checked_if(now.quota_answer.is_some());
+        let has_prediction = now.quota_answer.is_some();
+        findings.checked_if(has_prediction);
         if now.plan.config.quota.is_none() {
             findings.violation(*node, format!("{node} used a quota, but the plan sets none"));
         } else if actual == Some("quota-clock-regressed") {
@@ -86,7 +88,9 @@ mod tests {
         );
     }
 
-    /// Reports the decision that ends call `number`. A link-local one is the simplest, as it needs no record.
+    /// Reports the end of call `number`. The model then assigns the call's charge to the newest unfinished
+    /// batch, if there is one. The model ignores the decision, so this uses a link-local refusal, which needs
+    /// no stored record.
     fn end_call(ledger: &mut Ledger, number: u64, stream: &StreamKey) {
         let transition = TransitionNumber(number);
         let decision = Decision::Refused { reason: "any" };
@@ -105,11 +109,17 @@ mod tests {
         // more is allowed each second. Each case ends with its expected number of violations.
         type Charges<'a> = &'a [(u64, Option<&'static str>)];
         let cases: [(Charges<'_>, usize); 6] = [
+            // Correct: after the burst, the next token is available at exactly 1,000 ms.
             (&[(0, CHARGED), (0, CHARGED), (0, RATE_EXHAUSTED), (999, RATE_EXHAUSTED), (1_000, CHARGED)], 0),
+            // The third charge exceeds the burst.
             (&[(0, CHARGED), (0, CHARGED), (0, CHARGED)], 1),
+            // The second charge is refused although a token is left.
             (&[(0, CHARGED), (0, RATE_EXHAUSTED)], 1),
+            // The third charge succeeds 1 ms too early.
             (&[(0, CHARGED), (0, CHARGED), (999, CHARGED)], 1),
+            // The refusal has the wrong reason, because 80 of the 100 bytes are left.
             (&[(0, CHARGED), (0, CHARGED), (0, Some("byte-rate-exhausted"))], 1),
+            // The quota's clock goes back, which is always a violation.
             (&[(5, CHARGED), (4, Some("quota-clock-regressed"))], 1),
         ];
         for (charges, expected_violations) in cases {
@@ -172,17 +182,22 @@ mod tests {
     }
 
     #[test]
-    fn an_unconfigured_quota_is_never_charged_and_a_restart_refills_buckets() {
+    fn an_unconfigured_quota_is_never_charged() {
         let mut without_quota = ledger(None);
         report_charge(&mut without_quota, 0, &stream(SENDER, RECEIVER), 0, CHARGED);
         assert_eq!(without_quota.finish().len(), 1);
+    }
+
+    #[test]
+    fn a_restart_refills_the_buckets() {
         let mut restarted = ledger(Some(LIMITS));
         for boot in 0..2 {
             for number in 0..2 {
                 report_charge(&mut restarted, number, &stream(SENDER, RECEIVER), 0, CHARGED);
                 end_call(&mut restarted, number, &stream(SENDER, RECEIVER));
             }
-            // The two charges have used up the burst. Opening the store again stands for a restart.
+            // The two charges have used up the burst. Opening the store again simulates a restart, after
+            // which two more charges must succeed.
             let next_batch = BatchNumber(2 + boot);
             restarted.engine_reported(
                 RECEIVER,

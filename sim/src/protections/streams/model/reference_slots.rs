@@ -14,6 +14,11 @@
 //!
 //! A stream's *spent time* is the wall-clock time after which all its transactions are spent. A spent stream
 //! may be retired, and a later transaction then *restarts* it, possibly under another introducer.
+//!
+//! A stream has at most one *main entry* among the possible charges, under the introducer that the answers
+//! show. The answers can leave the real introducer or spent time open: an admission may have failed and still
+//! reached the disk, or two introducers may have delivered identical copies. The stream then also gets an
+//! *extra entry* for each alternative, so that every upper bound still holds.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::reference_slots::*;
@@ -79,7 +84,7 @@ enum ConnectionChange {
 struct StreamCharge {
     /// Its introducer and spent time, according to the answers so far.
     charge: Option<(Introducer, WallMs)>,
-    /// Its key in the introducer's set of possibly charged streams.
+    /// The key of its main entry in the introducer's set of possibly charged streams.
     possible_key: Option<WallMs>,
     /// Its key in the set of certainly charged streams.
     certain_key: Option<WallMs>,
@@ -143,7 +148,9 @@ pub struct ReferenceSlots {
     certain_counts: BTreeMap<Introducer, u64>,
     /// The highest wall clock reading at any admission.
     pub(crate) highest_clock: WallMs,
-    /// The number of streams that have restarted under a different introducer.
+    /// The number of streams that have restarted under a different introducer. Such a stream leaves its old
+    /// introducer's set, but may still have counted there when a pending arrival was refused.
+    /// `bounds_at_refusal` therefore adds the moves since that arrival to its bounds.
     introducer_moves: u64,
     /// The slots that have a connection.
     occupied_slots: SortedSet<SlotIndex>,
@@ -189,7 +196,8 @@ impl ReferenceSlots {
         None
     }
 
-    /// Adds a pending arrival, after applying the queued connection changes. Returns what those reveal.
+    /// Applies the queued connection changes, and adds a pending arrival. Returns a finding if one of the new
+    /// connections was given the wrong slot.
     fn note_arrival(
         &mut self,
         record: RecordNumber,
@@ -203,6 +211,7 @@ impl ReferenceSlots {
         self.highest_clock = self.highest_clock.max(wall);
         let finding = self.apply_connection_changes(limits);
         let stream = self.stream_index(record);
+        // The fair share limits only new streams. A spent stream may have been retired, and is then new too.
         let may_start_stream =
             self.streams[stream].charge.is_none_or(|(_, spent)| spent < self.highest_clock);
         let used_up_claim = if may_start_stream { self.over_claim(introducer, limits) } else { None };
@@ -240,7 +249,8 @@ impl ReferenceSlots {
         index
     }
 
-    /// Records an admission's clock reading. Streams that are spent by then may be gone.
+    /// Records an admission's clock reading. The shared model calls this for every arrival, including
+    /// link-local ones, because any admission can retire the streams that are spent by then.
     pub(crate) fn saw_clock(&mut self, wall: WallMs) {
         self.highest_clock = self.highest_clock.max(wall);
     }
@@ -330,8 +340,10 @@ impl ReferenceSlots {
         self.mark_uncertain(stream);
     }
 
-    /// Adds an extra entry for the stream to the introducer's possible charges. The stream's main entry,
-    /// which `possible_key` refers to, is corrected first, so that the extra entry is not mistaken for it.
+    /// Adds an extra entry for the stream to the introducer's possible charges.
+    ///
+    /// The main entry's key is updated first. If an outdated key were equal to `spent`, the set would merge
+    /// the two entries, and the next update of the main entry would remove both.
     fn add_possible_charge(&mut self, stream: usize, introducer: Introducer, spent: WallMs) {
         self.refresh_key(stream);
         self.possible.entry(introducer).or_default().insert((spent, stream));
@@ -360,7 +372,8 @@ impl ReferenceSlots {
     ) -> Option<SlotFinding> {
         let sequence = transaction.sequence.0;
         let digest_word = DigestKey::word(&transaction.digest);
-        let (stream, _, StreamCharge { pending: arrivals, .. }) = self.streams.get_full_mut(&record)?;
+        let (stream, _record, state) = self.streams.get_full_mut(&record)?;
+        let arrivals = &mut state.pending;
         let matches_answer = |arrival: &PendingArrival| {
             (arrival.sequence, arrival.digest_word, arrival.passage) == (sequence, digest_word, passage)
         };
