@@ -5,8 +5,13 @@
 //! that can explain it, and [`cause`] turns those into sentences.
 //!
 //! The program under test is driven by *requests*, such as one to decide a packet, and gives an *answer* to
-//! each. If it is *traced*, its file operations are known. A *replica* is a node that keeps its state on a
-//! shared server.
+//! each. If it is *traced*, its file operations are known.
+//!
+//! The usual violation is a repetition, such as accepting a message twice. The request that performed the
+//! action first should have stored that fact, so the suspects are the crashes between the two occurrences.
+//!
+//! A *replica* is a node that keeps its state on a shared server. Only a crash of the server can lose that
+//! state, so the acceptances of all replicas are also added to the server's history.
 
 use super::cause::{self, Crash, FirstRequest};
 use super::directory::Directory;
@@ -28,7 +33,7 @@ use crate::words::time;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Completes the phrase "the request that first ...".
+/// Describes an acceptance in `FirstRequest::action`, which reports print after "the request that first".
 const ACCEPTED: &str = "accepted the message";
 
 /// The evidence for one violation.
@@ -92,10 +97,11 @@ struct History {
     latest_request: Arc<RequestWork>,
     /// The latest occurrence of each action.
     occurrences: SortedMap<AtMostOnceAction, Occurrence>,
-    /// If the node's latest event repeats an action, its previous occurrence.
+    /// The previous occurrence of the action that the node's latest event repeats. It is reset at every
+    /// event, so a violation finds it set only if the violating event itself is a repetition.
     repeated: Option<Occurrence>,
     /// The number of crashes when the node last became ready.
-    crashes_when_ready: usize,
+    crash_count_when_ready: usize,
     /// The program's standard error, if it has exited since it last became ready.
     stderr: Vec<String>,
 }
@@ -106,7 +112,7 @@ impl History {
         self.repeated = None;
         match *line.event {
             Event::Ready { .. } => {
-                self.crashes_when_ready = self.crashes.len();
+                self.crash_count_when_ready = self.crashes.len();
                 self.stderr.clear();
             }
             Event::Died { death: kind, fault, .. } => {
@@ -153,15 +159,17 @@ impl History {
         // This slice is empty if the node has never crashed.
         let latest_crash = &self.crashes[self.crashes.len().saturating_sub(1)..];
         let diagnosis = match &self.repeated {
-            // The first two arms are for a node that did not become ready, and for a program that exited.
-            // Neither is a repetition, so there is no first request.
+            // The node did not become ready. Any crash since it last was ready may have left files that it
+            // cannot start from. Nothing was repeated, so there is no first request.
             _ if invariant == READY.id => {
-                cause::describe_crashes(&self.crashes[self.crashes_when_ready..], None)
+                cause::describe_crashes(&self.crashes[self.crash_count_when_ready..], None)
             }
+            // The program exited. The suspect is the crash that left the files for its current boot.
             _ if invariant == NoExit::ID => cause::describe_crashes(latest_crash, None),
             _ if self.has_repeated_without_crash() => {
                 Diagnosis { needs_no_crash: true, ..Diagnosis::default() }
             }
+            // The node repeated an action, and crashed between the two occurrences.
             Some(earlier) => {
                 // Without tracing, it is unknown what the request wrote.
                 let first_request = is_traced().then_some(&earlier.first_request);

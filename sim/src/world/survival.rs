@@ -1,8 +1,16 @@
 //! Decides which unflushed changes to a disk survive a crash.
 //!
-//! The disk presents each change that could go either way as a [`Choice`]. If the plan lists the crash's
-//! survivors, the choices are numbered in the order in which they come up, and the listed ones survive.
-//! Otherwise random values decide, keyed by the seed, the node, its boot (`Life`) and the choice.
+//! The disk presents each change that could go either way as a [`Choice`]: a change of a name, a file's
+//! length, one written sector, or whether an interrupted operation took effect at all (`Choice::Effect`).
+//!
+//! A plan can fix the outcome of a crash by listing its survivors. The choices are then numbered in the order
+//! in which they come up, and the listed ones survive. Otherwise random values decide, keyed by the seed, the
+//! node, its boot (`Life`) and the choice.
+//!
+//! There are two random methods. `surviving_versions` picks one version of each sector and length, and
+//! decides the power failures of newly generated plans. `survives` decides each change independently. It is
+//! used for interrupted operations, early write-backs, and the power failures of plans without the rule
+//! `sector_versions`.
 
 use super::World;
 use super::disk::{Choice, Disk, PowerLossReport, Request};
@@ -12,14 +20,15 @@ use crate::random::{Purpose, RandomSource, RandomValue};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, Life, NodeId};
 
-/// The share of sectors, lengths and names that a power failure keeps, per 1,000. Each failure picks one
-/// entry.
+/// The share of sectors, lengths and names that `surviving_versions` keeps, per 1,000. Each power failure
+/// picks one entry.
 const KEPT_PER_MILLE: [u16; 8] = [0, 0, 100, 500, 500, 500, 900, 1_000];
 
-/// The same for [`survives`], which decides each change independently.
+/// The share of changes that [`survives`] keeps, per 1,000. Each crash picks one entry.
 ///
-/// Some changes survive only if all earlier ones do. With a fixed share of one half, only the first few of
-/// those would ever survive. The other entries make some crashes lose little, and some nearly everything.
+/// On an `ordered` disk, a name change survives only if all earlier ones do. With a fixed share of one half,
+/// only the first few would ever survive. The other entries make some crashes lose little, and some nearly
+/// everything.
 const INDEPENDENTLY_KEPT_PER_MILLE: [u16; 4] = [500, 500, 900, 100];
 
 impl World {

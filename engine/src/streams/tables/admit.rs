@@ -124,8 +124,9 @@ impl Tables {
             return TransitionOutcome { charge, ..refusal_outcome(Some(key.name), error.into()) };
         }
         staging.stage(key, Undo::Admitted { stream: key.stream, window_undo, spent_before: spent });
-        // The stream is spent only when all its transactions are. The index of spent times may keep the
-        // earlier time, because it corrects an entry when that entry becomes its earliest.
+        // A stream is spent only when all its transactions are, so keep the later of the stream's previous
+        // spent time and the new transaction's. `spent_index` needs no update here: it checks a stream's
+        // actual spent time before it offers the stream for retirement.
         receiver.spent = spent.max(arriving.spent);
         // Without this bug, a stream stays charged to the introducer of its first transaction.
         if self.config.bugs.has(Bug::ExistingStreamRecharged)
@@ -237,10 +238,11 @@ impl Tables {
         if !self.has_room(Table::Receiver) {
             return Err(CapacityLimit::Table { capacity: self.config.capacity });
         }
-        // Spent streams must not cause a refusal, but one admission retires only a limited number of them, so
-        // some may remain. If the share is full, it is therefore checked again without them. This is safe,
-        // because later admissions retire the rest, and this admission has already retired more streams than
-        // it adds.
+        // Spent streams must not cause a refusal, but `sweep` retires only a limited number per admission, so
+        // some may remain. If the share is full, it is therefore checked again without them.
+        //
+        // The table cannot grow this way. Spent streams remain only if `sweep` has just retired its maximum,
+        // and this admission adds only one stream. Later admissions retire the rest.
         if self.check_share(introducer, &self.charges).is_ok() {
             return Ok(());
         }

@@ -114,13 +114,13 @@ mod tests {
     /// Runs the plan, and draws its sequence diagram as text, `width` columns wide.
     fn render(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
         crate::builtin::register();
-        let diagram = diagram(plan, until, Default::default());
-        let (outcome, diagram) =
-            gather_with_logs(plan, &RunSettings::default(), diagram, |diagram, line| {
+        let empty_diagram = diagram(plan, until, Default::default());
+        let (outcome, full_diagram) =
+            gather_with_logs(plan, &RunSettings::default(), empty_diagram, |diagram, line| {
                 let matches_filter = true;
                 diagram.take(line, matches_filter)
             })?;
-        Ok(picture(&diagram.story(&outcome, width), width))
+        Ok(picture(&full_diagram.story(&outcome, width), width))
     }
 
     fn render_to_first_violation(plan: &Plan, width: usize) -> Result<String, RunError> {
@@ -142,8 +142,8 @@ mod tests {
         for width in [40, 80, 120] {
             let picture = render_to_first_violation(&plan, width).expect("the plan runs");
             let lines: Vec<&str> = picture.lines().collect();
-            // A violation's line starts with `!!!`. Only prose may follow the last one, no rows of the
-            // diagram.
+            // Each line of a violation starts with `!!!`. The diagram must end there, so only the footer's
+            // notes may follow. They are recognised by their first character, a letter or digit.
             let violation_line =
                 lines.iter().rposition(|line| line.starts_with("!!! ")).expect("an invariant is broken");
             let footer: Vec<&&str> =
@@ -154,7 +154,10 @@ mod tests {
             );
             assert!(lines.len() <= 100, "{picture}");
             assert!(lines.iter().all(|line| line.chars().count() <= width), "{picture}");
-            assert!(picture.contains("!!! commit/release:") && picture.contains("reserves "), "{picture}");
+            // The bug returns a result before its batch is durable, which violates `commit/release`.
+            assert!(picture.contains("!!! commit/release:"), "{picture}");
+            // The diagram also shows a sender's reservation, with the caption from this module.
+            assert!(picture.contains("reserves "), "{picture}");
             // A second run gives the same diagram.
             assert_eq!(picture, render_to_first_violation(&plan, width).expect("the plan runs"));
         }
@@ -167,6 +170,7 @@ mod tests {
         let first = render_to_first_violation(&plan, 80).expect("the plan runs");
         let later = render(&plan, Until::Invariant("streams/lease".to_owned()), 80).expect("the plan runs");
         assert!(!first.contains("streams/lease"), "{first}");
+        // A violation can wrap over several lines. The colon after the invariant's id marks its first line.
         let violations: Vec<&str> =
             later.lines().filter(|line| line.starts_with("!!! ") && line.contains(": ")).collect();
         assert!(violations.last().is_some_and(|last| last.starts_with("!!! streams/lease:")), "{later}");
@@ -176,7 +180,9 @@ mod tests {
     fn a_passing_run_is_drawn_to_its_end() {
         let picture = render_to_first_violation(&plan(&[]), 80).expect("the plan runs");
         // `!!! s` would start a violation of a `streams/` invariant.
-        assert!(!picture.contains("!!! s") && !picture.contains("after this point"), "{picture}");
+        assert!(!picture.contains("!!! s"), "{picture}");
+        // A diagram that ends before its run has the note "Events after this point: N."
+        assert!(!picture.contains("after this point"), "{picture}");
         assert!(picture.contains("all faults have ended"), "{picture}");
     }
 }

@@ -118,8 +118,11 @@ impl Results<'_> {
         Ok(())
     }
 
-    /// Resumes from the state that was saved in `folder`. Unless all parts passed fully, they are discarded
-    /// and run again, because the earlier run may have had no time to finish them.
+    /// Resumes from the state that was saved in `folder`.
+    ///
+    /// A part with fewer passed checks than its total may only have run out of time. So if any part is
+    /// incomplete or has failed, all parts and their failures are discarded, and the resumed run repeats
+    /// those phases. The results of the seeds are always kept.
     pub fn resume(&self, mut saved: Saved, folder: &Path) {
         // `of` is a part's total number of checks.
         let passed_fully = |part: &Part| part.passed >= part.of && part.verdict == Exit::Passed;
@@ -130,7 +133,8 @@ impl Results<'_> {
         let saved_run_time = saved.ran;
         // Marking it as over keeps it from being reported as a killed shard.
         self.add_saved(Saved { is_over: true, ..saved }, folder);
-        // Restart the clock, counting on from the saved time.
+        // `add_saved` has set `run_time` to a final value, which suits a merge. This run continues, so clear
+        // it. The run time is then the saved time plus the time since this process started.
         let mut extra = self.extra();
         extra.run_time = None;
         extra.run_time_before_resume = saved_run_time;
@@ -174,14 +178,14 @@ impl Results<'_> {
 
     /// Adds the minimal cases that another process saved in `folder`.
     fn add_minimal_cases(&self, cases: MinimalCases, folder: &Path) {
-        for (key, (target, seed, minimal)) in cases {
+        for (key, (target, seed, saved_case)) in cases {
             // Keep the case with the lowest target and seed, which an unsharded run would have shrunk.
             let existing = self.extra().minimal.get(&key).map(|(target, seed, _)| (*target, *seed));
             if existing.is_none_or(|existing| (target, seed) < existing) {
                 let plan = self.targets[target].plan(seed, self.bugs);
-                let (_, invariant) = key;
-                let minimal = self.import_case(minimal, &plan, invariant, folder);
-                self.extra().minimal.insert(key, (target, seed, minimal));
+                let (_, preserved_invariant) = key;
+                let imported_case = self.import_case(saved_case, &plan, preserved_invariant, folder);
+                self.extra().minimal.insert(key, (target, seed, imported_case));
             }
         }
     }
@@ -228,9 +232,11 @@ impl Results<'_> {
             }
             let (_, plan_json) = &files[0];
             let minimal_plan = Plan::from_json(plan_json)?;
-            // `self.folder` locks the output folder and archives what is in it, so the files had to be read
-            // first. `write_files` returns their new paths, of which the plan's is the first.
-            let plan_path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
+            // The first call of `self.folder` for a plan archives the files that are already in that plan's
+            // output folder. Those can be the files being copied, so they had to be read first.
+            let output_folder = self.folder(plan)?;
+            // The paths are returned in the order of `files`, so the plan's is the first.
+            let plan_path = write_files(&output_folder, &files)?.swap_remove(0);
             Ok((plan_path, Explanation::best_effort(&minimal_plan, invariant, &RunSettings::default())))
         };
         let (path, explanation, copy_note) = match copy() {

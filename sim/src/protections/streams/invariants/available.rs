@@ -44,18 +44,23 @@ impl Available {
         *refusals <= ALWAYS_CHECKED_REFUSALS || refusals.is_multiple_of(REFUSAL_SAMPLE_INTERVAL)
     }
 
-    /// Whether a later admission may have retired streams between the refusal and its answer. Such an
-    /// admission shows as a clock reading that is higher than the one at the refused arrival.
+    /// Whether a later admission may have retired streams between the refusal and its answer.
+    ///
+    /// A refusal is decided when the transaction arrives, but is checked when it is answered. If streams were
+    /// retired in between, the store is smaller than the one that justified the refusal.
     fn may_have_retired_since_arrival(&mut self, node: NodeId, now: &Now<'_>) -> bool {
         let highest_clock = *self.highest_clock.at(node);
-        let has_passed = |instant: Option<WallMs>| instant.is_some_and(|instant| instant < highest_clock);
-        let is_anything_spent = has_passed(*self.earliest_spent.at(node));
-        let had_later_admission = has_passed(*self.clock_at_arrival.at(now.transaction()));
+        let earliest_spent = *self.earliest_spent.at(node);
+        let is_anything_spent = earliest_spent.is_some_and(|spent_at| spent_at < highest_clock);
+        // Only arrivals raise `highest_clock`, so a reading above that of the refused one is from another.
+        let refused_arrival = *self.clock_at_arrival.at(now.transaction());
+        let had_later_admission = refused_arrival.is_some_and(|arrived_at| arrived_at < highest_clock);
         is_anything_spent && had_later_admission
     }
 
-    /// Checks that the store has the `required` records with which a limit can be reached. Fewer prove
-    /// nothing if it `may_have_shrunk` since the refusal.
+    /// Checks a refusal for lack of room. No limit can be reached with fewer than `required` records, so a
+    /// smaller store is a violation. The exception is a store that `may_have_shrunk` since the refusal: its
+    /// size proves nothing, and the case is skipped.
     fn check_capacity_refusal(
         &mut self,
         node: NodeId,
@@ -113,12 +118,15 @@ fn check_unavailable_refusal(node: NodeId, record: Option<RecordName>, now: &Now
     findings.violation_unless_excused(excuse, node, subject, description);
 }
 
-/// The fewest streams with which any introducer can be at a limit. Either the inbox's or the node's own share
-/// is full, or enough slots are above their floors that an introducer without a slot has used up its fair
-/// share of the pool.
+/// The fewest streams that a table can hold when it rightly refuses a new one because a share is full.
+///
+/// The full share is that of the inbox, that of the node itself, or a fair share of the pool. A fair share
+/// shrinks as more introducers use the pool, but each of those adds streams of its own. This therefore tries
+/// every number of them.
 fn fewest_streams_at_a_limit(limits: &SlotLimits) -> u64 {
-    // The `claimants` are the introducers that use the pool. One of them has no slot, and so no floor, and
-    // has its whole fair share. Each other is a slot that is just one stream above its floor.
+    // The `claimants` are the introducers that use the pool. The table is smallest if the refused claimant is
+    // a sender without a slot, which has no floor to fill before its fair share. Each other claimant is a
+    // slot that is just one stream above its floor.
     let at_fair_share = (1..=u32::from(limits.slots)).map(|claimants| {
         let of_others = u64::from(claimants - 1) * u64::from(limits.floor + 1);
         u64::from(fair_share(limits, claimants)) + of_others

@@ -50,10 +50,13 @@ pub struct Delivered {
     /// Nodes with a disk error that has not failed a batch yet. The failure can come much later than the
     /// error, because the batch first waits for its other operations.
     failing_nodes: SortedSet<NodeId>,
-    /// When each node last had a disk error, or reported the failed batch that the error caused.
-    rolled_back_at: SortedMap<NodeId, SimTime>,
-    /// For each message that failed with a batch, `rolled_back_at` of its node at that time.
-    failed_messages: SortedMap<MessageId, SimTime>,
+    /// For each node, the latest time at which a message can have joined a batch that a disk error doomed.
+    /// This is the time of the error until the batch is seen to fail, and the time of that failure
+    /// afterwards.
+    excused_until: SortedMap<NodeId, SimTime>,
+    /// For each message that failed with a batch, its node's `excused_until` at the time of the failure. The
+    /// failure is excused only if the message was sent by then.
+    excused_until_by_message: SortedMap<MessageId, SimTime>,
     /// Messages that a window refused because a fault had made their sender reuse the sequence, with that
     /// deviation.
     reused_sequences: SortedMap<MessageId, &'static str>,
@@ -63,22 +66,27 @@ pub struct Delivered {
 
 impl Delivered {
     /// Links each disk error that the engine did not cause itself to the one batch failure that it explains.
+    ///
+    /// A batch can fail long after its disk error, even after all faults have ended. A message that joins the
+    /// batch meanwhile is lost through no fault of the engine.
     fn track_disk_errors(&mut self, event: &Event<'_>, now: &Now<'_>) {
         let at = now.at;
-        // The first arm notes a disk error, and the second forgets it at a restart. The next two yield the
-        // node and the message of a call that has failed with its batch.
         let (node, message) = match *event {
+            // The engine is not to blame if the error was injected, the disk is full, or a fault has removed
+            // the store of the running node.
             Event::World(World::DiskAnswered { node, error: Some(error), injected, .. })
                 if injected || error == DiskErrorKind::NoSpace || now.is_store_removed(node, now.view) =>
             {
                 self.failing_nodes.insert(node);
-                self.rolled_back_at.insert(node, at);
+                self.excused_until.insert(node, at);
                 return;
             }
+            // The doomed batch ended with the previous boot.
             Event::World(World::Booted { node, .. }) => {
                 self.failing_nodes.remove(&node);
                 return;
             }
+            // A sender's reservation or a receiver's admission has failed with its batch.
             Event::World(World::NotSent { node, message, cause: LossCause::FAILED_BATCH }) => {
                 (node, Some(message))
             }
@@ -90,17 +98,19 @@ impl Delivered {
         // The first failed call after a disk error marks the rollback. Later failures do not move that time,
         // so one error cannot excuse a second batch.
         if self.failing_nodes.remove(&node) {
-            self.rolled_back_at.insert(node, at);
+            self.excused_until.insert(node, at);
         }
-        if let (Some(message), Some(rolled_back_at)) = (message, self.rolled_back_at.get(&node)) {
-            self.failed_messages.insert(message, *rolled_back_at);
+        if let (Some(message), Some(excused_until)) = (message, self.excused_until.get(&node)) {
+            self.excused_until_by_message.insert(message, *excused_until);
         }
     }
 
     /// Whether the message failed with a batch that a disk error had doomed. That requires it to have been
     /// sent no later than the rollback.
     fn joined_failing_batch(&self, due: &DueMessage) -> bool {
-        self.failed_messages.get(&due.message).is_some_and(|rolled_back_at| due.sent_at <= *rolled_back_at)
+        self.excused_until_by_message
+            .get(&due.message)
+            .is_some_and(|excused_until| due.sent_at <= *excused_until)
     }
 
     /// Whether the specification requires the rejection that the message met before its admission. If only
@@ -379,6 +389,9 @@ mod tests {
 
     #[test]
     fn a_disk_error_explains_only_the_first_failure_after_it() {
+        // A flush fails, and then the faults end. Message 1 is sent after the settling time and fails with
+        // its batch. If that is the first failure since the error, the error excuses it. If message 0 has
+        // failed before, the doomed batch was already rolled back, so losing message 1 is a violation.
         for (had_earlier_failure, expected_violations) in [(false, 0), (true, 1)] {
             let mut ledger = Ledger::checking(Delivered::ID, plan_of_a_burst(SENDER, RECEIVER, MESSAGES));
             // A restart leaves the node ready.
@@ -397,7 +410,6 @@ mod tests {
                 injected: true,
             }));
             ledger.event(&Event::World(World::Quiesced));
-            // If the error has already failed the batch of message 0, it cannot explain message 1 too.
             if had_earlier_failure {
                 ledger.event(&Event::World(batch_failure(0)));
             }
@@ -420,6 +432,7 @@ mod tests {
         for (lifetime_ms, reason, expected_violations) in [
             (SET_UP_BEFORE_MS + 5, "delegation-expired", 0),
             (SET_UP_BEFORE_MS + 900, "delegation-expired", 1),
+            // An expired delegation justifies no other reason. `expired` refers to the transaction itself.
             (SET_UP_BEFORE_MS + 5, "expired", 1),
             (SET_UP_BEFORE_MS + 5, "bad-signature", 1),
         ] {

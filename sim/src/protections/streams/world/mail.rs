@@ -132,6 +132,7 @@ impl StreamsWorld<'_> {
         let replicas: Vec<NodeId> = std::iter::once(holder).chain(others).take(max_copies).collect();
         let network_id = NetworkId(self.streams().plan.config.network_id);
         let crypto = self.streams().plan.crypto;
+        // The holder signs the mail with the time at which it took it. The destination verifies this proof.
         let signer = self.signer(holder);
         let held = HeldMail::sign(payload.clone(), self.wall_now(holder), &signer, network_id, crypto);
         let account = self.account_of(to);
@@ -158,6 +159,9 @@ impl StreamsWorld<'_> {
 
     /// Called at a ring member's periodic maintenance. Starts a drain pass if mail is waiting, or was waiting
     /// at the previous maintenance.
+    ///
+    /// The second case gives one more pass after the last mail is gone, so the engine also sees an empty
+    /// inbox. The injected bug `CustodyDroppedOnAbsentCarrier` acts only on a pass that reads no mail.
     pub(super) fn drain_at_maintenance(&mut self, node: NodeId) {
         let NodeState { volatile, mails_waiting, .. } = self.node_state(node);
         let has_mail = *mails_waiting > 0;
@@ -336,37 +340,41 @@ impl StreamsWorld<'_> {
         self.record_observed(&Observed::Mail { message, node, life, transaction, step });
     }
 
-    /// Copies the mail that `to` is responsible for from `from`, keeping its expiry. Returns the number of
-    /// new mails. If `from` has left the ring, it deletes the mail that was copied.
-    pub(super) fn transfer_mail(&mut self, from: NodeId, to: NodeId) -> u32 {
+    /// Hands mail over between two ring members, and returns the number of mails that are new to `recipient`.
+    ///
+    /// `recipient` gets a copy of each mail on `source` whose destination is in its part of the ring. The
+    /// copy keeps the original expiry. If `source` has left the ring, it deletes each mail that was copied.
+    pub(super) fn transfer_mail(&mut self, source: NodeId, recipient: NodeId) -> u32 {
         if self.streams().plan.config.mail.is_none() {
             return 0;
         }
         self.expire_mail();
-        let source_stays_in_ring = self.can_be_reached(from);
+        let source_stays_in_ring = self.can_be_reached(source);
         let mut new_mails = 0;
         for destination in (0..self.streams().nodes.len()).map(|index| NodeId(index as u16)) {
             let account = self.account_of(destination);
             let RunState { ring_order, nodes, .. } = self.streams();
-            let view = &nodes[to.index()].member.view;
-            let is_responsible =
-                destination != to && view.answers_for(ring_order, to, ring_order.position(destination));
+            let view = &nodes[recipient.index()].member.view;
+            let is_responsible = destination != recipient
+                && view.answers_for(ring_order, recipient, ring_order.position(destination));
             if !is_responsible {
                 continue;
             }
-            let mails: Vec<Fetched> = nodes[from.index()].carrier.read(account).collect();
+            let mails: Vec<Fetched> = nodes[source.index()].carrier.read(account).collect();
             for Fetched { digest, mail, .. } in mails {
-                let Some(expiry) = self.node_state(from).carrier.keeps_until(account, &digest) else {
+                let Some(expiry) = self.node_state(source).carrier.keeps_until(account, &digest) else {
                     continue;
                 };
-                let recipient = &mut self.node_state(to).carrier;
-                let already_held = recipient.keeps(account, &digest);
-                // If the recipient has no room, `from` keeps the mail.
-                let Ok(pushed_out) = recipient.hold_until(account, digest, &mail, expiry) else { continue };
-                self.streams_mut().mail_expiry.invalidate(to);
-                self.sample_carrier(to);
+                let recipient_carrier = &mut self.node_state(recipient).carrier;
+                let already_held = recipient_carrier.keeps(account, &digest);
+                // If the recipient has no room, `source` keeps the mail.
+                let Ok(pushed_out) = recipient_carrier.hold_until(account, digest, &mail, expiry) else {
+                    continue;
+                };
+                self.streams_mut().mail_expiry.invalidate(recipient);
+                self.sample_carrier(recipient);
                 if !source_stays_in_ring {
-                    self.node_state(from).carrier.remove(account, &digest);
+                    self.node_state(source).carrier.remove(account, &digest);
                 }
                 new_mails += u32::from(!already_held);
                 self.record_mail_gone(
