@@ -20,7 +20,9 @@ async fn a_message_is_recorded_then_answered_then_handled() {
         alice.send(BOB, message(kind, 1), NO_JITTER).await.unwrap();
         world.advance_ms(1_000).await;
         let order = [Recorded, Answered, HandlerStarted, HandlerEnded];
-        assert_eq!(world.events(&order), order.map(|kind| (LATENCY_MS, kind, 1)), "{kind:?}");
+        // All four events belong to attempt 1, and happen as soon as the frame has crossed the link.
+        let expected = order.map(|event_kind| (LATENCY_MS, event_kind, 1));
+        assert_eq!(world.events(&order), expected, "{kind:?}");
     }
 }
 
@@ -96,7 +98,9 @@ async fn one_sender_can_exhaust_the_shared_introduction_limit() {
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
     world.add_device(Did([3; 20]), ReceiptsConfig::DEFAULT, instant_handler);
     let attacker = Sender::Claimed(Did([3; 20]));
-    // The flood sends 40 openings per second. Bob accepts 8 introductions per second from all senders.
+    // Bob's limit on introductions gains one token every 125 ms, for all senders together. The flood sends an
+    // opening every 25 ms, so it takes each token before one of Alice's attempts can. Neither `flood` nor
+    // `honest` starts until the select below polls it.
     let flood = async {
         for attempt in 0.. {
             let _ = bob.take_frame(attacker, &frame(message(Kind::Opening, 9), attempt));
@@ -104,8 +108,9 @@ async fn one_sender_can_exhaust_the_shared_introduction_limit() {
         }
     };
     let honest = alice.send(BOB, message(Kind::Reply, 1), NO_JITTER);
-    // The limit allows a burst of 32. Exhaust it, so that Alice's first attempt is dropped too.
-    for _ in 0..33 {
+    // Send one more opening than the initial burst allows, so that Alice's first attempt is dropped too.
+    let allowed_burst = 32;
+    for _ in 0..allowed_burst + 1 {
         let _ = bob.take_frame(attacker, &frame(message(Kind::Opening, 8), FIRST_ATTEMPT));
     }
     let result = futures_util::select_biased! {

@@ -1,8 +1,16 @@
 //! An open recreates the store's directory, and its empty ancestors, unless the directory holds store files.
 //!
-//! After a failed directory flush, an entry can be visible although no later flush makes it durable. Only
-//! store files prove that an earlier open flushed the whole path. The tests compare the log of disk
-//! operations, in which `root` is the store's directory, `data` its parent and `.` the root of the disk.
+//! After a failed directory flush, a directory can be visible although no later flush makes it durable. The
+//! only remedy is to remove it and create it again. Store files prove that this is unnecessary, because they
+//! are written only after an open has flushed the whole path.
+//!
+//! The tests compare the log of disk operations, which mentions three directories:
+//!
+//! | Directory | In the code | In the log |
+//! |---|---|---|
+//! | The store's own | `root()` | `root` |
+//! | Its parent | `parent_directory()` | `data` |
+//! | The top of the disk | `top_of_disk()` | `.` |
 
 use super::*;
 use crate::host::disk::{DiskError, DiskErrorKind};
@@ -42,6 +50,10 @@ fn parent_directory() -> DiskPath {
     root().parent().expect("the store is below the host's root")
 }
 
+fn top_of_disk() -> DiskPath {
+    DiskPath::root()
+}
+
 // The phases of an open, as they appear in the log.
 const LOCK_AND_LIST: &[&str] = &["lock directory root", "list root"];
 /// The lock fails because the directory is missing. The parent may be empty and not durable, so the open
@@ -62,7 +74,7 @@ async fn a_first_open_creates_the_directories() {
 
 #[tokio::test]
 async fn after_a_failed_directory_flush_the_whole_path_is_recreated() {
-    for flushed in [root(), parent_directory(), DiskPath::root()] {
+    for flushed in [root(), parent_directory(), top_of_disk()] {
         let machine = TestMachine::new();
         fail_open(&machine, "flush directory", &flushed, DiskErrorKind::Io).await;
         let expected = [LOCK_AND_LIST, REMOVE_BOTH, CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat();
@@ -87,7 +99,7 @@ async fn a_failed_recreation_is_repeated_by_the_next_open() {
     ] {
         let machine = TestMachine::new();
         // The first open leaves empty directories behind. The second fails while it recreates them.
-        fail_open(&machine, "flush directory", &DiskPath::root(), DiskErrorKind::Io).await;
+        fail_open(&machine, "flush directory", &top_of_disk(), DiskErrorKind::Io).await;
         fail_open(&machine, operation, &path, DiskErrorKind::PermissionDenied).await;
         let log = open_empty(&machine).await;
         let lines: Vec<&str> = log.iter().map(String::as_str).collect();
@@ -127,7 +139,8 @@ async fn a_foreign_file_is_never_removed() {
 
     let machine = TestMachine::new();
     open_empty(&machine).await;
-    // The foreign file is in the parent, so the attempt to remove the parent fails.
+    // The foreign file is in the parent, so only the store's directory is recreated. The log also lists
+    // failed operations, so it still shows the attempts to remove and to create the parent.
     machine.put(&parent_directory().join("readme"), b"mine");
     let expected = [LOCK_AND_LIST, REMOVE_BOTH, CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat();
     assert_eq!(open_empty(&machine).await, expected, "the store's own directory holds nothing");
@@ -154,7 +167,8 @@ async fn an_empty_store_on_real_files_can_be_reopened() {
         let (store, scan) = disk.open().await;
         assert!(scan.records.is_empty());
         // The recreated directory must still be locked against a second open.
-        assert!(matches!(disk.try_open(super::super::CAPACITY_BYTES).await, Err(OpenError::Locked { .. })));
+        let second_open = disk.try_open(crate::store::CAPACITY_BYTES).await;
+        assert!(matches!(second_open, Err(OpenError::Locked { .. })));
         store.close();
     }
 }

@@ -128,8 +128,14 @@ fn a_frame_rebuilds_its_payload_byte_for_byte() {
     let (plain, answers) = receiver.receive(payload.encoded().clone(), at_ms(6));
     assert!(plain.is_ok() && answers.is_empty());
 
-    // A frame that ends in its 14-byte marker, in either reference or in its last signature is malformed.
-    for length in [0, 5, 14, 20, 40, by_reference.len() - 1] {
+    // A truncated frame is malformed. The frame starts with a 14-byte marker and two references of 21 bytes
+    // each, and ends with a signature.
+    let in_marker = 5;
+    let after_marker = 14;
+    let in_origin_reference = 20;
+    let in_hop_reference = 40;
+    let in_signature = by_reference.len() - 1;
+    for length in [0, in_marker, after_marker, in_origin_reference, in_hop_reference, in_signature] {
         let (truncated, _) = receiver.receive(by_reference.slice(..length), at_ms(7));
         assert!(matches!(truncated.unwrap_err(), FrameError::Undecodable(_)));
     }
@@ -194,7 +200,8 @@ fn a_full_receiver_disclaims_until_its_oldest_entry_passes_retention() {
     let answer = send_and_answer(&mut sender, &mut receiver, &delegation(500), at_ms(kept_until_ms + 1));
     assert_eq!(answer, Some(Answer::Known { digest: newcomer, stamp: at_ms(kept_until_ms + 1) }));
     assert_eq!(receiver.entries(), RECEIVED_MAX);
-    // The receiver learned the 128 delegations that filled its table, and the newcomer.
+    // The receiver learned the 128 delegations that filled its table. It disclaimed the newcomer twice in the
+    // loop above, and then evicted its oldest entry to learn the newcomer too.
     let expected =
         ReceiverCounters { learned: 128 + 1, evicted: 1, disclaimed: 2, ..ReceiverCounters::default() };
     assert_eq!(*receiver.counters(), expected);
@@ -271,7 +278,7 @@ fn run_over_link(frame_plans: &[FramePlan], receiver: &mut ReceivedReferences) -
 fn frame_plans() -> impl Strategy<Value = Vec<FramePlan>> {
     // Most pauses are short. A few are long enough for leases and the retention time to end.
     let pause_ms = prop_oneof![30 => 0u64..300, 1 => 0u64..90_000];
-    // Include both very short and nearly maximal transit times.
+    // Transit times are very short, arbitrary, or in the last second before the maximum of 50 s.
     let transit_ms =
         prop_oneof![2 => 0u64..200, 1 => 0..TWO_DELIVERY_BOUNDS_MS, 1 => 49_000..TWO_DELIVERY_BOUNDS_MS];
     let answer_transit_ms = prop_oneof![3 => 0u64..200, 1 => 0u64..100_000];
@@ -313,11 +320,15 @@ fn busy_link() -> Vec<FramePlan> {
         answer_lost: false,
     };
     (0..1_200u64)
-        .map(|n| match n % 4 {
-            // From frame 8 on, every fourth frame uses delegation 0 and is slow. Frame 0 is fast, so that
-            // the sender gets a lease for that delegation.
-            0 if n > 4 => FramePlan { pause_ms: 400, transit_ms: TWO_DELIVERY_BOUNDS_MS - 1, ..quick },
-            _ => FramePlan { pause_ms: 200, delegation: n, ..quick },
+        .map(|frame_index| {
+            let is_slow = frame_index >= 8 && frame_index % 4 == 0;
+            if is_slow {
+                FramePlan { pause_ms: 400, delegation: 0, transit_ms: TWO_DELIVERY_BOUNDS_MS - 1, ..quick }
+            } else {
+                // Each fast frame brings a new delegation, which fills the receiver's table. Frame 0 brings
+                // delegation 0, so the sender has a lease for it before the first slow frame.
+                FramePlan { pause_ms: 200, delegation: frame_index, ..quick }
+            }
         })
         .collect()
 }
@@ -356,7 +367,8 @@ fn resolving_on_arrival_succeeds_where_resolving_after_queueing_misses() {
     let (on_arrival, _) = receiver.resolve(&slot, at_ms(2_000)).unwrap();
     assert_eq!(on_arrival, delegation(0), "it is resolved before the frame is queued");
 
-    // If the frame waited in a queue beyond the retention time, other delegations could evict its own.
+    // Suppose instead that the frame waits in a queue until 200 s, well beyond the retention time of 75 s. A
+    // table's worth of new delegations then evicts delegation 0, and the reference misses.
     for n in 1..=RECEIVED_MAX as u64 {
         send_and_answer(&mut sender, &mut receiver, &delegation(n), at_ms(200_000));
     }

@@ -225,7 +225,8 @@ impl<O: Oracle> Search<'_, O> {
         self.verdicts = Verdicts::default();
         match searched.boundary() {
             Some(Boundary { good, bad }) => {
-                // A failure is final, because a longer run can dilute what caused it.
+                // The failing value is not tested again. The confirmation's longer run could dilute the cause
+                // of the failure, such as one outage, and so move the answer to the unsafe side.
                 self.verdicts.passed_by_value.insert(bad, false);
                 self.retreat(Boundary { good, bad })
             }
@@ -297,6 +298,7 @@ impl<O: Oracle> Search<'_, O> {
         let skipped = good.min(boundary.bad) + 1..good.max(boundary.bad);
         self.verdicts.passed_by_value.retain(|value, _| !skipped.contains(value));
         self.test(&[good])?;
+        // If the moved answer fails as well, continue from it towards the safe end of the range.
         if self.verdicts.passed(good) { Ok(()) } else { self.retreat(Boundary { good, ..boundary }) }
     }
 }
@@ -389,6 +391,7 @@ mod tests {
         let finding = find(1..=1_000_000, ONE_PERCENT, |value, _| value <= 45_678);
         let Boundary { good, bad } = finding.confirmed.boundary().expect("it is bracketed");
         assert!((good..bad).contains(&45_678) && (bad - good) * 100 <= good, "{finding:?}");
+        // The two ends and the spot checks take 4 trials. Geometric bisection to 1 % takes about 11 more.
         assert!(finding.searched.passed_by_value.len() <= 16, "{finding:?}");
     }
 
@@ -409,8 +412,11 @@ mod tests {
         let mut oracle =
             FakeOracle { passes: |value, _| value <= 500, peak: None, fails_clearly_from: Some(560) };
         let Ok(finding) = search(&mut oracle, 1, 1_000, Options { precision_percent: 0, confirm: true });
-        // The steps from 501 double until they reach 564. With 32 seeds, the margin is 10 / 32 of 63, or 20.
+        // The first failure is at 501. Doubling steps then test 502, 504, 508, 516, 532 and 564, and only the
+        // last of these fails clearly.
         assert_eq!(finding.clearly_bad, Some(564));
+        // The fake oracle reports 32 seeds, so the margin is (564 - 501) * 10 / 32, rounded up to 20. The
+        // answer therefore moves from 500 to 480.
         assert_eq!(finding.decisive().boundary(), Some(Boundary { good: 480, bad: 501 }));
     }
 

@@ -65,8 +65,9 @@ fn candidates_without(plan: &Plan, run: &CandidateResult, removed: &SortedSet<It
     let mut reduced = plan.clone();
     reduced.actions.retain(|action| !removed.contains(&Item::Action(action.id)));
     reduced.faults.retain(|fault| !removed.contains(&Item::Fault(fault.id)));
-    // A run continues past `end_us` while its backlog drains. If the violation comes in that time, an item
-    // could seem necessary only because it prolongs the run, so move the end past the violation.
+    // A run continues past the plan's `end_us` until its backlog has drained, which is at `run_end`. Removing
+    // an item shrinks the backlog, so the run could stop before a violation in that extra time, and the item
+    // would seem necessary. To prevent that, move the planned end past the violation.
     let run_end = run.covered;
     let target_violation = &run.broken;
     if let Some(violation) = target_violation
@@ -105,8 +106,9 @@ fn adjust_incarnation(fault: &mut Fault, removed_faults: &[&Fault], run: &Candid
 /// Cheap steps that remove a lot. They run once, at the start.
 pub(super) fn coarse_pass(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     if search.best.protection.is_external() {
-        // Try without faults first. A crash also triggers replays, so it can seem necessary once the plan's
-        // later replays are gone. It would then be blamed for a bug that needs no crash.
+        // Try without faults before the plan is shortened. Packets are replayed both after a crash and by the
+        // plan's actions. If those actions were cut off first, the crash would be the only source of replays,
+        // and the minimal case would keep it even for a bug that needs no crash.
         let faults = all_faults(&search.best);
         try_without(search, &faults)?;
     } else {
@@ -157,7 +159,8 @@ fn remove_in_few_runs(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     nodes::remove_unused(search)
 }
 
-/// Tries to keep only the later or the earlier half of what remains of `group`. Returns whether it could.
+/// Tries to remove the earlier half of what remains of `group`, or else the later half. Returns whether the
+/// plan still failed without one of them.
 fn keep_half(search: &mut Search<'_>, group: &SortedSet<Item>) -> Result<bool, OutOfTime> {
     let mut remaining = items_by_time(&search.best, &search.best_run);
     remaining.retain(|item| group.contains(item));
@@ -299,7 +302,8 @@ fn remove_and_retarget(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         let reduced = candidates_without(&search.best, &search.best_run, &SortedSet::from([item]));
         let mut retargeted: Vec<Plan> =
             reduced.iter().flat_map(|plan| times::with_shifted_triggers(plan, &search.best_run)).collect();
-        // A replay names its packet by number, so it must also follow the removal of earlier packets.
+        // A replay identifies its packet by number. Removing an action renumbers the packets that were sent
+        // after it, so also try with these numbers lowered by the action's packet count.
         if let Some(action) = search.best.actions.iter().find(|action| item == Item::Action(action.id)) {
             let removed_packets = action.act.number("count");
             retargeted.extend(

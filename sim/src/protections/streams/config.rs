@@ -8,6 +8,8 @@
 
 // `specified` holds the production values, as the manual specifies them.
 use super::model::specified;
+// The prelude supplies `plan`, which is `crate::plan`. `plan::Draft` and `plan::Plan` are the types that all
+// protections share, in which the settings of streams are still JSON.
 use super::workload::draft::prelude::*;
 use super::workload::{link_features, mail};
 use super::{LinksPlan, MailPlan};
@@ -102,7 +104,8 @@ impl Quota {
     pub fn config(&self) -> Result<QuotaConfig, ZeroLimit> {
         let Self { messages_per_s, message_burst, bytes_per_s, byte_burst, records } = *self;
         let records = records as usize;
-        QuotaConfig::new([LaneQuota { messages_per_s, message_burst, bytes_per_s, byte_burst, records }; 4])
+        let quota_per_class = LaneQuota { messages_per_s, message_burst, bytes_per_s, byte_burst, records };
+        QuotaConfig::new([quota_per_class; 4])
     }
 }
 
@@ -260,7 +263,8 @@ pub(super) fn nodes_without_store(plan: &plan::Plan) -> Result<BTreeSet<NodeId>,
 /// Samples the limits of slots. Returns `None` if every limit has its production value.
 fn sample_slot_limits(draft: &plan::Draft) -> Option<SlotLimits> {
     let mut dice = draft.dice("slots", 0);
-    // By default, the number of slots follows from the length of a node's successor list.
+    // By default, a node has two slots for each neighbour that it can have in the Chord ring. The neighbours
+    // include its successors, so their number determines the number of slots.
     let derived_limits = specified::slots(draft.roll(&CONFIG.successors, &mut dice));
     let slots = draft.roll(&CONFIG.slots, &mut dice);
     // An explicit number of slots overrides the derived one, so report `successors` as ignored.

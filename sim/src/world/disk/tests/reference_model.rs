@@ -5,7 +5,8 @@
 //! allows.
 //!
 //! The *profile* is the file system's ordering guarantee. On `strict`, a flush covers only its own file or
-//! directory. On `ordered`, every flush also commits a journal of all name changes.
+//! directory. On `ordered`, every flush also commits a journal of all name changes. That includes the flush of
+//! an unchanged file, because the model describes a disk without the later rule `fsync_needs_change`.
 
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,9 +80,9 @@ impl PendingChange {
     }
 }
 
-/// The directory of a name.
-pub(super) fn parent(name: &str) -> &str {
-    name.rsplit_once('/').map_or("", |(parent, _)| parent)
+/// The directory that contains `path`.
+pub(super) fn parent(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
 
 impl FileTree {
@@ -199,7 +200,7 @@ impl Reference {
         EntryKey { directory: self.inode(directory), name: name.to_owned() }
     }
 
-    /// Counts a failed operation.
+    /// Uses up the number of a failed operation, because the simulated disk numbers those too.
     pub(super) fn skip_operation(&mut self) {
         self.operation += 1;
     }
@@ -211,9 +212,9 @@ impl Reference {
     }
 
     /// Creates or truncates a file, and returns its inode.
-    pub(super) fn create(&mut self, name: &str) -> u64 {
+    pub(super) fn create(&mut self, path: &str) -> u64 {
         self.operation += 1;
-        if let Some(inode) = self.visible.find(name) {
+        if let Some(inode) = self.visible.find(path) {
             if !self.visible.content(inode).is_empty() {
                 self.add_pending(Change::Size { inode, size: 0 });
             }
@@ -221,12 +222,12 @@ impl Reference {
         }
         // Operation numbers are unique, so they also serve as inode numbers.
         let inode = self.operation;
-        self.add_pending(Change::Create { entry: self.entry_key(name), inode });
+        self.add_pending(Change::Create { entry: self.entry_key(path), inode });
         inode
     }
 
-    pub(super) fn create_directory(&mut self, name: &str) {
-        let inode = self.create(name);
+    pub(super) fn create_directory(&mut self, path: &str) {
+        let inode = self.create(path);
         self.directories.insert(inode);
     }
 
@@ -247,10 +248,10 @@ impl Reference {
         }
     }
 
-    pub(super) fn remove(&mut self, name: &str) {
+    pub(super) fn remove(&mut self, path: &str) {
         self.operation += 1;
-        let inode = self.inode(name);
-        self.add_pending(Change::Remove { entry: self.entry_key(name), inode });
+        let inode = self.inode(path);
+        self.add_pending(Change::Remove { entry: self.entry_key(path), inode });
     }
 
     pub(super) fn rename(&mut self, from: &str, to: &str) {
@@ -348,7 +349,8 @@ impl Reference {
         true
     }
 
-    /// Whether `mask` includes every change to a file's content up to `last_operation`.
+    /// Whether `mask` includes every change to a file's content up to and including `last_operation`. A write
+    /// that extends a file sets its size and its sectors in one operation, so that size needs those sectors.
     fn writes_survive(&self, mask: u32, inode: u64, last_operation: u64) -> bool {
         self.unflushed.iter().enumerate().all(|(index, pending)| {
             let is_required = pending.file() == Some(inode) && pending.operation <= last_operation;

@@ -45,7 +45,8 @@ pub(super) struct RunningGuard {
     latest_batch: Option<StoredRecords>,
     /// The expected results of the calls to issue sequences that have not returned, by call id.
     reservations: SortedMap<u64, Reservation>,
-    /// The call to issue sequences that was polled last.
+    /// The call to issue sequences that began or resumed last. A `Reserved` report does not name its call, so
+    /// the model attributes it to this one.
     current_issue_call: Option<IssueCall>,
     /// Whether the boot failed to read the lease, so that calls read it again.
     is_lease_unread: bool,
@@ -69,11 +70,13 @@ fn early_refusal(call: &Call, context: &Context<'_>) -> Option<&'static str> {
     let limits = &context.config.limits;
     let now_ms = context.wall_ms();
     let is_own = |name: Did| context.names.peers.get(&name).is_some_and(|peer| peer.node == context.node);
-    // The provenance states who signed the message and whether it is forged. The connection's peer is the
-    // node that delivered it. The first arm that matches decides.
+    // The provenance states who signed the message and whether it is forged. The arms are in the order of the
+    // guard's checks.
     match call.provenance {
+        // A loopback: the connection leads back to this node. It is refused before the signature is verified.
         _ if is_own(call.connection.peer) => Some("own"),
         Provenance { is_forged: true, .. } => Some("invalid-signature"),
+        // Another node has delivered a message that this node signed.
         Provenance { signer, .. } if is_own(signer) => Some("own"),
         _ if call.stamped.0 < now_ms.saturating_sub(limits.max_age_ms) => Some("stale"),
         _ if call.stamped.0 > now_ms + limits.max_skew_ms => Some("future"),
@@ -254,7 +257,8 @@ impl RunningGuard {
                 return Err("reserved a sequence although its lease is malformed".to_owned());
             };
             self.tables.lease = Some(Lease { used: end, end });
-            // A failed batch does not make the guard forget what it has read, so the change is permanent.
+            // Two rollbacks must restore the same state unless `committed_changes` grew between them. The
+            // guard keeps the lease that it has read even if a batch fails, so this read counts as a change.
             self.tables.committed_changes += 1;
         }
         self.reservations.insert(call_id, self.tables.next_sequences(count));
@@ -308,6 +312,7 @@ impl RunningGuard {
                 self.commits.on_batch_closed(tables, records, context.names.lease)?;
                 self.latest_batch = Some(StoredRecords::of_batch(records, tables, life, context));
             }
+            // Only a disk error justifies a failed batch. The justified case is handled below.
             CommitEvent::BatchFailed { batch, .. } if !self.has_disk_error => {
                 return Err(format!("failed batch {} without a disk error", batch.0));
             }
@@ -361,8 +366,8 @@ impl RunningGuard {
             // A call that reserves nothing still waits for the pending batch, and fails with it.
             Err(IssueError::NotDurable(_)) if expected.is_err() => return Ok(()),
             Err(IssueError::NotDurable(_)) => return self.commits.on_failure_returned(),
-            // The call may have read a lease that is used up. The model loads the lease only at a
-            // reservation, so it cannot tell.
+            // The call may have read the lease again and found it used up. The model loads an unread lease
+            // only when the guard reserves, so it may still expect "unreadable". Accept either error.
             Err(IssueError::Exhausted { .. }) if self.is_lease_unread && expected.is_err() => return Ok(()),
             Err(error) => Err(error.id()),
         };

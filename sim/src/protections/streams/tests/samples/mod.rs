@@ -17,7 +17,7 @@ use crate::invariants::{About, RecordImage, StoreUse, View};
 use crate::ledger::actor::{Actor, Task};
 use crate::ledger::event::Event as LedgerEvent;
 use crate::ledger::loss::LossCause;
-use crate::ledger::names::Names;
+use crate::ledger::names::Names as TimelineNames;
 use crate::ledger::{Ledger, LedgerOptions, Readers};
 use crate::outcome::Outcome;
 use crate::plan::{
@@ -50,13 +50,13 @@ use std::sync::Arc;
 /// Converts a typed event to a ledger event, and passes it to `use_event`.
 pub fn with_ledger_event<T>(event: &Event<'_>, use_event: impl FnOnce(&LedgerEvent<'_>) -> T) -> T {
     match event {
-        Event::World(event) => use_event(event),
+        Event::World(world_event) => use_event(world_event),
         Event::Seen(observed) => use_event(&LedgerEvent::Seen { event: observed }),
-        Event::Engine { node, life, event: Report::Commit(event) } => {
-            use_event(&LedgerEvent::Commit { node: *node, life: *life, event: *event })
+        Event::Engine { node, life, event: Report::Commit(commit_event) } => {
+            use_event(&LedgerEvent::Commit { node: *node, life: *life, event: *commit_event })
         }
-        Event::Engine { node, life, event: Report::Own(event) } => {
-            use_event(&LedgerEvent::Engine { node: *node, life: *life, event })
+        Event::Engine { node, life, event: Report::Own(report) } => {
+            use_event(&LedgerEvent::Engine { node: *node, life: *life, event: report })
         }
     }
 }
@@ -70,13 +70,14 @@ pub struct TestLedger {
 
 impl TestLedger {
     pub fn new(plan: &Plan, invariants: Vec<(About, Box<dyn Monitor>)>, options: LedgerOptions) -> Self {
-        let plan = &Arc::new(parse_plan(plan.clone()));
+        let streams_plan = &Arc::new(parse_plan(plan.clone()));
+        // The invariants get an empty map from accounts to nodes.
         let accounts = invariants::Names::default();
         let readers = Readers {
-            monitor: Box::new(StreamsMonitor::new(plan, &accounts, invariants, &options.invariants)),
-            // The first byte of an account is its node's id.
-            names: Names::new(Box::new(|did| Some(NodeId(u16::from(did.0[0])))), LANES, plan),
-            subjects: Box::new(Subjects::new(plan)),
+            monitor: Box::new(StreamsMonitor::new(streams_plan, &accounts, invariants, &options.invariants)),
+            // Timelines take the first byte of an account as its node's id.
+            names: TimelineNames::new(Box::new(|did| Some(NodeId(u16::from(did.0[0])))), LANES, streams_plan),
+            subjects: Box::new(Subjects::new(streams_plan)),
         };
         let ledger = Ledger::new(readers, options.unhashed, options.sink);
         Self { ledger, actor: Actor::World("nothing was due yet") }
@@ -96,7 +97,8 @@ impl TestLedger {
     }
 }
 
-/// Parses the streams-specific entries of a plan.
+/// Converts the `Plan` that all protections share, whose settings and actions are JSON, to the typed
+/// `streams::Plan`.
 pub fn parse_plan(plan: Plan) -> streams::Plan {
     streams::Plan::of(&plan.into()).expect("a plan of streams")
 }
@@ -219,9 +221,8 @@ pub const TRANSACTION: Transaction =
 pub const RECORD: RecordName = RecordName([5; 20]);
 pub const OTHER_RECORD: RecordName = RecordName([6; 20]);
 
-// The field values of the samples. Most alternatives are maximal, to test the longest encodings. A `Passage`
-// describes how a frame reached admission. `Roles` counts the sender records (`leases`) and the receiver
-// records (`windows`) that a step of a batch touches.
+// The field values of the samples. Each field has a usual value and alternatives. Most alternatives are
+// maximal, to test the longest encodings.
 const NODE: NodeId = NodeId(3);
 const OTHER_NODE: NodeId = NodeId(u16::MAX);
 const BOOT: Life = Life(1);
@@ -229,11 +230,17 @@ const OTHER_BOOT: Life = Life(u32::MAX);
 const MESSAGE: Option<MessageId> = Some(message(4));
 const MAX_MESSAGE: Option<MessageId> = Some(MessageId { action: ActionId(u32::MAX), ordinal: u32::MAX });
 const ZERO_MESSAGE: Option<MessageId> = Some(MessageId { action: ActionId(0), ordinal: 0 });
+
+// A `Passage` describes how a frame reached admission.
 const HONEST: Passage = Passage { honest: true, copy: 0, link: None };
 const DISHONEST: Passage = Passage { honest: false, copy: 0, link: None };
 const LAST_COPY: Passage = Passage { honest: true, copy: u32::MAX, link: None };
+
 const BATCH: BatchNumber = BatchNumber(5);
 const OTHER_BATCH: BatchNumber = BatchNumber(u64::MAX);
+
+// `Roles` counts the sender records (`leases`) and the receiver records (`windows`) that a step of a batch
+// touches.
 const ONE_LEASE: Roles = Roles { leases: 1, windows: 0 };
 const MAX_ROLES: Roles = Roles { leases: u32::MAX, windows: u32::MAX };
 

@@ -43,9 +43,11 @@ struct SimLane<'a> {
     process: &'a Process,
     peer: NodeId,
     class: Class,
-    /// Whether the engine has rejected a frame and released none since.
+    /// Whether the engine has rejected a frame and released none since. It must release a rejected frame
+    /// before it rejects the next, or the sender would not get that frame's credit back.
     owes_release: AtomicBool,
-    /// Whether the engine has submitted a frame for admission and not asked for the next one.
+    /// Whether the engine has submitted a frame for admission and not asked for the next one. It must ask
+    /// before the verdict arrives, or the admissions of this lane could not share a batch.
     owes_receive: AtomicBool,
 }
 
@@ -95,17 +97,19 @@ impl Transport for SimLane<'_> {
         Some(Frame::new(bytes, route, frame))
     }
 
-    /// What the frame's stream is charged to if it is new. Mail that this node is to hold has no slot.
+    /// How the frame arrived, which decides the share of the table that a new stream is charged to.
     fn source(&self, frame: &TrackedFrame) -> Source {
         // The engine must first learn of the connections that have opened or closed meanwhile.
         self.process.apply_connection_changes();
         let inbound = &frame.inbound;
         // `path` is `None` unless the frame came over a connection.
         match inbound.path {
+            // Mail that is handed to its holder without a connection cannot be charged to a slot.
             None if inbound.is_mail => Source::SLOTLESS,
             Some(path) if !inbound.tag.out_of_band => {
                 self.process.connection_source(self.peer, path.generation)
             }
+            // Anything else is charged to the node's own share for out-of-band signalling.
             _ => Source::OUT_OF_BAND,
         }
     }
@@ -219,8 +223,8 @@ impl Application<TrackedFrame> for SimLane<'_> {
         }
     }
 
-    /// Makes the caller give up on the admissions that the plan selects. Only the first delivery of an
-    /// original can be selected.
+    /// Makes the caller give up on the admissions that the plan selects. It never selects mail, a copy that
+    /// the workload or an adversary sent, or a duplicate that the network made.
     fn admission_timeout(&self, frame: &TrackedFrame) -> Option<Duration> {
         let inbound = &frame.inbound;
         if inbound.copy != 0 || inbound.duplicate || inbound.is_mail {
@@ -308,10 +312,12 @@ impl SimLane<'_> {
             digest: *verified.digest(),
             expires: signed.expires(),
         };
+        // Whether the frame came directly from the node that the simulator's tag names as its origin.
         let is_from_origin = self.peer == tag.name.origin;
         let in_namespace =
             self.process.namespace.as_ref().is_some_and(|namespace| namespace.owns(signed.data()));
-        // An adversary's frames name its node as their origin, but are signed by other accounts.
+        // Link-local traffic must be signed by the peer's own account. `is_from_origin` does not show that,
+        // because an adversary tags frames with its own node but signs them with other accounts.
         let is_signed_by_peer = || origin == self.process.with_world(|world| world.account_of(self.peer));
         let is_link_local = in_namespace && connected && is_signed_by_peer();
         // Link-local traffic is checked per connection, so its events name the connection.
@@ -319,7 +325,8 @@ impl SimLane<'_> {
             Some(path) if is_link_local && is_from_origin => Some(path.generation.0),
             _ => None,
         };
-        // `streams/honest` requires that such a frame is never mistaken for a replay.
+        // A frame is honest if it came directly and in order, and is neither an attack nor a duplicate.
+        // `streams/honest` uses this flag to check that new traffic is never mistaken for a replay.
         let honest = is_from_origin && tag.in_order && tag.attack.is_none() && !duplicate;
         Admission {
             message,
