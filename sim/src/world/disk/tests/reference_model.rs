@@ -5,8 +5,8 @@
 //! allows.
 //!
 //! The *profile* is the file system's ordering guarantee. On `strict`, a flush covers only its own file or
-//! directory. On `ordered`, every flush also commits a journal of all name changes. That includes the flush of
-//! an unchanged file, because the model describes a disk without the later rule `fsync_needs_change`.
+//! directory. On `ordered`, every flush also commits a journal of all name changes. That includes the flush
+//! of an unchanged file, because the model describes a disk without the later rule `fsync_needs_change`.
 
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};
