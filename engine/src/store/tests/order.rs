@@ -84,7 +84,8 @@ async fn a_batch_flushes_temporaries_then_renames_then_flushes_the_directory() {
 async fn an_open_flushes_first_and_reads_each_record_once() {
     let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
     write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
-    // Now `b` is from batch 1, `a` from batch 2 and `c` from batch 3. The open treats each age differently.
+    // After this batch, `b` is from batch 1, `a` from batch 2 and `c` from batch 3. The header of each record
+    // names the last batch that was durable when it was written, so `c` proves that batch 2 is durable.
     write_and_finish(&mut store, BatchNumber(3), &[put("c", b"four")], &[]).await;
     store.close();
     // Leave the open something to repair: a missing marker and a stale temporary file.
@@ -104,15 +105,16 @@ async fn an_open_flushes_first_and_reads_each_record_once() {
         "flush directory data",
         "flush directory .",
         "remove c.9.tmp",
-        // Each record names the last batch that was durable before it. None names batch 3, so its record is
-        // rewritten.
+        // No header proves that batch 3 is durable. Its directory flush might have failed, so the open
+        // rewrites its record, `c`.
         "create c.4.tmp",
         "write c.4.tmp",
         "flush c.4.tmp",
         "rename c",
         "flush directory root",
     ];
-    // The markers of the last two batches are renewed in order of name, and the missing one is created.
+    // A marker is created after its batch's flush, so even the markers of batch 2 may not be durable. The
+    // open renews those of `a` and `c`, in the order of their hashed names, and then creates the missing one.
     if record_name("a") < record_name("c") {
         expected.extend(["create a.p.tmp", "rename a.p", "create c.p.tmp", "rename c.p"]);
     } else {
@@ -188,9 +190,9 @@ async fn a_marker_in_an_unknown_state_is_durably_removed_before_its_record() {
     machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
     store.write_batch(BatchNumber(3), &[], &[removal("b")]).await.expect_err("it fails");
     machine.take_disk_log();
-    // The failed batch removed the marker, but the store cannot know whether that reached the disk. The
-    // marker is therefore created and removed to force a change of the directory. The ordinary removal
-    // follows.
+    // The failed batch removed the marker, but the store cannot know whether that reached the disk. Batch 4
+    // therefore creates and removes the marker, so that its flush has a change to write. The second
+    // "remove b.p" is the usual first step of removing a record, which here finds the marker already gone.
     write_and_finish(&mut store, BatchNumber(4), &[], &[removal("b")]).await;
     assert_eq!(
         take_log_by_key(&machine, &["a", "b"]),
@@ -236,6 +238,7 @@ async fn an_open_after_failed_flushes_rewrites_the_uncertain_records() {
     let (store, scan) = open(&machine, Bugs::NONE).await;
     assert_eq!(restored_values(&scan), value_map(&[("a", b"failed"), ("b", b"two"), ("c", b"failed")]));
     assert_eq!(store.next_batch(), BatchNumber(5));
+    // The open must rewrite `a` and `c`, the records of the failed batches. Each rewrite ends with a rename.
     let log = take_log_by_key(&machine, &["a", "b", "c"]);
     let is_record_rename = |line: &&String| line.starts_with("rename") && !line.ends_with(".p");
     let rewritten: Vec<_> = log.iter().filter(is_record_rename).collect();

@@ -124,8 +124,9 @@ impl Draft {
 
     /// The number of occurrences in the measured time, at `count` per period.
     ///
-    /// The measured time is fitted to the rarest series. For any other series the number may be fractional,
-    /// and is rounded up. That in effect shortens the period. A difference of more than 1 % is reported.
+    /// The measured time need not be a whole number of this series' periods, so the number is rounded up.
+    /// For example, one fault per 4 s gives three faults in 10 s, which is one per 3.3 s. The user is warned
+    /// if the resulting period is more than 1 % shorter than the requested one.
     fn count_in_window(&self, series: &Series<'_>, count: u64, window_us: &Range<u64>) -> u64 {
         let measured_us = window_us.end - window_us.start;
         let total = series.count_in(count, measured_us);
@@ -168,6 +169,7 @@ impl Draft {
     ) -> Vec<Dice> {
         let is_rate = series.period_ms().is_some();
         let timing = Timing {
+            // A rate also applies during the warm-up. A fixed count applies only to the measured time.
             rate_from_us: if is_rate { Some(steady.start_us) } else { None },
             window_us: steady.window_us.clone(),
             length_us: series.length_us(),
@@ -177,8 +179,9 @@ impl Draft {
         let starts_us = if series.is_poisson() {
             timing.independent_starts(count, &mut timing_dice)
         } else {
-            // A lone series starts early, at a random point of the traffic's cycle. Several series get
-            // unrestricted offsets, so that they overlap only by chance.
+            // If the scenario has only this series, it starts early, so that the recovery from it is measured
+            // too. Passing `cycle_us` requests that, and keeps every point of the traffic's cycle equally
+            // likely. Several series that all started early would coincide, so they may start at any offset.
             let is_only_series = Series::all(&self.scenario).len() == 1;
             let cycle_us = if is_only_series { Some(steady.cycle_us) } else { None };
             timing.even_starts(count, cycle_us, &mut timing_dice)

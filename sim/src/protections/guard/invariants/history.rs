@@ -48,7 +48,8 @@ pub(super) struct Decision {
     pub busy_ns: u64,
     /// Whether the receiver's wall clock was set while the message waited.
     pub was_clock_set: bool,
-    /// Whether an earlier copy of the message was refused as a replay by this boot.
+    /// Whether this boot has refused the first copy to be decided as a replay. If that was a false positive
+    /// of the filter, later copies test the same bits and are refused too.
     pub was_refused_as_replay: bool,
     /// The number of other senders that the receiver may remember.
     pub other_senders: usize,
@@ -147,8 +148,8 @@ struct Receiver {
 struct MigrationQuarantine {
     /// The latest time at which it can have begun.
     since: SimTime,
-    /// Whether the quarantine from the receiver's boot may still have been running, so that this one can
-    /// start again.
+    /// Whether `since` may still move later. A guard ignores a declaration while the sender is quarantined
+    /// from the receiver's boot. If this declaration may have been ignored, a later one may be the start.
     may_restart: bool,
 }
 
@@ -276,14 +277,16 @@ impl History {
         // An attacker's connection never declares a durable counter.
         let declares_durable = signed.legacy_boot.is_none() && !is_replayed;
 
-        // Could an upgrade, or the sender's eviction as a dormant peer, affect the verdict?
-        let has_legacy_boots = config.earlier_lives > 0;
-        let may_have_upgrades = checks_counters || (has_legacy_boots && !is_legacy);
+        // A receiver has two reasons for an upgrade quarantine: the sender declares a durable counter, or the
+        // receiver itself has upgraded and finds records of the legacy release.
+        let run_has_legacy_boots = config.earlier_lives > 0;
+        let receiver_may_have_upgraded = run_has_legacy_boots && !is_legacy;
+        let may_impose_quarantine = checks_counters || receiver_may_have_upgraded;
         let arrived_at = receiver.messages.get(&message).map_or(at, |copies| copies.arrived_at);
         // A quarantine can end within a batch, whose verdicts are reported in any order, so compare arrivals.
         let arrived_after_quarantine =
             receiver.quarantine_ended_at.get(&signed.sender).is_some_and(|ended| *ended <= arrived_at);
-        let may_be_in_upgrade_quarantine = may_have_upgrades && !arrived_after_quarantine;
+        let may_be_in_upgrade_quarantine = may_impose_quarantine && !arrived_after_quarantine;
         // Probes and inherited records add peers that never appear as arrivals.
         let possible_peers = receiver.arrivals_by_sender.len() + config.unobserved_peers(node);
         let may_be_evicted = checks_counters && possible_peers > config.limits.max_dormant_peers;
@@ -348,7 +351,7 @@ impl History {
             quarantined_since,
         };
 
-        // Add the decision to the history. Duplicates can arrive before the first copy is decided.
+        // Add the decision to the history. This copy is the first to be decided if all others still wait.
         let is_first_decided = copies.arrived == copies.undecided + 1;
         copies.was_refused_as_replay |= refusal == Some("replay") && is_first_decided;
         // No copy was accepted and none is pending, so this boot has not accepted the sequence.
@@ -390,7 +393,8 @@ impl Sequences {
         self.highest_accepted > Some(sequence) || self.running_highest_from(sequence).iter().any(may_overtake)
     }
 
-    /// See [`Decision::accepted_since_overtaken`].
+    /// See [`Decision::accepted_since_overtaken`]. Both lengths are upper bounds, so the lower one applies:
+    /// `running_highest` still counts refused sequences, and `maybe_accepted` also holds earlier arrivals.
     fn count_since_overtaken(&self, sequence: u64) -> usize {
         self.running_highest_from(sequence).len().min(self.maybe_accepted.len())
     }
@@ -398,10 +402,11 @@ impl Sequences {
 
 impl Receiver {
     /// Records the damage that faults have done to the peer records since the previous boot that became
-    /// ready.
+    /// ready. `self.life` and `self.ready_at` must still describe that previous boot.
     fn record_damage(&mut self, node: NodeId, record_names: &[RecordName], now: SimTime, view: &dyn View) {
         for &peer in self.arrivals_by_sender.keys() {
             let record = GuardRecord::of_peer(node, peer, record_names[peer.index()]);
+            // A record stays damaged until it is rewritten, so check it again even without a new fault.
             let was_damaged_at_previous_boot = self.damaged_at.get(&peer) == Some(&self.ready_at);
             if was_damaged_at_previous_boot || record.has_fault_effect(view, self.life) {
                 // The record may no longer show that the peer has completed its quarantine.
@@ -457,10 +462,13 @@ impl Receiver {
         quarantine_ns: u64,
         clocks: ClockSpan,
     ) {
-        // The message may have met the boot quarantine, so a later one may start the second quarantine.
+        // If the message arrived before the latest possible end of the boot quarantine, the guard may have
+        // ignored this declaration. A later declaration may then start the second quarantine.
         let may_restart = arrived_at <= self.ready_at.plus_ns(clocks.longest_ns(quarantine_ns));
         let boot_quarantine_may_be_over =
             decided_at >= self.ready_at.plus_ns(clocks.shortest_ns(quarantine_ns));
+        // The first declaration always counts, because there may be no boot quarantine. A later one can move
+        // the start only once the boot quarantine may be over.
         if boot_quarantine_may_be_over || !self.migrations.contains_key(&sender) {
             self.migrations.insert(sender, MigrationQuarantine { since: decided_at, may_restart });
         }

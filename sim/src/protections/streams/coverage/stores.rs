@@ -61,19 +61,22 @@ impl Monitor for Stores {
                 found.reached_if(!retiring_batches.is_empty(), Point::RetirementCut);
             }
             Event::World(World::OpenFailed { node, .. }) => self.nodes.at(node).count_effect(event, found),
+            // This arm receives both the `Commit` and the `Engine` events that `reads!` lists.
             Event::Engine { node, event: ref report, .. } => {
                 let state = self.nodes.at(node);
                 state.note_report(report, found);
                 state.count_effect(event, found);
             }
-            // The remaining points need a store act.
+            // The remaining points count streams and custody that a store act has reset. Skip their
+            // bookkeeping if the run has no such acts.
             _ if now.acts.is_empty() => {}
             // A newly signed transaction leaves its sender.
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
                 let sender_record = now.record();
                 let signed_before = std::mem::replace(self.has_signed.at(sender_record), true);
                 let repeats_sequence_zero = signed_before && transaction.sequence.0 == 0;
-                // `begun_again` counts the acts that were meant to reset the stream.
+                // `begun_again` counts the store acts so far that make the node forget this stream, such as
+                // the removal of its record or of the whole store.
                 let stream_was_reset = || now.begun_again(node, &transaction.stream, Table::Sender) > 0;
                 found.reached_if(repeats_sequence_zero && stream_was_reset(), Point::SenderBeganAgain);
             }
@@ -101,8 +104,10 @@ impl NodeStore {
                 found.reached_if(self.missing.contains(&record), Point::MissingRefused);
             }
             Report::Own(EngineEvent::CustodyStall { stall, .. }) => {
+                // The other two states, `Full` and `Refused`, both mean that custody is at its limit.
                 self.custody_is_full = !matches!(stall, CustodyStall::Over);
             }
+            // A retirement is not final until the batch that removes the stream's record is durable.
             Report::Own(EngineEvent::Retired { staged: batch, .. }) => {
                 _ = self.retiring_batches.insert(batch)
             }

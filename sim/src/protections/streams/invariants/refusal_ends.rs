@@ -17,11 +17,11 @@ impl Monitor for RefusalEnds {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Seen(Observed::Answered { node, .. }) = event else { return };
-        // What the slot model concludes from this answer.
+        // The shared slot model has already processed this answer. Only a refused new stream matters here.
         let slot_finding = now.told;
         let Some(SlotFinding::Refused(refused)) = slot_finding else { return };
         let SlotLimits { floor, inbox, self_share, .. } = now.limits;
-        // There is no bound after the clock was set back.
+        // If the clock was set back, the model gives no bound on the unspent streams, so nothing is checked.
         let RefusedNew { introducer, most_unspent: Some(max_unspent), .. } = refused else {
             return findings.skipped();
         };
@@ -32,11 +32,12 @@ impl Monitor for RefusalEnds {
             // A sender without a slot has no guaranteed share.
             Introducer::Slotless => return,
         };
-        // A share is guaranteed only if the table has room for all shares, besides its damaged records.
+        // A share is guaranteed only if the table has room for all shares.
         let shares_fit = u64::from(now.plan.config.stream_capacity) >= sum_of_shares(&now.limits);
         let is_below_share = max_unspent < u64::from(share);
-        // Damaged records matter only for a refusal that would otherwise be a violation.
-        let is_decidable = shares_fit && !(is_below_share && now.bad_records_crowd_shares(*node));
+        // Damaged records take up room outside every share, so they can force a refusal below the share.
+        let is_excused_by_damage = is_below_share && now.bad_records_crowd_shares(*node);
+        let is_decidable = shares_fit && !is_excused_by_damage;
         findings.checked_if(is_decidable);
         if is_decidable && is_below_share {
             let description = format!(
@@ -104,11 +105,17 @@ mod tests {
 
     #[test]
     fn an_advance_answered_before_the_first_admission_extends_the_stream() {
-        // The later refusal is justified only if the second transaction was admitted and extended the stream.
+        // The slot has a floor of one stream. It refuses a new stream when the old stream's first transaction
+        // is spent and its second is not. The two orders are indices into `batch`.
+        let in_order = [0, 1];
+        let reversed = [1, 0];
         for (answer_order, second_verdict, expected_violations) in [
-            ([0, 1], VerdictKind::Advance, 0),
-            ([1, 0], VerdictKind::Advance, 0),
-            ([1, 0], VerdictKind::Stale, 1),
+            // The second transaction was admitted, so the old stream still fills the floor.
+            (in_order, VerdictKind::Advance, 0),
+            // The same holds if its answer comes before the answer that starts the stream.
+            (reversed, VerdictKind::Advance, 0),
+            // The second transaction was refused, so the old stream is spent and the slot had room.
+            (reversed, VerdictKind::Stale, 1),
         ] {
             let mut plan = Ledger::plan();
             plan.config.change(|config: &mut Config| {
@@ -185,10 +192,13 @@ mod tests {
 
     #[test]
     fn a_stream_that_moves_after_a_refusal_still_justifies_it() {
+        // A refusal is judged by the state at its arrival, not at its answer. A new stream arrives through
+        // slot 0 at 2 ms. If the old stream filled that slot's floor then, the refusal is justified, even
+        // though the old stream has moved to slot 1 by the time of the answer.
         for (moves, expected_violations) in [(true, 0), (false, 1)] {
             let mut ledger = two_slots_with_a_floor_of_one();
             let first = short_lived(OLD_ORIGIN, RECEIVER, 1);
-            // In the control case, the stream never belonged to slot 0.
+            // In the control case, the old stream is in slot 1 from the start, so slot 0 had room.
             let first_slot = if moves { slot(0) } else { slot(1) };
             ledger.arrived_through(RECEIVER, WallMs(1), &first, RETRANSMITTED, first_slot);
             ledger.answered(RECEIVER, &first, RETRANSMITTED, Answer::Verdict(VerdictKind::First));
@@ -217,7 +227,8 @@ mod tests {
 
     #[test]
     fn a_refusal_is_skipped_after_the_clock_was_set_back() {
-        // The stream is charged at 1 ms, and the refusal follows at 0 ms.
+        // One stream is below the floor of two, so the refusal would normally be a violation. But the stream
+        // is charged when the clock reads 1 ms, and the refusal follows when it reads 0 ms.
         assert_eq!(violations_after_refusal_at(0, 1), 0);
     }
 }

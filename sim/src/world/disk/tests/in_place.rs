@@ -166,6 +166,8 @@ fn a_bad_sector_fails_only_reads_that_touch_it() {
 
 #[test]
 fn an_interrupted_append_leaves_a_prefix() {
+    // This disk has the crash rules of older plans, which cut an append after any 512 bytes of its data.
+    // The next test covers the current rules, which cut it only at a page boundary.
     let mut db = Database::with_length(DiskProfile::Strict, INITIAL_LEN);
     let append = Request::File(FileRequest::Append { file: db.file, bytes: vec![NEW; 1_500].into() });
     let states = db.disk.crash_states(std::slice::from_ref(&append), &nothing_unread, ENOUGH_IMAGES);
@@ -305,17 +307,20 @@ fn a_lost_file_lists_its_unflushed_writes() {
 fn a_power_failure_lists_what_it_lost() {
     let mut db = Database::with_length(DiskProfile::Strict, 1_024);
     db.disk.create_durable("d/old", Bytes::new());
+    // The power failure below keeps only sectors 0 and 2. This write is within sector 0, so it survives.
     db.fill(db.file, 0..10, NEW);
+    // This write covers sectors 0 and 1, so it is torn. It is the first operation in the list of losses.
     db.fill(db.file, 0..1_024, NEW);
     // The count of operations so far is also the number of the latest one.
     let first_lost = db.disk.operations();
+    // This write extends the file into sector 2. That sector is kept, but the new length is not, so the write
+    // is lost.
     db.fill(db.file, 1_024..1_029, NEWER);
+    // The resize and the three changes of names are all lost.
     db.set_len(9);
     db.disk.create("d/new");
     db.disk.rename(NAME, "d/moved");
     db.disk.must_succeed(DiskRequest::Remove { path: path("d/old") });
-    // Sector 0 holds all of the first write and half of the second. Sector 2 holds the third, but that
-    // write is lost with its size.
     db.disk.power_failure(&mut |choice| matches!(choice, Choice::Sector { sector: 0 | 2, .. }));
     let lost: Vec<_> = db.disk.lost_operations().iter().map(ToString::to_string).collect();
     let expected = [
@@ -339,8 +344,11 @@ fn a_power_failure_lists_what_it_lost() {
     assert_eq!(db.disk.lost_operations(), []);
 }
 
-/// Applies one random operation beyond offset `base`. `durable` holds the bytes from there on that any power
-/// failure must preserve, and `None` for the others. After a failed flush, no more bytes count as durable.
+/// Applies one random operation to the part of the file from offset `base` on.
+///
+/// `durable` has an entry for each byte of that part: the value that any power failure must preserve, or
+/// `None` if the value is uncertain. `has_failed` records whether a flush has failed. A failed flush leaves
+/// pages that later flushes do not write, so from then on the test marks no more bytes as durable.
 fn random_update(
     db: &mut Database,
     base: usize,
