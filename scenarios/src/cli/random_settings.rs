@@ -62,7 +62,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let lock_tally = || tally.lock().expect("counting does not panic");
     // Every run counts as not run until its result is recorded.
     lock_tally().not_run = arguments.runs;
-    // The monitor also calls this if it must exit the process because a run ignores a stop request.
+    // `finish` normally runs at the end of this function. If a run ignores a request to stop, the monitor
+    // calls `finish` itself and exits the process, so that the results so far are still printed.
     let finish = || print_results(&lock_tally(), &monitor, arguments.json);
     let runs = RandomRuns {
         targets: &targets,
@@ -120,9 +121,10 @@ fn print_results(tally: &RandomTally, monitor: &Monitor, json: bool) -> Exit {
     let runs = counted(tally.runs, "run");
     let mut failures = tally.failures();
     if let Some(reason) = monitor.reason() {
-        // The monitor stopped the command early. The closure names the stopped scenario; here it gives the
-        // name of the phase instead.
-        let (subject, message) = reason.describe(&runs, |_| PHASE);
+        // The monitor stopped the command early. Where the message would name the scenario of the stopped
+        // run, it names this phase instead.
+        let scenario_name = |_target_index: usize| PHASE;
+        let (subject, message) = reason.describe(&runs, scenario_name);
         failures.push(Failure::new(Exit::Incomplete, subject, message));
     }
     if failures.is_empty() && !tally.checked_anything() {
@@ -170,6 +172,7 @@ impl NightlyPhase {
             deadline,
             monitor,
             on_forced_exit,
+            // If an external program is under test, a printed repeat command must include its arguments.
             command: |words| with_program(command(words)),
         };
         runs.run(seeds, |seed, _repeat_command, verdict| {

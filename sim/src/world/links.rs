@@ -4,8 +4,10 @@
 //! A frame reaches the receiver's transport first (`Protection::arrives`), and then the receiver itself
 //! (`Protection::received`). A fault that stalls the receiver holds frames between these two steps.
 //!
-//! Each frame lost with a connection is recorded once, with its cause. By default, each end notices a closed
-//! connection separately.
+//! Each frame lost with a connection is recorded once, with its cause. When a connection ends, the world
+//! calls `Protection::disconnected` if a node closed it, or `Protection::peer_died` if a node crashed. Unless
+//! the protection overrides them, both call `World::other_end_notices`. That calls `Protection::closed` for
+//! the other end once the news or a timeout has reached it.
 
 use super::World;
 use super::completions::SlotKey;
@@ -194,7 +196,8 @@ impl World {
         // The frames that waited for the node's stalled receivers are lost too.
         let queues = self.held_frames.iter_mut().filter(|((direction, _), _)| direction.to == node);
         let held_frames: Vec<HeldFrame> = queues.flat_map(|(_, queue)| std::mem::take(queue)).collect();
-        // Only the first delivery of a frame can count as lost.
+        // A duplicate is an extra copy that the network made. The original is accounted for separately, so
+        // losing the copy is not recorded.
         for held in held_frames.into_iter().filter(|held| !held.duplicate) {
             self.record_loss(&held.frame, LossCause::RECEIVER_CRASH);
         }

@@ -294,7 +294,7 @@ impl Simulation<'_> {
             return Ok(false);
         }
 
-        // Each run is its own target, so there is one result for each seed.
+        // The runner returns a separate result for each run, in the order of `runs`.
         let results_by_run = self.runner.run(runs);
         // `cuts` lists the runs that were stopped early.
         let ran_to_end =
@@ -355,17 +355,19 @@ impl Simulation<'_> {
         );
         trial.assessments.clear();
         for (check, samples) in checks.iter().zip(samples) {
-            // Reject a requirement that is easier to meet because its metric includes time without faults.
+            // Faults may strike only the measured time. A ratio over the whole run would then be diluted by
+            // the time without faults and pass too easily, so a requirement on such a ratio is an error.
             confirmation::check_undiluted(&trial.scenario, check)
                 .map_err(|why| format!("--require {why}"))?;
-            // A trial that only guides the search is judged by its measured values, without confidence
-            // bounds.
-            let samples = if self.experiment.is_decisive(trial.phase) { &samples[..] } else { &[] };
+            // Confidence bounds are computed from the samples of the seeds. A trial that only guides the
+            // search passes no samples, so that it is judged by its measured values alone.
+            let samples_for_bounds =
+                if self.experiment.is_decisive(trial.phase) { &samples[..] } else { &[] };
             let noise = NoiseSources {
                 per_message: trial.randomness.per_message,
                 per_fault: trial.randomness.has_faults,
             };
-            trial.assessments.push(Assessment::new(check, &trial.metrics, samples, noise));
+            trial.assessments.push(Assessment::new(check, &trial.metrics, samples_for_bounds, noise));
         }
         Ok(())
     }
@@ -408,7 +410,8 @@ impl Oracle for Simulation<'_> {
 
     /// Whether `value` fails by more than noise can explain. Runs a trial unless an earlier one shows that.
     fn fails_clearly(&mut self, value: i64, phase: Phase) -> Result<bool, Stop> {
-        // A trial of another phase is enough if it failed without randomness.
+        // An earlier trial of this value can be reused if it is from the same phase. A failure in the other
+        // phase can be reused too if nothing in the trial is random, because more seeds would not change it.
         let is_conclusive =
             |trial: &Trial| trial.phase == phase || (!trial.randomness.is_random() && !trial.passed());
         if let Some(trial) =

@@ -107,6 +107,7 @@ impl Replica {
                 Either::Left((delivery, _)) => delivery,
                 Either::Right((work, _)) => return Ok(work),
             };
+            // This turn belongs to no request, so it gets a full timeout of its own.
             boot.with_process(|process| {
                 process.restart_timeout();
                 Ok(())
@@ -194,14 +195,14 @@ impl Replica {
         let step = blocked.next_step();
         let waits_for_server = self.unanswered_call().is_some();
         boot.with_process(|process| {
-            // `pause` waits in real time, and only real time counts towards the timeout. The pause is
-            // shortened for a sleeping program, but only until the simulated wait exceeds the timeout. A
-            // program that sleeps forever is therefore stopped soon.
-            let is_sleeping = !waits_for_server && blocked.total < process.timeout && process.has_sleeper();
-            process.pause(if is_sleeping { step / SLEEP_SPEED_UP } else { step });
+            // A sleep ends by the simulated clock, so the real pause can be shorter than the step. However,
+            // only real time counts towards the timeout, so short pauses would delay the timeout of a program
+            // that sleeps forever. The speed-up therefore ends once the simulated wait reaches the timeout.
+            let can_speed_up = !waits_for_server && blocked.total < process.timeout && process.has_sleeper();
+            process.pause(if can_speed_up { step / SLEEP_SPEED_UP } else { step });
             Ok(())
         })?;
-        // The reply may depend on one of the server's timers.
+        // The reply may depend on one of the server's timers. A tick lets the server run those that are due.
         if waits_for_server {
             with_peer_gate(&self.peer, |gate| gate.calls.post(gate.now, ToServer::Tick));
         }

@@ -120,7 +120,8 @@ impl Draft {
             let off_value = (*key.range.start()).max(0);
             largest_magnitude(&self.scenario.draw(key)) == off_value
         };
-        // The remedy names the first enabler that this protection has, which is the most direct one.
+        // The remedy suggests one key to set. `any_of` lists the most direct choice first, but may include
+        // keys of other protections, so take the first one that this protection has.
         let first_enabler = any_of.iter().find(|path| enablers.iter().any(|key| key.path == **path));
         if let Some(first_enabler) = first_enabler
             && enablers.iter().all(is_off)
@@ -136,7 +137,8 @@ impl Draft {
         }
     }
 
-    /// Reports unmet dependencies that are declared by `with` in a key's `section!` entry.
+    /// Reports fault keys whose dependencies are not met. A key that sets the amount of a fault has a `kind`,
+    /// and `kind.with` lists other keys, of which one must be enabled for the fault to occur.
     pub(super) fn check_kind_dependencies(&self) {
         for key in self.scenario.protection.vocabulary().keys() {
             if let Some(kind) = &key.kind
@@ -147,8 +149,8 @@ impl Draft {
         }
     }
 
-    /// Reports keys that the protection has replaced for this seed. `requested` is the user's original
-    /// scenario.
+    /// Reports the user's settings that the protection has overridden. `Protection::scenario` may adapt the
+    /// scenario for each seed: `requested` is the scenario before that step, and `self.scenario` after it.
     pub(super) fn report_replaced_keys(&self, requested: &Scenario) {
         let protection = requested.protection;
         for key in protection.vocabulary().keys() {

@@ -62,13 +62,14 @@ impl LatestAct {
         horizon_ms == 0 || now < self.horizon_start.plus_ns((horizon_ms - CLOCK_RESOLUTION_MS) * NS_PER_MS)
     }
 
-    /// The subject of a violation: the message, and the disk changes since the packet's arrival that its node
-    /// has lost.
+    /// Collects the faults that can explain why the node forgot this act: what happened to its files since
+    /// the packet arrived, and its latest crash since the act. The report lists them as the cause.
     fn subject(&self, message: MessageId, found: &Found<'_>) -> ViolationSubject {
         let Arrival { at, disk_operations } = self.arrival;
-        // What faults did to the node's files in any boot, from the arrival on. Undoing a disk operation that
-        // preceded the arrival cannot have lost this message.
-        let mut effects = found.view.effects(self.node, Life(0));
+        let since_first_boot = Life(0);
+        let mut effects = found.view.effects(self.node, since_first_boot);
+        // The node cannot have recorded the message before it arrived. An earlier fault is therefore
+        // irrelevant, and so is a later one that undid a disk operation from before the arrival.
         effects.retain(|effect| {
             effect.at >= at && effect.undone_operation.is_none_or(|undone| undone > disk_operations)
         });
@@ -88,8 +89,9 @@ impl ActedOnce {
     /// Removes one packet from `undecided`, and returns when the program took it, or `now` if that is
     /// unknown.
     ///
-    /// The program may read its clock at any time between taking a packet and deciding it. To allow for that,
-    /// a horizon runs from taking one packet to deciding the next.
+    /// The program may read its clock at any time between taking a packet and deciding it, so the checker
+    /// assumes the times that favour the program. The horizon starts at the returned time, which is the
+    /// earliest possible reading. A duplicate is judged at its decision, which is the latest possible one.
     fn release_packet(&mut self, node: NodeId, message: MessageId, now: SimTime) -> SimTime {
         let Some(undecided) = self.undecided.get_mut(&(node, message)) else { return now };
         let first_taken_at = undecided.first_taken_at;
@@ -116,8 +118,9 @@ impl ActedOnce {
             found.checked();
             return;
         };
-        // A second act after the horizon is allowed, and counts as a skipped case.
-        if !found.checked_if(earlier.is_within_horizon(horizon_ms, now)) {
+        // A second act after the horizon is allowed. `checked_if` then counts the case as skipped.
+        let is_forbidden = earlier.is_within_horizon(horizon_ms, now);
+        if !found.checked_if(is_forbidden) {
             return;
         }
         let again =

@@ -23,6 +23,16 @@ const MAX_STREAMS: u64 = 16_384;
 /// The most slots, and so nodes, that the flooder may have. This keeps the plan small.
 const MAX_SLOTS: u64 = 256;
 
+/// The length of the flood. It must equal `time.chaos_ms` in `FLOOD_SETTINGS`.
+const FLOOD_MS: u64 = 16_000;
+
+/// The number of streams that each of the flooder's slots tries to open beyond what it can get, so that it
+/// reaches its limit.
+const EXCESS_ATTEMPTS: u64 = 20;
+
+/// The table's capacity beyond the sum of all shares, so that the slot limits are reached first.
+const SPARE_CAPACITY: u64 = 100;
+
 /// Settings that reduce `origin-flood` to no faults and one attacker that only opens new streams.
 const FLOOD_SETTINGS: &str = "time.chaos_ms=16000 time.settle_ms=1000 config.transaction_lifetime_ms=600000 links.hubs=1 \
                      load.bursts=40 load.relayed_per_mille=0 crashes.at_time=0 disks.failing_batches=0 disks.slow=0 \
@@ -55,6 +65,7 @@ pub struct Arguments {
 /// The result of one run.
 #[derive(Clone, Debug, Serialize)]
 struct Point {
+    /// The number of slots that the flooder holds at a time.
     slots: u64,
     rotations: u64,
     /// The streams that the flooder opened.
@@ -152,23 +163,20 @@ fn min_streams_taken(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
     (slots_used(limits, slots, rotations) * floor + pooled).min(room_in_table)
 }
 
-/// Simulates a flooder that holds `slots` slots at a time.
-fn run_point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Result<Point> {
+/// Simulates a flooder that holds `flooder_slots` of the node's slots at a time.
+fn run_point(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64) -> Result<Point> {
     let SlotLimits { slots: total_slots, floor, pool, inbox, self_share, .. } = limits;
-    // Each of the flooder's slots tries to open a few more streams than it can get.
-    let attempts_per_slot = u64::from(*floor) + u64::from(*pool).div_ceil(slots) + 20;
-    // Leave room in the table, so that the slot limits are reached first.
-    let capacity = (limits.max_streams() + 100).min(MAX_STREAMS);
-    // One wave on the first connections, and one after each rotation. They share the 16 s of
-    // `time.chaos_ms` in `FLOOD_SETTINGS`.
+    let attempts_per_slot = u64::from(*floor) + u64::from(*pool).div_ceil(flooder_slots) + EXCESS_ATTEMPTS;
+    let capacity = (limits.max_streams() + SPARE_CAPACITY).min(MAX_STREAMS);
+    // The flooder sends one wave on its first connections, and one after each rotation.
     let waves = rotations + 1;
-    let wave_ms = 16_000 / waves;
+    let wave_ms = FLOOD_MS / waves;
     // One node for each of the flooder's slots, and enough others for the receiver and its honest peers.
-    let nodes = slots + 2 * HONEST_PEERS + 4;
+    let nodes = flooder_slots + 2 * HONEST_PEERS + 4;
     let settings = format!(
         "{FLOOD_SETTINGS} nodes={nodes} links.spokes={HONEST_PEERS} config.slots={total_slots} config.slot_floor={floor} config.slot_pool={pool} \
          config.inbox_share={inbox} config.self_share={self_share} config.stream_capacity={capacity} \
-         adversaries.party_slots={slots} adversaries.flood_keys={attempts_per_slot} adversaries.rotations={rotations} \
+         adversaries.party_slots={flooder_slots} adversaries.flood_keys={attempts_per_slot} adversaries.rotations={rotations} \
          adversaries.flood_waves={waves} adversaries.flood_wave_ms={wave_ms}"
     );
     let settings = settings.split(' ').map(target::parse_setting).collect::<Result<Vec<_>, _>>()?;
@@ -177,17 +185,18 @@ fn run_point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Resu
     // The metric `attackers` is a table, whose columns are read by name.
     let attack_count = |column| outcome.counted("attackers", column);
     let taken = attack_count("streams opened");
-    let predicted = formula(limits, slots, rotations);
-    let expected = min_streams_taken(limits, slots, rotations)..=predicted;
+    let predicted = formula(limits, flooder_slots, rotations);
+    let expected = min_streams_taken(limits, flooder_slots, rotations)..=predicted;
     let mismatch = (!expected.contains(&taken)).then(|| {
         format!("the flooder opened {} streams, but the formula predicts {}", count(taken), count(predicted))
     });
-    let load = format!("{slots} slots, {rotations} rotations");
+    let load = format!("{flooder_slots} slots, {rotations} rotations");
     Ok(Point {
-        slots,
+        slots: flooder_slots,
         rotations,
         streams_taken: taken,
         streams_taken_by_the_formula: predicted,
+        // This column holds a peak and a limit. Reading it as a count returns the peak.
         most_streams: attack_count("fullest table and its limit"),
         honest_refused_below_floor: attack_count("honest refused below floor"),
         honest_refused_above_floor: attack_count("honest refused above floor"),

@@ -64,21 +64,23 @@ impl Lease {
         now: &Now<'_>,
         findings: &mut Found,
     ) {
-        let sequence = Some(sent.sequence.0);
+        // The end of a lease is `None` if there is no lease. `None` is less than any `Some`, so comparing
+        // with this value treats a missing lease as too short.
+        let needed_end = Some(sent.sequence.0);
         let (cached_in, durable_end) = self.durable_end.entry((node, now.numbers.stream())).or_default();
-        if *cached_in == life && *durable_end >= sequence {
+        if *cached_in == life && *durable_end >= needed_end {
             return;
         }
         let record = now.numbers.name(now.record());
         *cached_in = life;
         // `None` is the minimum, so one version without a lease means that nothing is covered.
         *durable_end = now.view.surviving_images(node, record).iter().map(lease_in).min().flatten();
-        if *durable_end >= sequence {
+        if *durable_end >= needed_end {
             return;
         }
         // Only faults since the boot that reserved this sequence can excuse the missing lease.
         let subject = Subject { node, record, since: now.signers.reserved_in };
-        let excuse = excuses::lost_evidence(subject, now, |image| lease_in(image) >= sequence);
+        let excuse = excuses::lost_evidence(subject, now, |image| lease_in(image) >= needed_end);
         let reserved =
             durable_end.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
         let name = now.names.transaction(sent);
@@ -241,8 +243,9 @@ mod tests {
 
     #[test]
     fn a_restart_skips_at_most_a_lease() {
-        // `reserved` sequences are reserved before the restart, and `next` is exposed after it. The
-        // invariant counts `next + 1 - reserved` sequences as skipped, and one restart allows 64.
+        // The sender reserves the first `reserved` sequences, restarts, and exposes sequence `next`. The test
+        // reports no reservation after the restart, so all sequences from `reserved` to `next` inclusive
+        // count as skipped. The cases alternate between 64 of them, which one restart allows, and 65.
         for (reserved, next, is_violation) in [(1, 64, false), (1, 65, true), (2, 65, false), (2, 66, true)] {
             let mut ledger = ledger();
             ledger.view.set_surviving(
@@ -253,6 +256,7 @@ mod tests {
             (0..reserved).for_each(|sequence| reserve_from_first_lease(&mut ledger, sequence));
             ledger.exposed(SENDER, &first_transaction());
             ledger.restarted(SENDER);
+            // The tag only gives the second transaction a digest of its own.
             let other_digest_tag = 2;
             ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, next, other_digest_tag));
             assert_eq!(ledger.finish().len(), usize::from(is_violation), "{reserved} {next}");
@@ -272,22 +276,32 @@ mod tests {
             Reservation { transition: 64, sequence: 64, lease_end: 127, written_in_batch: Some(2) }.report(),
         );
         assert_eq!(correct.finish(), Vec::<String>::new());
+    }
 
+    #[test]
+    fn a_new_lease_must_have_the_full_length() {
         let mut short_lease = ledger();
         short_lease.engine_reported(
             SENDER,
             Reservation { transition: 0, sequence: 0, lease_end: 0, written_in_batch: Some(1) }.report(),
         );
         assert!(short_lease.finish()[0].contains("a full reservation ends at 63"));
+    }
 
+    #[test]
+    fn a_reservation_must_not_exceed_its_lease() {
         let mut uncovered = ledger();
         uncovered.engine_reported(
             SENDER,
             Reservation { transition: 0, sequence: 64, lease_end: 63, written_in_batch: None }.report(),
         );
         assert!(uncovered.finish()[0].contains("reserved them only up to"));
+    }
 
-        // Three sequences allow two writes: one for their lease, and one for the period.
+    #[test]
+    fn a_write_for_every_sequence_is_a_violation() {
+        // Three sequences allow two writes: one because they fit in one lease, and one spare for their single
+        // `Period`. Only the third write is therefore a violation.
         let mut too_many_writes = ledger();
         for sequence in 0..3 {
             too_many_writes.engine_reported(

@@ -23,8 +23,8 @@ pub enum RecordState {
     /// No fault has changed it.
     #[default]
     Kept,
-    /// It may or may not hold the delivery. The simulator never sets this. Only [`ReferenceCustody::event`]
-    /// does, and that method remains for compatibility.
+    /// A fault has changed it, and it may or may not hold the delivery. This state never occurs in a
+    /// simulation. Only [`ReferenceCustody::event`], which is kept for callers of earlier releases, sets it.
     Unsure,
     /// A fault has changed it, and the version that the node restored does not hold the delivery.
     Gone,
@@ -35,7 +35,7 @@ pub enum RecordState {
 pub struct Delivery {
     /// Its stream.
     pub stream: StreamNumber,
-    /// Whether a fault has changed its record.
+    /// Whether the stream's record on disk still remembers this mail, or a fault has changed the record.
     pub memory: RecordState,
     /// The last instant at which it can be delivered.
     pub spent: WallMs,
@@ -115,12 +115,15 @@ impl Delivery {
                     self.taken = false;
                 }
             }
-            // Neither a failed batch nor an unavailable record shows whether an earlier arrival entered
-            // custody, so these two arms leave `unanswered` as it is.
+            // The failed batch would have put the mail into custody, because no intact record is known to
+            // hold it. The batch may still have reached the disk, so remember the first boot with such a
+            // failure. It does not show what became of an earlier arrival, so `unanswered` stays as it is.
             Answer::FailedBatch if !self.dispatched || self.memory != RecordState::Kept => {
                 self.failed_in = self.failed_in.or(Some(life))
             }
+            // The engine could not read the record, so this answer reveals nothing about earlier arrivals.
             Answer::Refused(super::refusals::UNAVAILABLE) => {}
+            // In the remaining cases, an earlier unanswered arrival no longer leaves custody in doubt.
             Answer::Verdict(_) | Answer::Refused(_) | Answer::FailedBatch => self.unanswered = false,
             Answer::Unscheduled => {}
         }

@@ -168,7 +168,8 @@ const SEAL_FORGERIES: &[(SealForgery, u32)] = &[
 ];
 
 impl HostilePeer {
-    /// Returns a frame for a victim whose clock shows `now`, and the defect that the victim must find.
+    /// Returns a frame for a victim whose clock shows `now`. The `Form` specifies whether the victim must
+    /// find the frame undecodable, wrongly signed or well-formed.
     pub(super) fn frame_with_odd_field(&mut self, now: WallMs) -> (Bytes, Form) {
         let arrival = now.plus_ms(self.dice.between(0, MAX_TRANSIT_MS));
         let kind = self.kind_other_than_chunk();
@@ -227,8 +228,8 @@ impl HostilePeer {
         payload
     }
 
-    /// Returns a payload and its label. Odd times and destinations count as [`Form::WellFormed`], because the
-    /// payload still decodes and its signatures match.
+    /// Returns an encoded payload and its `Form`. Odd times and destinations count as [`Form::WellFormed`],
+    /// because the payload still decodes and its signatures match.
     fn payload_with_odd_field(&mut self, kind: u8, now: WallMs) -> (Bytes, Form) {
         let mut payload = self.next_payload(kind, now);
         match self.dice.weighted(PAYLOAD_DEFECTS) {
@@ -264,9 +265,10 @@ impl HostilePeer {
             LifetimeEdge::LongestLifetime => transaction.lifetime_ms = MAX_LIFETIME_MS + beyond_ms,
             LifetimeEdge::IntegerOverflow => {
                 let overflowing_offsets = [1 << 32, 1 << 63, u64::MAX];
-                // `beyond_ms` is a random 0 or 1. This case reuses it to select the field.
+                // This case has no edge to step over, so the random 0 or 1 selects the field instead.
+                let alters_issue_time = beyond_ms == 0;
                 let field =
-                    if beyond_ms == 0 { &mut transaction.issued } else { &mut transaction.lifetime_ms };
+                    if alters_issue_time { &mut transaction.issued } else { &mut transaction.lifetime_ms };
                 *field = field.saturating_add(self.pick(&overflowing_offsets));
             }
         }
@@ -279,7 +281,9 @@ impl HostilePeer {
             DelegationEdge::LatestIssue => (now_ms + CLOCK_TOLERANCE_MS + beyond_ms, u64::MAX),
             DelegationEdge::Expiry => (0, now_ms.saturating_sub(beyond_ms)),
             DelegationEdge::ExpiryWhileCached => {
-                // All calls in one period return the same delegation, which expires in the middle of it.
+                // The victim must first cache the delegation, and then see the same one after it has expired.
+                // Time is therefore divided into periods. All frames of a period carry the same delegation,
+                // which expires in the middle of that period.
                 let period_start_ms = now_ms - now_ms % (2 * SHORT_DELEGATION_MS);
                 (0, period_start_ms + SHORT_DELEGATION_MS)
             }
@@ -368,9 +372,10 @@ impl HostilePeer {
 
     /// A correctly signed payload with a wrong marker, an unknown kind or no data.
     fn undecodable(&mut self, mut payload: WirePayload) -> Bytes {
-        // Kind 0 exists, and the other three do not. If 0 is picked, the payload gets a wrong marker instead
-        // of an unknown kind.
-        let kind = self.pick(&[0, KIND_COUNT as u8, 0x80 | CUSTOM, u8::MAX]);
+        // One random choice selects the defect. The valid kind stands for a wrong marker, and the other three
+        // are unknown kinds.
+        let valid_kind = 0;
+        let kind = self.pick(&[valid_kind, KIND_COUNT as u8, 0x80 | CUSTOM, u8::MAX]);
         let is_known_kind = class_of(kind).is_some();
         if is_known_kind {
             self.sign_payload(&mut payload);
