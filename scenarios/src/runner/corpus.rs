@@ -222,8 +222,9 @@ fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64,
     };
     let mut runs = 0;
     let is_stopped = || run_settings.stop.load(Ordering::Relaxed);
-    // Tries one schedule seed after another, until an invariant is violated. Returns the failure, or `None`
-    // if the expectation is met or the command is stopped.
+    // Runs `plan` under one schedule seed after another, and returns a failure if `expectation` is not met.
+    // The first violation ends the search: it meets `Violation`, and it fails `NoViolation`. A stopped search
+    // also returns `None`, so the end of this function checks `is_stopped` before it reports a pass.
     let mut check_schedules = |plan: &Plan, expectation: Expectation| {
         let must_violate = expectation == Expectation::Violation;
         for schedule_seed in schedule_seeds(plan.schedule_seed).take(SCHEDULE_SEEDS) {
@@ -242,11 +243,12 @@ fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64,
             };
             let mut violation = outcome.violations.iter().find(|violation| violation.invariant == invariant);
             if !must_violate {
-                // Any violation fails the case, but that of its own invariant is reported first.
+                // Any violation fails the case, but a violation of the case's own invariant is preferred.
                 violation = violation.or(outcome.violations.first());
             }
             // `cut` is the reason why the run ended early, if it did.
             match (violation, outcome.cut) {
+                // An unexpected violation fails the case, even if the run ended early.
                 (Some(violation), _) if !must_violate => {
                     // `saw` is the description of a violation or failure. `explained` adds the cause.
                     let failure = new_failure(Exit::Broken, violation.invariant, violation.saw.clone());
@@ -256,15 +258,18 @@ fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64,
                 }
                 // An interrupted run proves nothing about its plan.
                 (_, Some(_)) if is_stopped() => return None,
+                // The run exceeded a limit of its own, so the case could not be checked.
                 (_, Some(cut)) => {
                     let description = format!("{run_name}: {cut:?}");
                     return Some(new_failure(Exit::Incomplete, "regression case", description));
                 }
                 // The expected violation occurred.
                 (Some(_), None) => return None,
+                // This schedule showed nothing, so try the next one.
                 (None, None) => {}
             }
         }
+        // No schedule led to a violation. That is a failure only if one was expected.
         if !must_violate || is_stopped() {
             return None;
         }

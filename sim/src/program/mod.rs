@@ -187,7 +187,7 @@ pub fn default_invariants() -> Vec<Box<dyn Invariant>> {
 }
 
 /// The program's invariants, followed by those that every program has.
-fn invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn Invariant>> {
+fn all_invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn Invariant>> {
     let mut all = program.invariants();
     let abilities = program.abilities();
     // If packets can be forged, accepting a forgery is the most severe violation.
@@ -195,7 +195,8 @@ fn invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn Inva
         all.insert(0, judged(Authentic));
     }
     if let Some(accepted) = all.iter_mut().find(|invariant| invariant.about().id == Accepted::ID) {
-        // A guarantee or an ability makes exceptions to `Accepted`, which this replacement knows.
+        // A guarantee or an ability can permit refusals that `Accepted` would report, so replace it with
+        // the variant that allows them.
         if guarantee != Guarantee::default() || abilities.declares_anything() {
             *accepted = judged(AcceptedAsGuaranteed::default());
         }
@@ -224,8 +225,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
         generator::clocks::Clocks::SECTION,
         workload::Stores::SECTION,
     ];
-    // A copy of a section without the keys of `WITHOUT_EFFECT`.
-    let with_effect = |section: &Section| {
+    let remove_keys_without_effect = |section: &Section| {
         let keys = section.keys.iter().filter(|key| !WITHOUT_EFFECT.contains(&key.path));
         Section { keys: keys.copied().collect::<Vec<_>>().leak(), ..*section }
     };
@@ -237,7 +237,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
         sections.push(traffic::SECTION);
     }
     // The world itself checks `READY` and `RESOURCES`, so they are only listed here.
-    let invariants: Vec<About> = invariants(&program, Guarantee::default())
+    let invariants: Vec<About> = all_invariants(&program, Guarantee::default())
         .iter()
         .map(|invariant| *invariant.about())
         .chain(if P::RELEASES_RESOURCES { &[RESOURCES, READY][..] } else { &[READY] }.iter().copied())
@@ -256,11 +256,11 @@ pub fn protected<P: Program>(program: P) -> Protected {
     }
     let counts_topics = has_attacks && invariants.iter().any(|about| about.id == ActedOnce::ID);
     let vocabulary = Vocabulary {
-        sections: merge_sections(sections.iter().map(with_effect)),
-        // For the shrinker: the JSON fields that hold a node, those that hold a point in time, and those that
-        // it reduces towards 1 instead of 0.
+        sections: merge_sections(sections.iter().map(remove_keys_without_effect)),
+        // The shrinker edits a plan as JSON, so it must know which fields hold a node or a point in time.
         nodes: &["to", "from", "target", "server"],
         instants: &["taken_us"],
+        // The shrinker reduces `count` towards 1 instead of 0.
         usual: &[("count", 1)],
         config: config::<P>(|key| key.default),
         settings: keys::<P>().map(|(name, _)| name).collect(),
@@ -281,7 +281,8 @@ fn account_of(plan: &Plan) -> AccountOf {
     Box::new(move |did| accounts.get(did).copied())
 }
 
-/// The id of the invariant that must detect an injected bug. A program names no second one.
+/// The id of the invariant that must detect an injected bug. `Detectors` can also name a second invariant,
+/// which reads the engine's reports, but `Program::BUGS` lists only one.
 fn detected_by<P: Program>(bug: Bug) -> Detectors {
     let known = P::BUGS.iter().find(|(known, _)| *known == bug);
     (known.expect("the bug is in Program::BUGS").1, None)
@@ -390,7 +391,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
     }
 
     fn set_up(&self, plan: &Arc<Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
-        let invariants = invariants(&*self.program, Guarantee::of(plan))
+        let invariants = all_invariants(&*self.program, Guarantee::of(plan))
             .into_iter()
             .filter(|invariant| selection.takes(invariant.about().id, invariant.about().kind));
         // An external program declares its abilities at each boot.

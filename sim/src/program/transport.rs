@@ -61,7 +61,7 @@ pub(super) struct Transport {
     actions: Vec<ParsedAction>,
     inboxes: Vec<Inbox>,
     /// The packets that the plan replays, by sender, receiver and number. Each is `None` until it is sent.
-    recorded: SortedMap<(NodeId, NodeId, u64), Option<CapturedPacket>>,
+    packets_to_replay: SortedMap<(NodeId, NodeId, u64), Option<CapturedPacket>>,
     /// The packets to replay after a crash, each with the neighbour that delivered it. The list of a shared
     /// server holds the packets that any of its replicas accepted.
     recently_accepted: RecentlyAccepted<(NodeId, CapturedPacket)>,
@@ -155,12 +155,12 @@ impl Transport {
         alter: Alter,
         counts_topics: bool,
     ) -> Self {
-        let mut recorded = SortedMap::new();
+        let mut packets_to_replay = SortedMap::new();
         let mut history = History::default();
         for action in &actions {
             match action {
                 ParsedAction::Replay { recorded: packet, .. } => {
-                    recorded.insert((packet.from, packet.to, packet.number), None);
+                    packets_to_replay.insert((packet.from, packet.to, packet.number), None);
                 }
                 ParsedAction::ReplayAccepted(_) => history.is_enabled = true,
                 _ => {}
@@ -169,7 +169,7 @@ impl Transport {
         Self {
             actions,
             inboxes: plan.nodes.iter().map(|_| Inbox::default()).collect(),
-            recorded,
+            packets_to_replay,
             recently_accepted: RecentlyAccepted::new(plan),
             accepted_as_copy: SortedSet::new(),
             snapshots: SortedMap::new(),
@@ -245,6 +245,8 @@ pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Optio
     Some(work)
 }
 
+/// Records an event that tells the invariants what happened to `packet`. `what` is `TAKEN` when the packet is
+/// handed to the program, and `RETRY_REQUESTED` when the program answers it with a challenge.
 fn record_note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
     let life = world.life(node);
     world.see(&NodeEvent::Noted { message: packet.id(), node, life, copy: packet.copy, what });
@@ -304,7 +306,7 @@ pub(super) fn execute_action(world: &mut World, index: u32, ordinal: u32) {
             let key = (recorded.from, recorded.to, recorded.number);
             let transport = world.protection_state::<Transport>();
             // The packet to replay may not have been sent yet.
-            let Some(packet) = transport.recorded[&key].clone() else {
+            let Some(packet) = transport.packets_to_replay[&key].clone() else {
                 return world.record(&Event::ReplayMissed { node });
             };
             let packet =
@@ -341,9 +343,10 @@ pub(super) fn packet_decided(world: &mut World, node: NodeId, packet: Packet, ve
     let transport = world.protection_state_mut::<Transport>();
     transport.inboxes[node.index()].undecided_packets.remove(&packet.frame);
     if is_accepted && packet.is_authentic() {
-        // A crash of either the node or its server can lose the acceptance, so either triggers a replay.
-        for keeper in [node].into_iter().chain(transport.server) {
-            transport.recently_accepted.record(keeper, || (packet.from, packet.capture()));
+        // A crash of the node or of its server can lose the acceptance. The packet is listed under both, so
+        // that it is replayed when either of them restarts.
+        for node_or_server in [node].into_iter().chain(transport.server) {
+            transport.recently_accepted.record(node_or_server, || (packet.from, packet.capture()));
         }
         transport.history.record(node, &packet);
         if packet.copy == REPLAYED || packet.duplicate {
@@ -448,7 +451,7 @@ pub(super) fn send_packet(world: &mut World, from: NodeId, message: &Message, by
     let number = route.packets_sent;
     route.packets_sent += 1;
     let sent = Arc::new(Sent { message: *message, sender: from, number, at: now, tampering: None });
-    if let Some(slot) = transport.recorded.get_mut(&(from, to, number))
+    if let Some(slot) = transport.packets_to_replay.get_mut(&(from, to, number))
         && slot.is_none()
     {
         *slot = Some(CapturedPacket { sent: Arc::clone(&sent), bytes: bytes.clone() });
@@ -481,8 +484,9 @@ pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, to
         return;
     }
     let Sent { message, sender, number, .. } = *packet.sent;
-    // If the node has already accepted a copy that overtook the packet, a retry would deliver the message
-    // again. Only a program that declares retries can detect that, so other senders do not retry.
+    // A replay or a network duplicate may have overtaken this packet and been accepted. A retry would then
+    // deliver the message a second time, in a new packet. Only a program that declares the `retries` ability
+    // promises to act once in that case, so the simulator sends no retry for other programs.
     let transport = world.protection_state::<Transport>();
     if transport.accepted_as_copy.contains(&(node, message.id))
         && !transport.abilities[sender.index()].retries
@@ -536,10 +540,12 @@ pub(super) fn frame_arrived(world: &mut World, frame: Frame, duplicate: bool) {
     // A forgery counts as an attacker's packet.
     let copy = if is_forged { REPLAYED } else { copy };
     // An original is not a replay, a retransmission, a network duplicate or a retry by the application.
+    // `first_copy` is the copy number with which the sender's program was given the message, so a replay or
+    // a retransmission has a different number.
     let is_original = copy == sent.message.first_copy && !duplicate && !sent.message.is_repeat;
     let in_order = is_original && *highest_arrived < Some(sent.number);
-    // The number of a redirected packet belongs to another route, and a forgery must not displace the genuine
-    // packet.
+    // Two kinds of packet must not make later genuine packets look out of order. One is a packet that an
+    // attacker has redirected to this node, whose number belongs to another route. The other is a forgery.
     if sent.message.to == to && !is_forged {
         *highest_arrived = (*highest_arrived).max(Some(sent.number));
     }

@@ -98,12 +98,13 @@ fn capacity_bugs_stay_full_misreport_duplicates_or_evict() {
 
 #[test]
 fn limit_bugs_misread_zero_and_negative_capacities() {
-    // A negative capacity should refuse every message, and a capacity of 0 should select the default.
+    // A negative capacity should refuse every message. `NegativeIsUsual` uses the default capacity instead.
     let one_message = |server: &Server| server.submit(message(1));
     assert_eq!(
         with_and_without(Bug::NegativeIsUsual, with_capacity(-1), one_message),
         ["accept; 1 handled", "full; 0 handled"]
     );
+    // A capacity of 0 should select the default, so the last of these messages should be refused.
     // `submit_numbered` records no answers or handler runs, so the result shows only the refusals added here.
     let one_more_than_default = |server: &Server| {
         for number in 0..=DEFAULT_MAX_ENTRIES {
@@ -169,22 +170,33 @@ fn lifetime_bugs_handle_expired_messages() {
 
 #[test]
 fn the_end_of_an_old_handler_frees_the_id_of_a_newer_one() {
-    let overtaken = with_and_without(Bug::LateEndFreesNewer, releasing(), |server| {
-        // The first message expires at 61 s, and its handler rejects it at 70 s.
+    let [with_bug, without_bug] = with_and_without(Bug::LateEndFreesNewer, releasing(), |server| {
+        // At 0 s, the old message arrives. It expires at 61 s, and its handler rejects it at 70 s.
         server.submit(Submission { handler: Handler::Rejects, handler_ms: 70_000, ..message(1) });
         server.advance_ms(PAST_EXPIRY_MS);
-        // With the bug, this reserves the id again, and the old handler then releases that reservation.
+        // At 61 s, copy A of a newer message with the same id arrives. Its handler takes 60 s.
         let newer = Submission { expires_at_s: START_S + 500, handler_ms: 60_000, ..message(1) };
         server.submit(newer);
         server.advance_ms(10_000);
-        // The old handler has ended, so the first of these copies is handled. With the bug, the handler of
-        // the previous copy is still running.
+        // At 71 s, copies B and C of the newer message arrive.
         server.submit(newer);
         server.submit(newer);
         server.advance_ms(100_000);
     });
-    let without_bug = "already-received rejected already-received accept; 2 handled";
-    assert_eq!(overtaken, ["rejected already-received accept accept; 3 handled", without_bug]);
+
+    // The correct registry keeps the id reserved while the old handler runs. The answers are:
+    //  61 s: A is refused, because the id is still reserved.
+    //  70 s: The old message is rejected, which releases the id.
+    //  71 s: C is refused, because B has just reserved the id.
+    // 131 s: B is accepted.
+    assert_eq!(without_bug, "already-received rejected already-received accept; 2 handled");
+
+    // The bug forgets the id when it expires, so A reserves it at 61 s. The answers are:
+    //  70 s: The old message is rejected, which wrongly releases the reservation of A.
+    //  71 s: C is refused, because B has just reserved the id.
+    // 121 s: A is accepted.
+    // 131 s: B is accepted, so the newer message was handled twice.
+    assert_eq!(with_bug, "rejected already-received accept accept; 3 handled");
 }
 
 #[test]

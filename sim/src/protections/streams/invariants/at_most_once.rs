@@ -18,7 +18,8 @@ const REDELIVERED: Answer = Answer::Verdict(VerdictKind::Redelivered);
 /// The tolerated deviation for a second dispatch after the clock ran far ahead and was set back.
 pub const CLOCK_EXCURSION: &str = "clock-excursion";
 
-/// The tolerated deviation for a second dispatch after an operator cleared the receiver's record.
+/// The tolerated deviation for a second dispatch after an operator cleared the receiver's record. The
+/// `excuses` module decides when it applies.
 pub const CLEARED_RECEIVER: &str = "cleared-receiver";
 
 /// The dispatch history of one transaction at its destination.
@@ -40,14 +41,16 @@ fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>
     let Subject { node, record, since: first_life } = subject;
     // The model compares digests by their first 64 bits.
     let digest_word = DigestKey::word(&transaction.digest);
-    // A version that is spent is retired before the admission, so it refuses nothing.
+    // A `RecordImage` is one version of the record's file. If all its transactions are spent, the engine
+    // retires the stream before the admission, so that version could not have prevented the dispatch.
     let is_unspent = |image: &RecordImage| match read_record(image) {
         Some(Stored::Receiver { spent, .. }) => !now.lifespans.is_past(node, spent),
         _ => false,
     };
     let prevents_dispatch =
         |image: &RecordImage| is_unspent(image) && record_refuses(image, transaction.sequence.0, digest_word);
-    // Within one boot, the window is in memory. A record that cannot be restored must block its stream.
+    // No disk fault excuses two dispatches in one boot, because the window stays in memory. Nor is a record
+    // that could not be restored an excuse, because the engine must then refuse the whole stream.
     if life == first_life || now.bad_record(node, record).is_some() {
         return None;
     }
@@ -64,12 +67,14 @@ impl Monitor for AtMostOnce {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
             // A redelivery is legal only for mail that comes from the inbox and may still be in custody.
-            // `passage` describes how the transaction arrived, and `delivery.wall` is the clock at that time.
+            // `passage` describes how the transaction arrived.
             Event::Seen(Observed::Answered {
                 node, life, transaction, passage, answer: REDELIVERED, ..
             }) => {
                 findings.checked();
                 let delivery = now.custody.get(*node, now.transaction());
+                // Custody expires, so it is judged at `delivery.wall`: the node's clock at the mail's latest
+                // arrival from the inbox.
                 let may_be_in_custody =
                     delivery.is_some_and(|delivery| delivery.may_be_held(*life, delivery.wall));
                 if !passage.is_from_inbox() || !may_be_in_custody {
@@ -124,10 +129,10 @@ mod tests {
     /// Dispatches a transaction twice, with arrivals at the clock readings `clocks_ms` in between. Returns
     /// the number of violations and of deviations.
     fn dispatch_twice(clocks_ms: &[u64]) -> (usize, u64) {
-        // With the clock tolerance of 3 s, this transaction is spent after `SHORT_LIVED_SPENT_MS`.
         let mut sent = sample_transaction();
-        // The application class would keep it unspent for days, because it may be held as mail.
+        // The application class would keep the transaction unspent for days, because it may be held as mail.
         sent.stream.class = Class::Control;
+        // The expiry at 1 s plus the clock tolerance of 3 s gives the spent time, `SHORT_LIVED_SPENT_MS`.
         sent.expires = WallMs(1_000);
         let mut ledger = Ledger::checking(AtMostOnce::ID, Ledger::plan());
         ledger.dispatched(RECEIVER, &sent);

@@ -1,9 +1,12 @@
 //! State that is derived from events once and shared by all monitors.
 //!
-//! A *monitor* checks an invariant or collects metrics. Batches and quotas come from the engine's own
-//! reports. Invariants about outcomes must not use them, so that an engine that misreports is still caught.
-//! Everything else comes from what the simulator observes, and from what each node read when it opened its
-//! store. Slot charges and arrivals exclude link-local windows, which are never stored.
+//! A *monitor* checks an invariant or collects metrics. The models of batches and quotas are built from the
+//! engine's own reports. Invariants about outcomes must not use these two models, so that an engine that
+//! misreports is still caught. Everything else comes from what the simulator observes, and from what each
+//! node read when it opened its store.
+//!
+//! A link-local transaction is checked only in memory and has no record. It is therefore charged to no slot,
+//! and is left out of the count of arrivals.
 //!
 //! For each event, `SharedModel::before_monitors` runs first, then the monitors, then
 //! `SharedModel::after_monitors`. A *store act* is a fault that edits a node's store, and a *bad record* is
@@ -90,7 +93,8 @@ pub struct SharedModel {
     pub limits: SlotLimits,
     /// Bounds on each node's slot charges, including the current event.
     pub slots: PerNode<ReferenceSlots>,
-    /// What each node's current admission must be charged, according to the wire.
+    /// The quota charge that each node's current admission is expected to make. The simulated node reports
+    /// it before the admission, independently of the engine.
     pub(super) due_charges: PerNode<Option<DueCharge>>,
     /// Bounds on the growth of each node's store.
     pub(super) budget: StoreBudget,
@@ -186,9 +190,14 @@ impl SharedModel {
         }
     }
 
-    /// Reads what the node's open found, and resets the lifespan, slot and custody models for each receiver
-    /// record that a fault has touched. The other records must be as the node left them, so their models are
-    /// kept.
+    /// Updates the models from the records that the node read when it opened its store.
+    ///
+    /// A record that a fault has touched may contradict the node's earlier answers. For each such receiver
+    /// record, the lifespan, slot and custody models are reset to what the node read. The other records must
+    /// be as the node left them, so their models are kept.
+    ///
+    /// This is called both when the engine reports the open and when the node becomes ready. Only the first
+    /// call in each boot has an effect.
     fn load_store(&mut self, node: NodeId, view: &dyn View) {
         let store = self.stores.at(node);
         let touched_records = store.load(node, view);
@@ -297,7 +306,8 @@ impl SharedModel {
         format!("{} record {}", table.id(), self.names.stream(self.numbers.key(stream)))
     }
 
-    /// The sender's stream of a message, unless its first hop depends on the ring.
+    /// The sender's stream of a message. Returns `None` for a lookup (`Route::Search`): it is signed for its
+    /// first hop, which routing chooses, so the plan does not determine its stream.
     pub(crate) fn stream_of(&self, message: MessageId) -> Option<StreamKey> {
         let (origin, burst) = self.burst(message)?;
         if burst.route == Route::Search {
@@ -307,7 +317,8 @@ impl SharedModel {
         self.names.key(&self.plan, (accounts.of(origin), accounts.of(burst.to), burst.class))
     }
 
-    /// How many of the acts that have begun were meant to reset this stream in a table of the node.
+    /// The number of store acts so far that should have erased the node's record of this stream in `table`,
+    /// by clearing the record or removing the store. The stream starts afresh after such an act.
     pub fn begun_again(&self, node: NodeId, stream: &StreamKey, table: Table) -> usize {
         self.acts.values().filter(|change| change.has_begun && change.forgets(node, stream, table)).count()
     }
