@@ -47,9 +47,9 @@ impl FileStore {
     /// Before step 5, the newest records are rewritten. The previous boot may have ended after a failed
     /// directory flush. Their directory entries are then visible, but no later flush would make them durable.
     ///
-    /// Each record names the last batch that was durable when it was written. This proves that all older
-    /// batches are durable, except the last successful one and any failed ones after it. Only the records of
-    /// those batches are rewritten.
+    /// The headers show which records are at risk. Each header names the last batch that was durable when
+    /// the record was written. If the highest batch that any header names is 7, then batch 7 and all earlier
+    /// ones are durable. Nothing on disk proves that for batch 8 or later, so their records are rewritten.
     ///
     /// # Errors
     /// [`OpenError`]. The lock is not held after an error, and the next open starts from the beginning.
@@ -166,6 +166,8 @@ impl FileStore {
         if let Some(newest) = restored.scan.records.iter().max_by_key(|record| record.generation) {
             let next = newest.generation.0.checked_add(1);
             self.next_batch = BatchNumber(next.ok_or(OpenError::BatchesExhausted { record: newest.name })?);
+            // The newest batch may not be durable yet, but `rewrite_uncertain` makes it durable before the
+            // open returns.
             self.last_durable_batch = newest.generation;
         }
         self.used_bytes = listing.record_bytes();

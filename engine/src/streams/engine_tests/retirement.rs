@@ -24,7 +24,7 @@ const CLOCK_TOLERANCE_MS: u64 = 3_000;
 /// The spent time of a [`short_lived`] transaction: the last instant at which a copy of it can be valid.
 const SPENT: WallMs = WallMs(NOW.0 + SHORT_MS + CLOCK_TOLERANCE_MS);
 
-// Further origins besides Alice.
+// Further origins besides `ALICE`, which is 1.
 const DAVE: u8 = 2;
 const ERIN: u8 = 9;
 const FRANK: u8 = 90;
@@ -184,6 +184,7 @@ async fn an_admission_retires_at_most_64_streams_starting_with_those_of_its_intr
     }
     assert_eq!(SWEPT_AT_A_TIME, 64, "the limit on retirements per admission");
     node.set_wall_clock(after_spent(11));
+    // Discard the events so far, so that `events` below holds only those of Frank's admission.
     node.take_events();
     assert_eq!(node.verdict_via(slot(2), long_lived(FRANK, 1)).await, "first");
     assert_eq!(node.streams_charged_to(slot(2)), 1, "slot 2 loses its ten streams and gains Frank's");
@@ -245,7 +246,9 @@ async fn a_refused_introducer_is_admitted_again_once_its_streams_are_spent() {
 async fn a_failed_batch_restores_what_it_retired() {
     for operation in ["create", "write", "flush", "remove", "rename", "flush directory"] {
         let mut node = TestNode::start().await;
-        for origin in 1..=3 {
+        // These three streams will be spent. Each is charged to a slot of its own.
+        let origins = [ALICE, DAVE, 3];
+        for origin in origins {
             assert_eq!(node.verdict_via(slot(origin.into()), short_lived(origin, 5)).await, "first");
         }
         run_until_idle().await;
@@ -253,7 +256,8 @@ async fn a_failed_batch_restores_what_it_retired() {
         let charges = node.streams.charges();
         node.set_wall_clock(after_spent(1));
         node.fail_next_disk_operation(operation);
-        // A new stream, a restart of a retired stream, and a spent transaction.
+        // Erin's admission retires the three streams and starts a new one. Alice's starts her retired stream
+        // again, and Dave's is refused as spent. All three results depend on the batch that fails.
         let waiting = [long_lived(ERIN, 1), long_lived(ALICE, 4), short_lived(DAVE, 5)]
             .map(|transaction| node.admit(transaction));
         for admitting in waiting {
@@ -271,7 +275,7 @@ async fn a_failed_batch_restores_what_it_retired() {
         assert_eq!(node.verdict(short_lived(ALICE, 5)).await, "replay", "{operation}");
         assert_eq!(node.verdict(short_lived(ALICE, 6)).await, "advance", "{operation}");
         run_until_idle().await;
-        for origin in 1..=3 {
+        for origin in origins {
             assert_eq!(node.files_of(&short_lived(origin, 5)), BOTH_FILES, "{operation}");
         }
         node.restart().await;
@@ -303,7 +307,8 @@ async fn retirement_removes_the_marker_then_flushes_then_removes_the_record() {
         log.iter().position(is_match).unwrap_or_else(|| panic!("{operation} {path_ending}: {log:?}"))
     };
     // A marker without its record would look like a lost record after a power failure.
-    let remove_marker = position("remove", &format!("{name}.p"));
+    let marker_name = format!("{name}.p");
+    let remove_marker = position("remove", &marker_name);
     let store_directory = "transaction-replay";
     let flush = position("flush directory", store_directory);
     let remove_record = position("remove", &name);

@@ -47,6 +47,8 @@ impl Results<'_> {
             self.trace_single_run(&plan, events, run_settings, monitor);
             return;
         }
+        // Each cause now gets a report. `self.causes()` above prefers the invariant that a replayed minimal
+        // case was shrunk for, whereas these reports are ordered by severity alone.
         let preferred_invariant = None;
         let causes = causes::group_by_cause(&self.tally().by_target, preferred_invariant);
         for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {

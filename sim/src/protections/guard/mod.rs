@@ -105,8 +105,10 @@ impl Config {
         node == PROBER && (self.probes > 0 || self.probe_floods == 1)
     }
 
-    /// An upper bound on the peers with a durable counter that a node knows from probes and inherited
-    /// records. They are unobserved because no message of theirs arrives over the network.
+    /// An upper bound on the peers that a node knows only from probes and inherited records.
+    ///
+    /// An invariant counts a node's peers to decide whether its guard may have evicted a dormant one. It sees
+    /// only the senders whose messages arrive over the network, so it adds this number to its count.
     fn unobserved_peers(&self, node: NodeId) -> usize {
         let probed = if self.is_probed(node) { probes::MAX_SENDERS } else { 0 };
         probed + usize::from(self.inherited_peers)
@@ -147,11 +149,14 @@ impl Program for Guard {
         &["stale", "future", "replay", "floor", "quarantined", "full", "unsupported", "unproven"];
     const LEASE_KEY: Option<&'static str> = Some(format::LEASE_KEY);
 
-    /// An upper bound on the time to finish `messages` messages. Waiting messages share a commit, so each one
-    /// waits for at most two records at its sender and two at its receiver: the one in flight and its own.
+    /// An upper bound on the time to finish `messages` messages.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
+        // Waiting messages share a commit, so the disk time does not grow with their number. At its sender, a
+        // message waits for the record that is being written and then for its own. The same happens at its
+        // receiver, which makes four records.
         const RECORDS_PER_MESSAGE: u64 = 4;
         let config: Config = plan.config.read_validated();
+        // If `probe_floods` is 1, a message may also wait for the records of all peers that the flood adds.
         let records = RECORDS_PER_MESSAGE + u64::from(config.probe_floods) * probes::FLOOD_RECORDS;
         let resending_ms = u64::from(config.copies - 1) * config.again_ms;
         let messages_with_probes = messages.saturating_mul(config.load_factor());

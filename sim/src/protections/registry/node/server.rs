@@ -143,15 +143,18 @@ impl Application {
         let message = submission.message();
         // Logs refer to the message by its id in the registry.
         self.peer.alias(workload_id, AliasKind::WireId, |_| message.id.to_string());
+        // The registry also allows messages without a certificate, but every submission here has one.
         let authenticate = async { self.authenticate(&submission).await.map(Some) };
         let handle = async {
             self.record_check(&submission, message.id);
             self.peer.act(take_packet().expect("a handler runs once"));
             let result = self.handle(&submission).await;
+            // Returning `None` makes `calls::submit` cancel the submission while it is still in its handler.
             if self.should_cancel(&submission) { None } else { Some(result) }
         };
-        let id = RegistryId { releases_rejected: submission.releases_rejected, probed: None };
-        let returned = calls::submit(&self.peer, &registry, id, message, authenticate, handle).await;
+        let workload_registry = RegistryId { releases_rejected: submission.releases_rejected, probed: None };
+        let returned =
+            calls::submit(&self.peer, &registry, workload_registry, message, authenticate, handle).await;
         let answer = match &returned {
             Some(Ok(())) => "accept",
             Some(Err(why)) => why.id(),

@@ -6,9 +6,12 @@
 //!
 //! An admission is *abandoned* if its caller stops waiting for the result.
 //!
-//! A *digest tag* is the byte from which a fake digest is built. `HONEST` labels an arrival as the original
-//! copy, and `RETRANSMITTED` as a later one. An `Image` is the content of a record on the fake disk, and
-//! `Torn` means damaged. A `short_lived` transaction is spent after `SHORT_LIVED_SPENT_MS`.
+//! `HONEST` labels an arrival as the original copy, and `RETRANSMITTED` as a later one. The label does not
+//! affect the expected verdict. The invariant uses it to match an answer with its arrival, and assumes that
+//! only an original copy is abandoned.
+//!
+//! A *digest tag* is the byte from which a fake digest is built. An `Image` is the content of a record on the
+//! fake disk, and `Torn` means damaged. A `short_lived` transaction is spent after `SHORT_LIVED_SPENT_MS`.
 
 use super::*;
 use crate::invariants::EffectCause;
@@ -28,6 +31,11 @@ fn ledger() -> Ledger {
 fn sent(sequence: u64) -> Transaction {
     let digest_tag = u8::try_from(sequence + 1).unwrap();
     transaction(SENDER, RECEIVER, sequence, digest_tag)
+}
+
+/// A transaction in the stream of the `short_lived` ones that is not spent at any time in these tests.
+fn long_lived(sequence: u8) -> Transaction {
+    Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, sequence) }
 }
 
 /// The sequence arrives at the receiver and gets `verdict`.
@@ -179,7 +187,7 @@ fn violations_after_clock_readings(clocks_ms: &[u64], verdict: VerdictKind) -> u
     ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 5), RETRANSMITTED, VerdictKind::First);
     let (last, before) = clocks_ms.split_last().unwrap();
     before.iter().for_each(|clock_ms| ledger.receiver_reads_clock_ms(*clock_ms));
-    let next = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 6) };
+    let next = long_lived(6);
     ledger.arrived_at(RECEIVER, WallMs(*last), &next, RETRANSMITTED);
     ledger.answered(RECEIVER, &next, RETRANSMITTED, Answer::Verdict(verdict));
     // Whether or not the stream started again, sequence 6 is now in its window.
@@ -218,6 +226,7 @@ fn a_restored_stream_keeps_its_spent_time() {
     ] {
         let mut ledger = ledger();
         // The stored window already holds this transaction, so it is a replay until its stream is spent.
+        // Unlike `sent`, `short_lived` uses the sequence itself as the digest tag.
         let stored = short_lived(SENDER, RECEIVER, 5);
         ledger.view.set_durable(
             RECEIVER,
@@ -234,7 +243,7 @@ fn a_restored_stream_keeps_its_spent_time() {
 fn a_failed_retirement_is_rolled_back() {
     let mut ledger = ledger();
     ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 5), RETRANSMITTED, VerdictKind::First);
-    let next = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 6) };
+    let next = long_lived(6);
     ledger.arrived_at(RECEIVER, WallMs(SHORT_LIVED_SPENT_MS + 1), &next, RETRANSMITTED);
     ledger.answered(RECEIVER, &next, RETRANSMITTED, Answer::FailedBatch);
     // That admission retired the spent stream, but its batch failed. The clock has since been set back, so

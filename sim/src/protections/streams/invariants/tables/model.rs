@@ -9,8 +9,11 @@
 //! batch *gathers* changes until it *closes*, and is then *in flight* until it is durable or fails. A record
 //! is *bad* if the node could not restore it at boot.
 //!
-//! A *take* hands mail from custody to the application. The model also notes which records each decision
-//! *depends on*. When the engine releases the result to its caller, it must list all of them.
+//! A *take* hands mail from custody to the application.
+//!
+//! A decision *depends on* the records that it was computed from. The engine must not release a result to its
+//! caller before those records are durable, because a failed batch could still undo them. The engine lists
+//! them with each result, and the model keeps its own list to detect a record that the engine omits.
 
 use super::contents::{Contents, HeldMail, Receiver, Write};
 use super::dependencies::Dependencies;
@@ -123,7 +126,8 @@ pub struct Model {
     dependencies: Dependencies,
     /// The number of the current transition, or of the next if none is running.
     transition: u64,
-    /// The first transition that is not part of the batch in flight.
+    /// The value of `transition` when the latest batch closed. Once that batch is durable, so are the writes
+    /// of all transitions with lower numbers.
     first_unbatched_transition: u64,
     /// The record of the stream that was added last to each table, indexed by `Table`. A refusal for lack of
     /// room depends on that record, because the table would have room again if its write were rolled back.
@@ -181,10 +185,11 @@ impl Model {
             CommitEvent::BatchClosed { .. } => self.first_unbatched_transition = self.transition,
             CommitEvent::BatchDurable { .. } => self.contents.commit_before(self.first_unbatched_transition),
             CommitEvent::BatchFailed { undone, .. } => {
-                // Every pending transition fails, and those are the latest ones.
-                let first = self.transition.saturating_sub(undone.into());
-                self.contents.roll_back_from(first);
-                (first..self.transition).for_each(|transition| self.dependencies.forget(transition));
+                // The engine undoes the failed batch and the batch that is gathering behind it. Together
+                // they hold the most recent transitions, and `undone` is the number of those.
+                let first_undone = self.transition.saturating_sub(undone.into());
+                self.contents.roll_back_from(first_undone);
+                (first_undone..self.transition).for_each(|transition| self.dependencies.forget(transition));
                 self.newest_records = [None; 2];
             }
             CommitEvent::CallerGone { transition } => self.dependencies.forget(transition.0),
