@@ -236,7 +236,8 @@ impl Peers {
         }
     }
 
-    /// Raises and stores every floor. Used only by the injected bug `RestartGap`.
+    /// Implements the injected bug `RestartGap`: raises every floor by 1,000 and stores it, so that a peer's
+    /// new messages are refused. The change is not undone if its batch fails.
     pub(super) fn raise_floors(&mut self, staging: &mut Staging<'_, Self>) {
         for name in &self.peers.names_where(|peer| peer.window.highest() > Sequence(0)) {
             self.peers.update(*name, |peer| {
@@ -319,7 +320,8 @@ pub(super) enum Undo {
     Accepted { name: RecordName, peer: PeerUndo },
     /// The record `alias` of the peer `name` was removed.
     Alias { name: RecordName, alias: RecordName },
-    /// Another entry reverts this change.
+    /// There is nothing to revert. The deletion of a replaced peer's alias uses this, because the `Replaced`
+    /// entry restores the peer together with its aliases.
     Nothing,
     /// This node reserved sequences. Holds its counter before that.
     Reserved(Counter),
@@ -343,8 +345,9 @@ impl State for Peers {
             let value = record::encode_own(self.config.semantics, self.own_counter.as_ref()?.lease()?);
             return Some(Record { storage_key: OWN_KEY.into(), value });
         }
-        // A damaged record whose key is unknown cannot be rewritten after a failed batch. It is removed
-        // instead, which is safe because no batch touches it until its quarantine has ended.
+        // After a failed batch, its records are written again from memory. A peer that is known only from a
+        // damaged record may have no storage key to write, so its record is deleted instead. That cannot
+        // allow a replay, because no batch touches the record until the peer's quarantine has ended.
         let peer = self.peers.get(&name).filter(|peer| !peer.storage_key.is_empty())?;
         tracing::debug!("stores #{} as a peer's highest sequence", peer.window.highest());
         let value = record::encode(self.config.semantics, peer.regime, peer.window.highest());
@@ -372,8 +375,8 @@ impl State for Peers {
         }
     }
 
-    /// Hashes the lease rather than the counter's position, because the sequences of a failed reservation are
-    /// skipped.
+    /// Hashes the state that a failed batch must restore: the peers and the lease. The counter's position is
+    /// left out, because a reservation within the lease has no undo. If it fails, its sequences are skipped.
     fn digest(&self) -> [u8; 32] {
         let mut hasher = Sha256Hasher(Sha256::new());
         self.peers.hash(&mut hasher);

@@ -25,7 +25,7 @@ const LABEL_WIDTH: usize = 18;
 /// The trials of an experiment with their interpretation.
 pub struct Results<'a> {
     pub experiment: &'a Experiment<'a>,
-    /// The requirements, each resolved to a metric.
+    /// One check for each `--require` option, which pairs the requirement with the column that it limits.
     pub checks: Vec<Check>,
     pub columns: Vec<Column>,
     /// The trials and the answer of each search.
@@ -42,6 +42,7 @@ impl<'a> Results<'a> {
             match answer.status {
                 // `Slow` is the verdict for any missed requirement, with exit code 5.
                 Status::NonePass => failures.push(Failure::new(Exit::Slow, "requirements", &answer.sentence)),
+                // Some values passed, but their trials did not test what the user asked for.
                 Status::Inconclusive => {
                     failures.push(Failure::new(Exit::NothingChecked, "question", &answer.sentence))
                 }
@@ -62,8 +63,8 @@ impl<'a> Results<'a> {
         sentences.join(" ")
     }
 
-    /// Whether the question had no requirement and there is nothing to remark, so that only the table
-    /// matters.
+    /// Whether the table of trials is the whole result. That is so if no `--require` was given, which makes
+    /// the status `Measured`, and no answer has details to print.
     fn is_table_only(&self) -> bool {
         self.searches
             .iter()
@@ -111,7 +112,8 @@ impl<'a> Results<'a> {
         if has_verdicts {
             head.push("result");
         }
-        // Trials without randomness have one or two seeds, which is not worth a column.
+        // A trial adds seeds while their spread leaves its verdict in doubt. If nothing is random, every
+        // trial stops after one or two, so the column would only take up width.
         let shows_seeds = search.trials.iter().any(|trial| trial.seeds > 2);
         if shows_seeds {
             head.push("seeds");

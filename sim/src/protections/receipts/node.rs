@@ -8,6 +8,9 @@
 //! message's copies from 0 and the engine counts its attempts from 1, so `copy` is `attempt - 1`.
 //!
 //! The device records only what the application or the wire can observe, as a [`note`] for the invariants.
+//! `note::TAKEN` means that the engine accepted a packet, as a new attempt or as a duplicate. `note::COPY` is
+//! the reason for refusing a duplicate, and is unrelated to the number `copy`. `note::SIGNALLED` means that
+//! the sender of an opening was notified of its arrival.
 //!
 //! An *introduction* is a message that establishes its sender's identity: an *opening* or a *reply*. An
 //! opening gets no receipt, only a notice that it arrived. All other messages are *ordinary*.
@@ -53,7 +56,8 @@ pub(super) async fn run(peer: Peer) {
     // Report that the node is ready, and let the invariants read the engine's counters.
     let published = receipts.clone();
     peer.ready_to_say(move || published.counters());
-    if peer.id() == PROBER && (config.faults.probes > 0 || config.faults.probe_floods == 1) {
+    let floods_enabled = config.faults.probe_floods == 1;
+    if peer.id() == PROBER && (config.faults.probes > 0 || floods_enabled) {
         peer.start("prober", probes::run(peer.clone(), config));
     }
     let mut packet_count = 0;
@@ -147,12 +151,15 @@ impl Device {
         let body = vec![random as u8; message.bytes as usize].into();
         let outgoing = engine::Message { kind, id, body };
         let awaits_receipt = kind != Kind::Opening && self.config.reads_receipts(self.peer.id());
-        // Runs beside the send. It may repeat the send, and cancels it by completing.
+        // `receipts.send` polls its last argument while it waits, and is cancelled if that future completes.
+        // The main send below gets `interference`, which injects two faults of the application. It may send
+        // the message again, to test a second send while the first is waiting. It may then complete, to test
+        // a cancellation. Otherwise it stays pending.
         let interference = async {
             if awaits_receipt && self.faults.repeats_send() {
+                let cancel_at_once = ready(());
                 // Boxed, so that this rare case does not double the size of every send's task.
-                // The last argument is ready at once, so the repeat is cancelled unless it ends immediately.
-                Box::pin(receipts.send(to, outgoing.clone(), jitter, ready(()))).await;
+                Box::pin(receipts.send(to, outgoing.clone(), jitter, cancel_at_once)).await;
             }
             self.faults.cancellation(self.config.timing.longest_window_ms()).await;
         };
@@ -185,20 +192,24 @@ impl Device {
     /// Passes a packet to the engine, and keeps it for the handler if the engine records it as a new attempt.
     /// `tag` lets the reference model distinguish it from other copies of its message.
     fn receive(&self, receipts: &ObservedReceipts, packet: Packet, tag: CopyTag) {
-        let claimed = NodeId(u16::from_be_bytes([packet.bytes[0], packet.bytes[1]]));
-        let from = self.peer.account_of(claimed);
+        let claimed_node = NodeId(u16::from_be_bytes([packet.bytes[0], packet.bytes[1]]));
+        let claimed_account = self.peer.account_of(claimed_node);
+        // A message's body extends to the end of its frame, so the tag decodes as a part of the body.
         let frame = tag.appended_to(&packet.bytes[SENDER_BYTES..]);
         let Some(Frame::Message { message, attempt }) = wire::decode(&frame) else {
             return self.peer.refuse(packet, "malformed");
         };
-        // Neither an introduction nor an attacker's replay can prove its sender.
-        let is_proven = message.kind == Kind::Ordinary && packet.from == claimed;
-        let sender = if is_proven { Sender::Bound(from) } else { Sender::Claimed(from) };
+        // The sender is proven only if the packet came over the claimed node's own connection, which an
+        // attacker's replay need not do. An introduction is never proven, because it is the first contact.
+        let connected_node = packet.from;
+        let is_proven = message.kind == Kind::Ordinary && connected_node == claimed_node;
+        let sender =
+            if is_proven { Sender::Bound(claimed_account) } else { Sender::Claimed(claimed_account) };
         let id = packet.id();
-        let key = (from, message.id);
+        let key = (claimed_account, message.id);
         self.peer.alias(id, AliasKind::WireId, |_| message.id.to_string());
         self.state().arrived.entry(key).or_insert_with(|| ArrivedMessage {
-            sender: claimed,
+            sender: claimed_node,
             workload_id: id,
             unhandled: VecDeque::new(),
         });

@@ -225,11 +225,14 @@ fn quiescing_ends_all_faults_and_keeps_drift_only_on_the_monotonic_clock() {
 #[test]
 fn extremes_are_clamped_to_a_century() {
     let mut clock = booted(ClockPlan { offset_ms: i64::MIN, drift_ppm: i32::MIN, ..ClockPlan::default() });
+    // A century before the start of the run is before 1970, which a wall clock never shows.
     assert_eq!(clock.wall_now(at_s(1)), WallMs(0));
     assert_eq!(clock.monotonic_reaches(at_s(1), MonotonicNs(u64::MAX)), Some(SimTime(CENTURY_NS)));
+    // True time ends after less than six centuries, and the clock's error adds at most one more.
+    let wall_limit_ms = EPOCH_MS + 7 * CENTURY_MS;
     for by_ms in [i64::MAX, i64::MAX, i64::MIN] {
         let _ = clock.begin_fault(at_s(2), FaultId(1), ClockFault::Step { by_ms });
-        assert!(clock.wall_now(SimTime(u64::MAX)).0 < EPOCH_MS + 7 * CENTURY_MS);
+        assert!(clock.wall_now(SimTime(u64::MAX)).0 < wall_limit_ms);
     }
 }
 
@@ -376,6 +379,7 @@ proptest! {
             for ns in [0, 1, 1_000] {
                 let reading = clock.monotonic_now(now.plus_ns(ns));
                 assert!(reading >= last);
+                // The next step can come before the two later readings, so remember only the one at `now`.
                 if ns == 0 { last = reading; }
             }
         });
@@ -429,7 +433,9 @@ proptest! {
             prop_assert!(clock.wall_now(at) >= last);
             last = clock.wall_now(at);
         }
-        let caught_up = now.plus_ns(u64::try_from(ahead_ns * 2 + 2).unwrap());
+        // `ahead_ns` is rounded down, so the real error can be up to a nanosecond larger.
+        let max_ahead_ns = ahead_ns + 1;
+        let caught_up = now.plus_ns(u64::try_from(max_ahead_ns * 2).unwrap());
         prop_assert!(clock.is_settled_on_true_time(caught_up));
     }
 
@@ -450,7 +456,8 @@ proptest! {
             let errors: Vec<i128> =
                 nodes.iter().map(|node| replayed_error_ns(node, &faults, SimTime(moment))).collect();
             let apart = errors.iter().max().unwrap() - errors.iter().min().unwrap();
-            prop_assert!(apart.unsigned_abs() <= spread + 1);
+            let rounding_ns = 1;
+            prop_assert!(apart.unsigned_abs() <= spread + rounding_ns);
         }
     }
 }
@@ -472,6 +479,7 @@ fn replayed_error_ns(plan: &NodePlan, faults: &[Fault], moment: SimTime) -> i128
     changes.sort_by_key(|(at, ..)| *at);
     let correct_at = SimTime::from_us(plan.clock.corrected_after_us);
     for (at, begins, id) in changes.into_iter().filter(|(at, ..)| *at <= moment) {
+        // The error of the boot is corrected before any later change. Repeating the call has no effect.
         if at > correct_at {
             let _ = clock.correct(at);
         }

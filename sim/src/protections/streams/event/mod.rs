@@ -3,14 +3,14 @@
 //! - [`Observed`] events are recorded by the simulator around a node's engine, so they do not depend on the
 //!   engine reporting correctly.
 //! - [`Event`] is what invariants read. It sorts the ledger's type-erased events by their source: the
-//!   simulated [`World`], an observation, or the engine.
+//!   simulator's network, disks and clocks, an observation, or the engine.
+//! - [`World`] is this module's name for the ledger's event type, which would otherwise clash with `Event`.
 //!
 //! In all events, `life` is the number of the node's boot. `message` is the workload's message, or `None` for
 //! an adversary's traffic.
 //!
-//! In this module, `World` is the type of the ledger's events, not the simulated world itself. A `Passage`
-//! describes how a frame reached admission: which copy it is, and whether it is *honest*, which means an
-//! original that came in order and directly from its origin.
+//! A `Passage` describes how a frame reached admission: which copy it is, and whether it is *honest*, which
+//! means an original that came in order and directly from its origin.
 
 pub mod link;
 pub mod loss;

@@ -51,7 +51,7 @@ numbers! {
 
 impl Number for NodeId {
     fn index(self) -> usize {
-        self.index()
+        usize::from(self.0)
     }
 
     fn nth(index: usize) -> Self {
@@ -132,15 +132,17 @@ impl Interner {
             | Event::Seen(Observed::AdmissionAbandoned { node, transaction, .. })
             | Event::Seen(Observed::Dispatched { node, transaction, .. })
             | Event::Seen(Observed::Mail { node, transaction, .. }) => {
-                self.intern_transaction(*node, transaction)
+                self.intern_transaction_event(*node, transaction)
             }
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
-                self.record_indices(*node, Table::Sender, &transaction.stream)
+                self.intern_record_event(*node, Table::Sender, &transaction.stream)
             }
             Event::Engine { node, event: Report::Own(event), .. } => match event {
-                EngineEvent::Retired { stream, .. } => self.record_indices(*node, Table::Receiver, stream),
+                EngineEvent::Retired { stream, .. } => {
+                    self.intern_record_event(*node, Table::Receiver, stream)
+                }
                 EngineEvent::Transition { stream, decision: Decision::Reserved { .. }, .. } => {
-                    self.record_indices(*node, Table::Sender, stream)
+                    self.intern_record_event(*node, Table::Sender, stream)
                 }
                 _ => EventIndices::default(),
             },
@@ -154,18 +156,19 @@ impl Interner {
     }
 
     /// Returns the indices of a transaction that `node` has received, and assigns them if it is new.
-    fn intern_transaction(&mut self, node: NodeId, transaction: &Transaction) -> EventIndices {
+    fn intern_transaction_event(&mut self, node: NodeId, transaction: &Transaction) -> EventIndices {
         let key = (node, DigestKey::of(&transaction.digest));
-        let (stream, record, transaction) = self.transactions.get(&key).copied().unwrap_or_else(|| {
+        let (stream, record, number) = self.transactions.get(&key).copied().unwrap_or_else(|| {
             let (stream, record) = self.intern_record(node, Table::Receiver, &transaction.stream);
             let numbers = (stream, record, TransactionNumber::nth(self.transactions.len()));
             self.transactions.insert(key, numbers);
             numbers
         });
-        EventIndices { stream: Some(stream), record: Some(record), transaction: Some(transaction) }
+        EventIndices { stream: Some(stream), record: Some(record), transaction: Some(number) }
     }
 
-    fn record_indices(&mut self, node: NodeId, table: Table, key: &StreamKey) -> EventIndices {
+    /// Returns the indices for an event that names only a record, and assigns them if the record is new.
+    fn intern_record_event(&mut self, node: NodeId, table: Table, key: &StreamKey) -> EventIndices {
         let (stream, record) = self.intern_record(node, table, key);
         EventIndices { stream: Some(stream), record: Some(record), transaction: None }
     }

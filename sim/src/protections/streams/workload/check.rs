@@ -28,8 +28,13 @@ const CHUNK_OVERHEAD_BYTES: usize = 2_048;
 /// The longest time between two maintenance passes: a day.
 const MAX_MAINTENANCE_MS: u64 = 86_400_000;
 
-/// The longest successor list for which all shares together fit into the table's hard limit.
+/// The longest successor list on a ring. Each successor adds two connection slots, and each slot is
+/// guaranteed a floor of streams. With 15 successors, the floors, the pool and the shares of the inbox and of
+/// signalling exactly fill the default table of 16,384 streams.
 const MAX_SUCCESSORS: u64 = 15;
+
+/// The maximum number of channels of a connection.
+const MAX_CHANNELS: u64 = 4;
 
 impl Plan {
     /// Validates the constraints that the types do not enforce.
@@ -104,15 +109,15 @@ impl Plan {
             ("latency_us", links.latency_us, (0, MAX_WAIT_US)),
             ("jitter_us", links.jitter_us, (0, MAX_WAIT_US)),
             ("bandwidth_bytes_per_s", links.bandwidth_bytes_per_s, (0, u64::MAX)),
-            ("channels", links.channels, (1, 4)),
+            ("channels", links.channels, (1, MAX_CHANNELS)),
         ] {
             let problem = format_args!("the lowest {name}, {least}, is above the highest, {most}");
             ensure(least <= most, "ring", problem)?;
             ensure_in_range(format_args!("ring.links.{name}"), least, min_allowed, max_allowed)?;
             ensure_in_range(format_args!("ring.links.{name}"), most, min_allowed, max_allowed)?;
         }
-        let shares = [links.ordered_per_mille, links.loss_per_mille, links.duplicate_per_mille];
-        ensure(shares.iter().all(|share| *share <= 1_000), "ring", SHARE_TOO_HIGH)?;
+        let probabilities = [links.ordered_per_mille, links.loss_per_mille, links.duplicate_per_mille];
+        ensure(probabilities.iter().all(|per_mille| *per_mille <= 1_000), "ring", SHARE_TOO_HIGH)?;
         // `outside` lists the nodes that are not members of the ring at the start.
         let all_exist = ring.outside.iter().all(|node| node.index() < self.nodes.len());
         let is_strictly_sorted = ring.outside.is_sorted_by(|one, next| one < next);
@@ -185,6 +190,15 @@ mod tests {
 
     const MESSAGES_PER_STREAM: u32 = 1;
 
+    /// A message size that fits into one frame.
+    const SMALL_BYTES: u32 = 64;
+
+    /// A message size that needs chunks.
+    const LONG_BYTES: u32 = 100_000;
+
+    /// The number of envelopes of a burst that does not use the namespace.
+    const NO_ENVELOPES: u32 = 0;
+
     /// The validation error, if any, of a plan with these link features, whose bursts have this class and
     /// message size. `envelopes` is the number of consecutive messages that carry the same namespace payload,
     /// or 0 if the bursts do not use the namespace.
@@ -225,17 +239,23 @@ mod tests {
         let application = Class::Application;
         let no_features = LinksPlan::default();
         // Valid: a small message, two envelopes of a declared namespace, and a long message in chunks.
-        assert_eq!(validation_error(no_features, application, 64, 0), None);
-        assert_eq!(validation_error(with_namespace, application, 64, 2), None);
-        assert_eq!(validation_error(chunks(1_024), application, 100_000, 0), None);
+        assert_eq!(validation_error(no_features, application, SMALL_BYTES, NO_ENVELOPES), None);
+        assert_eq!(validation_error(with_namespace, application, SMALL_BYTES, 2), None);
+        assert_eq!(validation_error(chunks(1_024), application, LONG_BYTES, NO_ENVELOPES), None);
         // Invalid: each row exceeds one limit, or uses the namespace wrongly.
         for (links, class, bytes, envelopes, expected) in [
-            (no_features, application, 100_000, 0, "a frame holds at most"),
-            (chunks(1_024), application, 60_000_000, 0, "a message sent in chunks holds at most"),
-            (chunks(1), application, 64, 0, "1 bytes per chunk"),
-            (LinksPlan { references, ..no_features }, application, 64, 0, "0 delegations"),
-            (no_features, application, 64, 1, "declares none"),
-            (with_namespace, Class::Control, 64, 1, "must be of class application"),
+            (no_features, application, LONG_BYTES, NO_ENVELOPES, "a frame holds at most"),
+            (chunks(1_024), application, 60_000_000, NO_ENVELOPES, "a message sent in chunks holds at most"),
+            (chunks(1), application, SMALL_BYTES, NO_ENVELOPES, "1 bytes per chunk"),
+            (
+                LinksPlan { references, ..no_features },
+                application,
+                SMALL_BYTES,
+                NO_ENVELOPES,
+                "0 delegations",
+            ),
+            (no_features, application, SMALL_BYTES, 1, "declares none"),
+            (with_namespace, Class::Control, SMALL_BYTES, 1, "must be of class application"),
         ] {
             let error = validation_error(links, class, bytes, envelopes).expect("the plan is invalid");
             assert!(error.contains(expected), "{error}");
