@@ -95,7 +95,7 @@ fn weakens_question(
         // The run was lengthened to fit a longer fault. Without steady traffic, that dilutes the faults,
         // which matters if their duration is the varied key.
         "time.chaos_ms" => !has_traffic && is_fault_key(varied) && matches!(Unit::of(varied), Unit::Time(_)),
-        // A shorter period means more faults.
+        // The generator shortens a period when it rounds a rate of faults up. That makes the trial harder.
         _ if key.ends_with(".period_ms") => false,
         // With Poisson arrivals, a few senders may have no message in a run, so 99 % are enough.
         "traffic.senders" => applied * 100 < requested * 99,
@@ -103,9 +103,12 @@ fn weakens_question(
         _ if applied.unsigned_abs() >= requested.unsigned_abs() => false,
         // The value was lowered. That always matters for a key that the command line or the question sets.
         _ if experiment.sets_key(key) => true,
-        // The remaining keys come from the scenario. Fewer nodes are expected to reduce some of them.
+        // From here on, the lowered value is one that only the scenario file sets. If the search varies the
+        // number of nodes, a small number is expected to limit such values.
         _ if varied == "nodes" => false,
-        // Under steady traffic they are part of the question, except for the links and the number of streams.
+        // With steady traffic, the scenario's values describe the load and faults that the question is about.
+        // The exceptions are `links.*` and `load.streams`, which are lowered only to fit the available nodes
+        // and links.
         _ => has_traffic && !key.starts_with("links.") && key != "load.streams",
     }
 }
@@ -164,7 +167,9 @@ fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Findin
     let last_passing = if larger_values_fail { passing.next_back() } else { passing.next() };
     let unconfirmed_answer =
         finding.searched.boundary().map(|Boundary { good, .. }| good).or(last_passing)?;
-    // How far that value lies beyond the one that clearly fails in the longer runs.
+    // The shift is the distance from `clearly_bad` to the unconfirmed answer, towards the failing side. It is
+    // positive if the short runs passed a harder value than the longer runs clearly fail. For example, if a
+    // rate of 100 passed in the search and 80 clearly fails in the confirmation, the shift is 20.
     let shift = (i128::from(unconfirmed_answer) - i128::from(clearly_bad)) * boundary.direction();
     let noise_percent = if search.is_random() { MAX_RANDOM_SHIFT_PERCENT } else { MAX_SHIFT_PERCENT };
     let allowed_percent = noise_percent + u128::from(experiment.options.precision_percent);

@@ -40,19 +40,23 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     let speedup = (create_ns + concurrent_ns / 2) / concurrent_ns;
     profile.set("queue_depth", speedup.clamp(1, CONCURRENT_FILES as u64));
 
-    // A flush takes what remains of a durable operation without its unflushed parts. This includes the
-    // slowness of the first operations after a flush, which is intended: that cost occurs once per flush.
+    // The probe times each flush together with the operations that it makes durable: a create and a write, or
+    // a rename. Subtracting their usual times leaves the time of the flush. If those operations were slowed
+    // down by the previous flush, the delay counts as flush time too, which is right because it occurs once
+    // per flush.
     let flush_ns = subtract_from_each(&samples.durable_write_ns, create_ns + write_ns);
     let flush_directory_ns = subtract_from_each(&samples.durable_rename_ns, rename_ns);
     let mut profile = with_flush_queue(profile, median(&flush_ns), samples)?;
     profile.set_us("flush_directory_us", median(&flush_directory_ns));
 
-    // Split the directory flush into a cost per name and a fixed remainder.
+    // The disk model charges a directory flush a fixed time, plus a time for each changed name. The samples
+    // include the names of one commit, so subtract those to get the fixed time.
     let name_us = flush_name_us(&profile, samples)?;
     profile.set("flush_name_us", name_us);
-    let flush_directory_ns = subtract_from_each(&flush_directory_ns, NAMES_PER_COMMIT * name_us * 1_000);
+    let fixed_flush_directory_ns =
+        subtract_from_each(&flush_directory_ns, NAMES_PER_COMMIT * name_us * 1_000);
     // Store the minimum, three percentiles and the maximum of both kinds of flush.
-    for (operation, latencies_ns) in [("flush", flush_ns), ("flush_directory", flush_directory_ns)] {
+    for (operation, latencies_ns) in [("flush", flush_ns), ("flush_directory", fixed_flush_directory_ns)] {
         for (suffix, percent) in [("us", 0), ("p50_us", 50), ("p95_us", 95), ("p99_us", 99), ("max_us", 100)]
         {
             profile.set_us(&format!("{operation}_{suffix}"), percentile_of(&latencies_ns, percent));
@@ -64,8 +68,8 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
 /// The cost per changed name with which a batch takes as long on the simulated disk as it took on the real
 /// one.
 ///
-/// The directory flush of `profile` still includes the names of one commit. Throughput depends on the mean
-/// time of a batch, so slow rounds count here, unlike in the medians.
+/// This uses the mean time of the real batches instead of the median, because slow batches lower throughput
+/// too.
 fn flush_name_us(profile: &MachineProfile, samples: &DiskSamples) -> Result<u64> {
     let machine = SimulatedMachine::new(&profile.settings())?;
     let stop_flag = Arc::default();
@@ -74,7 +78,8 @@ fn flush_name_us(profile: &MachineProfile, samples: &DiskSamples) -> Result<u64>
     })?;
     let measured_ns =
         samples.batches.iter().map(|batch| batch.total_ns).sum::<u64>() / samples.batches.len() as u64;
-    // The simulated batch has no cost per name yet, so the additional names must explain the difference.
+    // `profile` has no cost per name yet. Its directory flush was timed in single commits, so the simulated
+    // batch pays only for the names of one commit. The real batch is slower by the cost of its other names.
     let extra_names = NAMES_PER_BATCH - NAMES_PER_COMMIT;
     let name_ns = measured_ns.saturating_sub(simulated.total_ns) / extra_names;
     // Round to the nearest microsecond.

@@ -8,8 +8,9 @@
 //! The result is confirmed by two more runs with equal fingerprints, and does not depend on the number of
 //! cores.
 //!
-//! Removing unused nodes renumbers the others and so changes their random values. That step is tried in
-//! several orders, after most randomness such as jitter has been removed.
+//! A *costly* plan has many messages or runs an external program, so it gets only the passes that need few
+//! runs. A *schedule seed* decides the order in which tasks are polled. A removal can change that order and
+//! hide the failure, so the last passes try each candidate under several schedule seeds.
 
 mod merge;
 mod nodes;
@@ -209,7 +210,9 @@ pub fn shrink(
     // If the passes finish before the deadline, no single removal is left to try.
     let one_minimal = reduce(&mut search).is_ok();
     if one_minimal && may_be_local_minimum(&search) {
-        // Start again from the original, remove in the opposite order, and keep the simpler result.
+        // The first attempt removed the latest actions and faults first. Start again from the original with
+        // the opposite order, and keep the simpler result. This attempt also tries to apply to every message
+        // what applied to every Nth, because the failure may then need fewer messages.
         search.retry_earliest_first(start, |search| {
             search.run_pass(values::set_periods_to_one)?;
             reduce(search)
@@ -294,8 +297,8 @@ fn may_be_local_minimum(search: &Search<'_>) -> bool {
 /// Makes large removals first, then repeats all passes until none makes progress.
 fn reduce(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     search.run_pass(remove::coarse_pass)?;
-    // `run_pass` returns whether the pass made progress. A plan is costly if its runs are too slow for the
-    // hundreds that `refine` needs.
+    // `refine` needs hundreds of runs, so first try to make a costly plan cheap. `run_pass` returns whether
+    // the pass made progress.
     while search.is_costly() && search.run_pass(remove_expensive_work)? {}
     // An external program stops here, and skips the loop below. It has one task per node, so other schedules
     // rarely justify their cost.

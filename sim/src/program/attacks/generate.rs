@@ -35,8 +35,8 @@ crate::section! {
     }
 }
 
-/// How far a forgery's number is ahead of the genuine one, as `(distance, weight)`. The distances cover the
-/// next few numbers, one within a typical window, and two beyond it.
+/// How far a forgery's number is ahead of the genuine one, as `(distance, weight)`. A forgery takes the
+/// genuine number, one of the next two, a number within a typical replay window, or one far beyond it.
 const FORGED_AHEAD: [(u64, u32); 6] = [(0, 3), (1, 1), (2, 1), (40, 1), (5_000, 1), (1_000_000, 2)];
 
 // The range of a sender's timeout.
@@ -50,6 +50,11 @@ const FLUSHES_PER_MESSAGE: u64 = 10;
 /// The final replays come after a fifth of the period without faults. This is after crashed nodes have
 /// restarted (an eighth of the period), and before new traffic starts (a quarter).
 const SETTLE_DIVISOR: u64 = 5;
+
+// These are added to the seed to decide whether it has a long run or number gaps. One is odd and the other
+// even, so that no seed has both if `long_run_every` and `number_gaps_every` are even.
+const LONG_RUN_SEED_OFFSET: u64 = 1;
+const NUMBER_GAPS_SEED_OFFSET: u64 = 2;
 
 /// The value of a key in this seed. Repeated calls give the same value.
 fn sample_key(draft: &Draft, key: &Key) -> u64 {
@@ -65,10 +70,8 @@ pub(in crate::program) fn add_long_bursts(draft: &mut Draft, abilities: &Abiliti
     };
     let slowest_flush_us = max_value(&MACHINES.flush_us).max(max_value(&MACHINES.flush_directory_us));
     let every_us = slowest_flush_us * FLUSHES_PER_MESSAGE;
-    // The last argument is an offset to the seed. One offset is odd and the other even, so with even periods
-    // no seed has both a long run and gaps.
-    let has_long_run = is_nth_seed(draft, &ATTACKS.long_run_every, 1);
-    let has_gaps = is_nth_seed(draft, &ATTACKS.number_gaps_every, 2);
+    let has_long_run = is_nth_seed(draft, &ATTACKS.long_run_every, LONG_RUN_SEED_OFFSET);
+    let has_gaps = is_nth_seed(draft, &ATTACKS.number_gaps_every, NUMBER_GAPS_SEED_OFFSET);
     if has_long_run {
         let mut dice = draft.dice("long-run", 0);
         let count = draft.roll(&ATTACKS.long_run_messages, &mut dice);
@@ -76,11 +79,13 @@ pub(in crate::program) fn add_long_bursts(draft: &mut Draft, abilities: &Abiliti
         let BurstSlot { at_us, from, to } = make_room(draft, u64::from(count) * every_us, &mut dice);
         add_action(draft, at_us, from, &Act::Send(Burst { to, count, every_us, bytes }));
     }
-    let count = abilities.number_bits.map_or(0, gaps::series_length);
-    if has_gaps && count > 0 {
+    // The gaps take a few messages around each power of two that fits into the program's message numbers. A
+    // program that does not declare the width of its numbers gets none.
+    let gap_messages = abilities.number_bits.map_or(0, gaps::series_length);
+    if has_gaps && gap_messages > 0 {
         let mut dice = draft.dice("number-gaps", 0);
-        let BurstSlot { at_us, from, to } = make_room(draft, u64::from(count) * every_us, &mut dice);
-        add_action(draft, at_us, from, &Attack::NumberGaps { to, count, every_us });
+        let BurstSlot { at_us, from, to } = make_room(draft, u64::from(gap_messages) * every_us, &mut dice);
+        add_action(draft, at_us, from, &Attack::NumberGaps { to, count: gap_messages, every_us });
     }
 }
 

@@ -51,16 +51,19 @@ pub struct NodeCost {
     /// them again.
     unsettled: FxHashSet<RecordName>,
     allowance: Allowance,
-    /// Whether the batch in flight has flushed the directory, which is all that its results wait for.
-    is_flushed: bool,
-    /// One more than the highest number of a completed disk operation.
+    /// Whether the batch in flight has flushed the directory. The batch is then durable, so the engine must
+    /// return its results at once, before it uses the disk again.
+    has_flushed_directory: bool,
+    /// One more than the highest number of a completed disk operation. Operations are numbered as they start,
+    /// so when a batch closes on an idle disk, this is the number of the batch's first operation.
     next_operation: u64,
-    /// The latest batch must create its first files concurrently, so all its operations below this number
-    /// must be creates.
-    concurrent_until: u64,
+    /// The operations of the latest batch with a number below this must be creates. A batch must write up to
+    /// `CONCURRENT_FILES` files at once, so it starts all their creates before it starts any write.
+    only_creates_below: u64,
     /// When the latest disk operation completed.
     last_disk_answer_at: SimTime,
-    /// Whether a batch may have reached its limit, which justifies refusals as overloaded.
+    /// Whether any batch of this boot may have reached its limit. From then on, the node may refuse calls as
+    /// overloaded.
     was_full: bool,
     /// Checks that a batch fails without a disk error only if it may exceed the store's byte budget.
     budget_refusals: BudgetRefusals,
@@ -90,6 +93,7 @@ impl NodeCost {
                 if staged.is_some() {
                     self.stage(record, at);
                     if changes_nothing(decision) {
+                        // A decision is formatted with its own leading space or `#`.
                         return Err(format!("wrote a record for a call that changed nothing:{decision}"));
                     }
                 }
@@ -134,7 +138,7 @@ impl NodeCost {
         }
         allowance.flushes = allowance.writes;
         allowance.renames = allowance.writes;
-        self.concurrent_until = self.next_operation + allowance.writes.min(CONCURRENT_FILES);
+        self.only_creates_below = self.next_operation + allowance.writes.min(CONCURRENT_FILES);
         self.allowance = allowance;
         self.unsettled.extend(records.iter().map(|(record, _)| *record));
 
@@ -159,11 +163,10 @@ impl NodeCost {
 
     /// Deducts a completed disk operation from the allowance.
     fn check_operation(&mut self, number: u64, operation: DiskOperation) -> Result<(), String> {
-        // Operations are numbered as they start, so concurrent writes begin with an unbroken run of creates.
-        if number < self.concurrent_until && operation != DiskOperation::Create && !self.had_disk_error {
+        if number < self.only_creates_below && operation != DiskOperation::Create && !self.had_disk_error {
             return Err("did not start the files of a batch concurrently".to_owned());
         }
-        if self.is_flushed {
+        if self.has_flushed_directory {
             return Err("used its disk between a batch's directory flush and the batch's results".to_owned());
         }
         let allowance = &mut self.allowance;
@@ -207,7 +210,8 @@ impl NodeCost {
                     }
                     findings.checked();
                     self.check_operation(number, operation)?;
-                    self.is_flushed = operation == DiskOperation::FlushDirectory && error.is_none();
+                    self.has_flushed_directory =
+                        operation == DiskOperation::FlushDirectory && error.is_none();
                 }
             }
             Event::Engine { event: Report::Own(event), .. } => self.check_engine(&event, now.at)?,
@@ -220,7 +224,7 @@ impl NodeCost {
                 CommitEvent::BatchDurable { .. } => {
                     self.unsettled.clear();
                     // The results are due at the instant at which the directory flush completed.
-                    if std::mem::take(&mut self.is_flushed) && self.last_disk_answer_at < now.at {
+                    if std::mem::take(&mut self.has_flushed_directory) && self.last_disk_answer_at < now.at {
                         return Err(format!(
                             "delayed the results of a batch that was durable at {}",
                             self.last_disk_answer_at
@@ -229,7 +233,7 @@ impl NodeCost {
                 }
                 CommitEvent::BatchFailed { .. } => {
                     self.gathering = Gathering::default();
-                    self.is_flushed = false;
+                    self.has_flushed_directory = false;
                     // It is unknown which of these records and their markers exist. Treating them as new
                     // allows the next batch to create their markers.
                     self.record_exists.extend(self.unsettled.iter().map(|record| (*record, false)));
@@ -323,7 +327,7 @@ mod tests {
 
     #[test]
     fn a_batch_may_not_use_more_operations_than_it_needs() {
-        // The last create is that of the marker.
+        // A new record's marker is created last, once the directory flush has made the record durable.
         let needed = [Create, Write, Flush, Rename, FlushDirectory, Create];
         assert_eq!(violations_of_batch(0, &needed), Vec::<String>::new());
         for extra in [Create, Write, Flush, Rename, FlushDirectory, Read] {

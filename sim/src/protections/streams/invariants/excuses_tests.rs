@@ -70,12 +70,15 @@ fn dispatch_after_restart(ledger: &mut Ledger) {
 
 #[test]
 fn a_second_dispatch_is_excused_only_if_the_first_was_in_a_lost_version() {
-    let older = || window(SENDER, &[1]);
+    // The record holds sequences 1 and 2, and sequence 2 has been dispatched. A fault then replaces it.
+    let without_sequence_2 = || window(SENDER, &[1]);
     for (cause, after_fault, expected) in [
-        (LyingFlush, older(), (0, vec![ROLLED_BACK])),
-        (Backup, older(), (0, vec![TWO_ALLOCATORS])),
+        // An unavoidable fault has erased sequence 2, so the receiver cannot recognise the replay.
+        (LyingFlush, without_sequence_2(), (0, vec![ROLLED_BACK])),
+        (Backup, without_sequence_2(), (0, vec![TWO_ALLOCATORS])),
         (Operator, Image::Absent, (0, vec![CLEARED_RECEIVER])),
-        (PowerFailure, older(), (1, vec![])),
+        // A correct engine would have made sequence 2 durable before dispatching it.
+        (PowerFailure, without_sequence_2(), (1, vec![])),
         // The remaining version still refuses sequence 2, or is damaged and must block the stream.
         (LyingFlush, window(SENDER, &[2]), (1, vec![])),
         (LyingFlush, Image::Torn, (1, vec![])),
@@ -141,13 +144,18 @@ fn a_stream_may_be_unavailable_only_if_its_record_was_damaged_before_the_restart
     for (cause, restarts, origin, reason, expected) in [
         (Operator, true, SENDER, UNAVAILABLE, (0, vec![UNAVAILABLE_STREAM])),
         (FlippedBit, true, SENDER, UNAVAILABLE, (0, vec![DAMAGED_RECORD])),
+        // A power failure does not damage the records of a correct engine.
         (PowerFailure, true, SENDER, UNAVAILABLE, (1, vec![])),
+        // Without a restart, the node has not read the damaged record.
         (Operator, false, SENDER, UNAVAILABLE, (1, vec![])),
+        // The damage does not affect the other sender's stream.
         (Operator, true, OTHER_SENDER, UNAVAILABLE, (1, vec![])),
+        // The damage does not explain a refusal for lack of capacity.
         (Operator, true, SENDER, CAPACITY, (1, vec![])),
     ] {
         let mut ledger = Ledger::checking(Available::ID, Ledger::plan());
         ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), window(SENDER, &[1]));
+        // This boot reads the record while it is still intact.
         ledger.restarted(RECEIVER);
         ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), cause, Image::Torn);
         if restarts {
@@ -162,18 +170,22 @@ fn a_stream_may_be_unavailable_only_if_its_record_was_damaged_before_the_restart
 
 #[test]
 fn a_lost_lease_excuses_only_the_sequences_that_it_covered() {
-    // The lost lease covered the sequences up to 63.
-    for (sequence, expected_violations) in [(63, 0), (64, 1)] {
+    // An operator removes the sender's lease, and the sender then exposes `sequence`. The removal explains
+    // why the sequence is not covered on disk only if the removed lease covered it.
+    const LEASE_END: u64 = 63;
+    for (sequence, expected_violations) in [(LEASE_END, 0), (LEASE_END + 1, 1)] {
         let mut ledger = Ledger::checking("streams/lease", Ledger::plan());
-        ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), lease(1, 63));
-        // The engine reserves every sequence up to `sequence`, and writes no new lease.
+        ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), lease(1, LEASE_END));
+        // The invariant also rejects skipped sequences, and reservations beyond the lease that the engine
+        // reports. To avoid those violations, the engine reserves every sequence up to `sequence`, and
+        // reports a lease that covers each. It never writes that lease to disk.
         for reserved in 0..=sequence {
             ledger.engine_reported(
                 SENDER,
                 Reservation {
                     transition: reserved,
                     sequence: reserved,
-                    lease_end: reserved.max(63),
+                    lease_end: reserved.max(LEASE_END),
                     written_in_batch: None,
                 }
                 .report(),
@@ -188,15 +200,27 @@ fn a_lost_lease_excuses_only_the_sequences_that_it_covered() {
 
 #[test]
 fn a_removed_record_excuses_the_refusals_that_it_justified_until_the_restart() {
-    // The removed record held only sequence 7, with the digest tag 7.
-    for (sequence, restarts, expected_violations) in [(7, false, 0), (7, true, 1), (8, false, 1)] {
+    // An operator removes the record, and the receiver then refuses `sequence` as a replay.
+    const ADMITTED: u8 = 7;
+    const NEVER_ADMITTED: u8 = 8;
+    for (sequence, restarts, expected_violations) in [
+        // The running node still has the window in memory.
+        (ADMITTED, false, 0),
+        // After a restart, the node cannot know that it has admitted the sequence.
+        (ADMITTED, true, 1),
+        // The record never justified this refusal.
+        (NEVER_ADMITTED, false, 1),
+    ] {
         let mut ledger = Ledger::checking("streams/refusal-true", Ledger::plan());
-        ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), window(SENDER, &[7]));
+        ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), window(SENDER, &[ADMITTED]));
         ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), Operator, Image::Absent);
         if restarts {
             ledger.restarted(RECEIVER);
         }
-        ledger.arrived_and_judged(RECEIVER, &with_digest(sequence, 7), RETRANSMITTED, VerdictKind::Replay);
+        // `window` uses each sequence as its own digest tag.
+        let admitted_digest_tag = ADMITTED;
+        let refused = with_digest(u64::from(sequence), admitted_digest_tag);
+        ledger.arrived_and_judged(RECEIVER, &refused, RETRANSMITTED, VerdictKind::Replay);
         assert_eq!(ledger.finish().len(), expected_violations, "{sequence} {restarts}");
     }
 }
@@ -225,14 +249,20 @@ fn a_sequence_may_be_signed_again_only_after_its_lease_was_lost_and_the_sender_r
 
 #[test]
 fn a_second_runtime_excuses_only_the_streams_in_which_it_has_signed() {
+    // First, the node `signer` signs one transaction from the sender's account to `destination`. If that node
+    // is not the sender, it is a second runtime. The sender then signs sequence 5 to `RECEIVER` twice.
     for (signer, destination, expected) in [
+        // A second runtime has signed in the same stream.
         (OTHER_SENDER, RECEIVER, (0, vec![TWO_ALLOCATORS])),
+        // A second runtime has signed only in another stream.
         (OTHER_SENDER, OTHER_RECEIVER, (1, vec![])),
+        // There is no second runtime.
         (SENDER, RECEIVER, (1, vec![])),
     ] {
         let mut ledger = Ledger::checking("streams/one-digest", Ledger::plan());
-        // A node that signs for the sender's account, but is not the sender, is a second runtime.
-        ledger.exposed(signer, &transaction(SENDER, destination, 9, 9));
+        let other_sequence = 9;
+        let any_digest_tag = 9;
+        ledger.exposed(signer, &transaction(SENDER, destination, other_sequence, any_digest_tag));
         ledger.exposed(SENDER, &with_digest(5, DIGEST));
         ledger.exposed(SENDER, &with_digest(5, OTHER_DIGEST));
         assert_eq!(violations_and_deviations(ledger), expected, "{signer} {destination}");

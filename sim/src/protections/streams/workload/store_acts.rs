@@ -165,7 +165,7 @@ impl StoreAct {
         }
     }
 
-    /// The records that it names.
+    /// The records that the act refers to.
     pub fn records(&self) -> Vec<RecordOf> {
         match *self {
             Self::RemoveRecord { of }
@@ -231,8 +231,8 @@ section! {
     }
 }
 
-/// The time allowed for one step, such as a burst or a restart, to finish before the next begins. All delays
-/// around an act are multiples of it.
+/// The time allowed for one step, such as a burst or a restart, to finish before the next begins. The
+/// generators space their steps by a few margins, so that the steps usually happen in the intended order.
 const MARGIN_US: u64 = 60_000;
 
 /// Share of acts that target a receiver record if their kind allows either table, per 1,000.
@@ -320,6 +320,7 @@ fn lower_budget(_: &mut Dice, _: RecordOf, _: RecordOf) -> StoreAct {
 
 /// Generates all faults of the `[store]` section.
 pub(crate) fn generate(draft: &mut Draft<'_>) {
+    // Each fault that is placed adds one node to this list, so its growth is the number of placed faults.
     let mut targeted_nodes = Vec::new();
     for kind in &ACT_KINDS {
         add_acts(draft, kind, &mut targeted_nodes);
@@ -412,7 +413,8 @@ fn pick_two_bursts(
     Some((target.clone(), other.clone()))
 }
 
-/// Continues a burst's stream soon after `after_us`, and replays one of its earlier frames.
+/// Replays one of a burst's frames within one margin of `after_us`, and starts another burst in its stream
+/// within two. The replay reveals lost replay state, and the new burst shows whether the stream still works.
 fn resume_and_replay(draft: &mut Draft<'_>, earlier: &PlannedBurst, after_us: u64, dice: &mut Dice) {
     let PlannedBurst { from, burst, .. } = earlier;
     let frame = FrameName {
@@ -433,8 +435,13 @@ fn resume_and_replay(draft: &mut Draft<'_>, earlier: &PlannedBurst, after_us: u6
     );
 }
 
-/// Removes the directories of stores while their nodes run. One stream continues without the directory, and
-/// another after the node has restarted.
+/// Removes the directories of stores while their nodes run. The steps of each fault, in margins after the
+/// removal, are:
+///
+/// - 0: the directory is removed, one margin after the later of two bursts has started.
+/// - 1 to 3: the `target` stream resumes, on a node that is running without its directory.
+/// - 6: the node crashes.
+/// - 10 to 12: the `other` stream resumes, to test the node after its restart.
 fn add_removed_directories(draft: &mut Draft<'_>, targeted_nodes: &mut Vec<NodeId>) {
     let targeted_before = targeted_nodes.len();
     for mut dice in draft.each_fault(&STORE.roots_removed, "root-removed") {
@@ -453,7 +460,12 @@ fn add_removed_directories(draft: &mut Draft<'_>, targeted_nodes: &mut Vec<NodeI
     report_shortfall(draft, &STORE.roots_removed, "root-removed", targeted_nodes.len() - targeted_before);
 }
 
-/// Crashes nodes, and fails their next one to three attempts to list the store's directory.
+/// Crashes nodes, and fails their next one to three attempts to list the store's directory. The steps of each
+/// fault, in margins after its start, are:
+///
+/// - 0: the fault starts and the node crashes, two margins after the later of two bursts has started.
+/// - 8 to 10: the `target` stream resumes. The wait gives the node time to retry opening its store.
+/// - 10: the fault ends, even if it has not used all its failures.
 fn add_listing_failures(draft: &mut Draft<'_>, targeted_nodes: &mut Vec<NodeId>) {
     let targeted_before = targeted_nodes.len();
     for mut dice in draft.each_fault(&STORE.unlisted, "unlisted") {

@@ -42,13 +42,13 @@ pub struct HandlerModel {
     running: SortedMap<CopyTag, Job>,
     /// The number of jobs in the deferred queue, including those whose handlers are running again.
     deferred_count: usize,
-    /// The last time at which the number of running handlers fell from its limit.
+    /// The last time at which a handler ended while all slots were in use. No queued job had to start before
+    /// this time.
     saturated_until: Duration,
     /// The highest `earliest_start` among the jobs that have started. A job that was due before this time and
     /// starts only now has been overtaken.
-    newest_started_ready_at: Duration,
-    /// How many handler slots were still free when that job started. Older jobs may have been granted these
-    /// slots without having run yet, so this many of them may still start after it.
+    newest_started_due_at: Duration,
+    /// How many more overtaken jobs may start without a violation. See `check_order`.
     spare_slots: usize,
     /// The audit record that must be written next.
     pending_audit: Option<(Attempt, GaveUp)>,
@@ -118,18 +118,23 @@ impl HandlerModel {
         Ok(self.is_saturated(config).then_some(HANDLERS_BUSY))
     }
 
-    /// Checks that a job which starts now has not been overtaken by one that became ready later.
+    /// Checks that jobs get their slots in the order in which they became due.
+    ///
+    /// The model sees only when a handler starts, not when it gets its slot. Jobs that get their slots
+    /// together are separate tasks, and may start in any order. So when the newest job starts, each slot that
+    /// looks free may already belong to an older job. That number of older jobs may still start after it, and
+    /// one more is a violation.
     fn check_order(&mut self, config: &Config, job: &Job) -> Result<(), String> {
-        let later_job_started_first = job.latest_start + TIMER_SLACK < self.newest_started_ready_at;
+        let later_job_started_first = job.latest_start + TIMER_SLACK < self.newest_started_due_at;
         if later_job_started_first {
-            // Handlers that get their slots together are separate tasks, which may start in any order.
             if self.spare_slots == 0 {
                 let id = job.message.id;
                 return Err(format!("let a later message overtake message {id} in the queue for a handler"));
             }
             self.spare_slots -= 1;
-        } else if job.earliest_start > self.newest_started_ready_at {
-            self.newest_started_ready_at = job.earliest_start;
+        } else if job.earliest_start > self.newest_started_due_at {
+            self.newest_started_due_at = job.earliest_start;
+            // This job takes a slot too, but is not in `running` yet.
             self.spare_slots = (config.handlers as usize).saturating_sub(self.running.len() + 1);
         }
         Ok(())
