@@ -155,7 +155,8 @@ impl Peer {
         let waited = now.since(self.quarantined_since?);
         let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
         let ends_early = config.bugs.has(Bug::WaitEndsAtHorizon);
-        // A correct quarantine, `wait_ms`, is 1 ms longer than a message can stay fresh, `horizon_ms`.
+        // A message can stay fresh for `horizon_ms()`, so a correct quarantine lasts 1 ms longer. The
+        // injected bug omits that millisecond.
         let wait_ms = if ends_early { config.limits.horizon_ms() } else { config.limits.wait_ms() };
         wait_ms.checked_sub(waited_ms).filter(|left_ms| *left_ms > 0)
     }
@@ -203,12 +204,14 @@ impl Peer {
         }
     }
 
-    /// Records a message that [`Self::judge`] accepted.
+    /// Records a message that [`Self::judge`] accepted. The returned undo also holds the storage key, because
+    /// the caller replaces that key when it writes the peer's record.
     pub(super) fn accept(&mut self, arriving: &Arriving, bugs: Bugs) -> PeerUndo {
         let Message { sequence, shown, .. } = arriving.message;
         // Save the previous values for the undo.
         let Self { regime, accepted_at, .. } = *self;
-        // An accepted message completes a migration. `judge` has already refused a declared downgrade.
+        // The regime becomes what the connection declares, which completes a migration. `judge` has already
+        // refused a declared downgrade. If peers are not asked for their counter, the regime is `Unproven`.
         self.regime = if shown == Some(Shown::Durable) { Regime::Durable } else { Regime::Unproven };
         self.accepted_at = arriving.now;
         let is_dormant = std::mem::take(&mut self.is_dormant);

@@ -102,12 +102,14 @@ fn first_free_id(plan: &Plan) -> u32 {
 struct Branch {
     /// The index of the first crash's point among those explored.
     first_point: usize,
-    /// A digest of the externally visible events of the later incarnations, or 0 if there were none.
+    /// A digest of the externally visible events between the first crash and the last, or 0 if there were
+    /// none. Two branches with the same disk state can still differ in what other nodes have seen.
     output_digest: u128,
     crashes: Vec<SweptCrash>,
 }
 
-/// Branches with equal keys behave alike, so only one of them needs to run.
+/// Branches with equal keys behave alike, so only one of them needs to run. The key includes the first point,
+/// because that point determines everything that happened before the first crash.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct BranchKey {
     first_point: usize,
@@ -262,15 +264,17 @@ impl Explorer<'_> {
         predicted.eq(observed.iter().copied())
     }
 
-    /// Adds a branch to `next` for each disk state that a crash at `point` can leave. At depths above 0,
-    /// those that were already visited are skipped.
+    /// Adds a branch to `next` for each disk state that a crash at `point` can leave. Every first crash gets
+    /// a branch. A crash during a recovery is skipped if an earlier branch has the same key, because the node
+    /// would only repeat that branch's recovery.
     fn add_branches(&mut self, depth: usize, parent: &Branch, point: Point, next: &mut Vec<Branch>) {
         let level = self.tally.level_mut(depth);
         level.points += 1;
         let first_point = parent.first_point;
         // This is a digest of the externally visible events of the probed incarnation up to the point.
         let output_before_point = point.given_out;
-        // The rotation makes the digest depend on which incarnation produced the output.
+        // At depth 0, `first_point` already determines the output. At later depths, the output of each
+        // recovery is added. The rotation makes the digest depend on which recovery produced it.
         let output_digest =
             if depth == 0 { 0 } else { parent.output_digest.rotate_left(1) ^ output_before_point };
         for (kind, crash_images) in [(Death::Process, point.process), (Death::Power, point.power)] {

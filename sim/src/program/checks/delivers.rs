@@ -126,6 +126,7 @@ impl Delivers {
         }
         match event.seen::<NodeEvent>()? {
             NodeEvent::Acted { message, .. } => Some((message, Fate::Delivered)),
+            // Refusing an attacker's replay is correct, and does not decide the fate of the original.
             NodeEvent::Refused { copy: REPLAYED, .. }
             | NodeEvent::Blamed { .. }
             | NodeEvent::Noted { .. } => None,
@@ -135,8 +136,8 @@ impl Delivers {
             NodeEvent::Refused { message, node, in_order: true, why, .. } => {
                 Some((message, self.fate_of_refusal(node, why, found)))
             }
-            // This copy did not arrive in order, so it may be refused. But if the original has already been
-            // refused, this is a duplicate, whose refusal does not excuse that of the original.
+            // The packet is a duplicate, or a later packet overtook it. A program may refuse either, so the
+            // message is excused. However, an earlier refusal of the original in order still counts.
             NodeEvent::Refused { message, .. } => match self.messages.get(&message)?.fate {
                 Fate::Refused { .. } => None,
                 _ => Some((message, Fate::Excused)),
@@ -161,9 +162,10 @@ impl NewMessage {
 
 /// Whether the record is intact, and only a transient read error kept this boot from loading it.
 fn is_readable_again(view: &dyn View, node: NodeId, record: &LoadedRecord) -> bool {
-    let effects = view.effects_on(node, FileId::Record(record.name), Life(0));
-    // A correct program survives some causes, such as a power failure, without damage. Those are *avoidable*,
-    // and do not count as lasting damage.
+    let since_first_boot = Life(0);
+    let effects = view.effects_on(node, FileId::Record(record.name), since_first_boot);
+    // A read error leaves the file unchanged. A power failure or a failed write is harmless too, because a
+    // correct program avoids losing data to it.
     let is_harmless = |cause: EffectCause| cause == EffectCause::ReadError || !cause.is_unavoidable();
     record.damage.iter().chain(&effects).all(|effect| is_harmless(effect.cause))
         && matches!(view.visible_image(node, record.name), RecordImage::Whole { .. })
@@ -265,11 +267,13 @@ impl Delivers {
         // Only the sender's state can make it withhold a message.
         let suspects: &[NodeId] = if message.is_withheld() { &[from] } else { &[from, to] };
         let is_damaged = match self.lease {
+            // The program has declared which record it needs in order to send, so only damage to that lease
+            // excuses withholding. A fault must have caused the damage, and a second read must not help.
             Some(name) if message.is_withheld() => {
-                // A fault has damaged the lease, and reading it again would not help.
                 let lease = view.loaded_record(from, name);
                 lease.is_bad() && !lease.damage.is_empty() && !is_readable_again(view, from, &lease)
             }
+            // Otherwise the failure may depend on any file, so any corruption that a suspect read excuses it.
             _ => suspects.iter().any(|node| recovery::has_read_corruption(view, *node)),
         };
         let is_disk_full = suspects.iter().any(|node| self.recovery.node(*node).is_disk_full);

@@ -40,7 +40,8 @@ fn ledger_with(floor: u32, pool: u32) -> Ledger {
 }
 
 /// The first transaction from `origin` arrives through `introducer` and gets `answer`. It has sequence 1, and
-/// arrives at 1 ms on the receiver's clock, long before it is spent.
+/// arrives at 1 ms on the receiver's clock, long before it is spent. It is marked as `RETRANSMITTED`, so that
+/// the rules for new, in-order traffic do not apply to it.
 fn request(ledger: &mut Ledger, origin: u16, introducer: Introducer, answer: Answer) {
     let first = short_lived(origin, RECEIVER, 1);
     ledger.arrived_through(RECEIVER, WallMs(1), &first, RETRANSMITTED, introducer);
@@ -97,19 +98,25 @@ fn charges_survive_a_restart() {
 
 #[test]
 fn a_connection_gets_the_least_used_free_slot() {
-    // The slot of each existing stream. Only the streams within a floor count when slots are compared.
+    // Each list has the slot of every existing stream. Slot 2 is always empty.
     let slot_1_below_floor = &[0, 0, 0, 1][..];
     let slot_1_at_floor = &[0, 0, 0, 1, 1][..];
-    // `slots` lists the slots that successive connections are given. Slot 2 is empty and must come first.
-    // Each connection that passes over a less used slot is one violation.
+    let one_stream_in_slot_0 = &[0][..];
+    // `slots` lists the slots that successive connections are given. Each connection that passes over a less
+    // used free slot is one violation. Only the streams within a slot's floor count as its use.
     for (floor, streams, slots, expected_violations) in [
+        // Slots 2, 1 and 0 use 0, 1 and 2 streams of their floors, so this is the correct order.
         (2, slot_1_below_floor, &[2, 1, 0][..], 0),
+        // The second connection passes over slot 1.
         (2, slot_1_below_floor, &[2, 0], 1),
+        // The only connection passes over slot 2.
         (2, slot_1_below_floor, &[1], 1),
+        // Both connections pass over slot 2.
         (2, slot_1_below_floor, &[0, 1], 2),
+        // Slots 0 and 1 have both filled their floors, so either may follow slot 2.
         (2, slot_1_at_floor, &[2, 0], 0),
         // With a floor of 0 no stream counts, so slot 0 is as good as any although it has one.
-        (0, &slot_1_below_floor[..1], &[0], 0),
+        (0, one_stream_in_slot_0, &[0], 0),
     ] {
         let pool = 2;
         let mut ledger = ledger_with(floor, pool);
@@ -163,10 +170,18 @@ fn violations_of_next_stream(streams: [u16; 2], pending: u16, answer: Answer) ->
 fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
     let admission = Answer::Verdict(VerdictKind::First);
     let none_pending = 0;
-    // A slot may use the whole pool of four alone, or half of it if the other is above its floor too.
-    for (streams, has_share_left) in
-        [([2, 2], true), ([5, 2], true), ([3, 3], true), ([4, 3], false), ([5, 3], false), ([2, 5], true)]
-    {
+    // `streams` has the numbers of streams in slots 0 and 1. The first two of each are within its floor.
+    for (streams, has_share_left) in [
+        // Slot 1 is at its floor, so slot 0 may claim the whole pool of four. It uses 0, and then 3.
+        ([2, 2], true),
+        ([5, 2], true),
+        // Slot 1 is above its floor, so slot 0 may claim only two. It uses 1, 2 and then 3.
+        ([3, 3], true),
+        ([4, 3], false),
+        ([5, 3], false),
+        // Slot 1 uses three of the pool, and the last one is left for slot 0.
+        ([2, 5], true),
+    ] {
         // If slot 0 has some of its share left, only a refusal is a violation. Otherwise only an admission
         // is.
         let if_admitted = violations_of_next_stream(streams, none_pending, admission);
@@ -181,7 +196,7 @@ fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
     assert_eq!(
         violations_of_next_stream(pool_full, none_pending, Answer::Refused(CAPACITY)),
         0,
-        "the pool is full, and the claim taken"
+        "each slot uses its claim of two, so slot 0 may be refused"
     );
 }
 

@@ -72,10 +72,15 @@ fn a_member_owns_the_positions_after_its_predecessor_up_to_its_own() {
     }
 }
 
+/// The ring of the next two tests.
+fn seven_nodes() -> Order {
+    // Node:  0  1   2   3   4    5    6
+    ring_of(&[0, 16, 32, 64, 128, 200, 250])
+}
+
 #[test]
 fn a_view_has_the_nearest_on_either_side_and_a_finger_for_each_power_of_two() {
-    // The node ids are:  0  1   2   3   4    5    6
-    let order = ring_of(&[0, 16, 32, 64, 128, 200, 250]);
+    let order = seven_nodes();
     let mut view = View::default();
     // The closure returns whether a node is reachable, and node 0 reaches everyone. Its fingers are at the
     // positions 128, 64 and 32. The node at 16 is left out, because it is the first successor.
@@ -85,7 +90,8 @@ fn a_view_has_the_nearest_on_either_side_and_a_finger_for_each_power_of_two() {
     assert_eq!(view.fingers, [4, 3, 2].map(NodeId), "fingers are at halving distances, farthest first");
     assert_eq!(view.peers(), [1, 2, 3, 4, 6].map(NodeId));
 
-    // Nodes 1, 3 and 6 become unreachable, so the fingers at 128 and 64 are both node 4.
+    // Nodes 1, 3 and 6 become unreachable. The fingers at 128 and 64 are now both node 4, which is listed
+    // once. Node 2, at 32, has become the first successor, so it is no longer a finger.
     view.refresh(&order, NodeId(0), SUCCESSORS, |node| ![1, 3, 6].map(NodeId).contains(&node));
     assert_eq!(view.predecessor, Some(NodeId(5)));
     assert_eq!(view.successors(), [2, 4, 5].map(NodeId));
@@ -104,6 +110,7 @@ fn a_view_has_the_nearest_on_either_side_and_a_finger_for_each_power_of_two() {
     assert!(view.fingers.is_empty());
     assert!(!view.holds(NodeId(4)));
 
+    // Finally, node 0 is cut off from everyone.
     view.refresh(&order, NodeId(0), SUCCESSORS, |_| false);
     assert_eq!(view, View::default(), "no member is reachable");
     assert!(
@@ -114,8 +121,9 @@ fn a_view_has_the_nearest_on_either_side_and_a_finger_for_each_power_of_two() {
 
 #[test]
 fn the_next_hop_is_the_closest_predecessor_of_the_destination() {
-    let order = ring_of(&[0, 16, 32, 64, 128, 200, 250]);
-    // The next hop from node `own` to node `to`, if it knows only the nodes in `known`.
+    let order = seven_nodes();
+    // The next hop from node `own` to node `to`, if `own` knows only the nodes in `known`. Node ids increase
+    // around this ring, so the hop is the last known node on the way up from `own` to `to`.
     let hop = |own: u16, to: u16, known: &[u16]| {
         next_hop(&order, NodeId(own), order.position(NodeId(to)), known.iter().copied().map(NodeId))
     };

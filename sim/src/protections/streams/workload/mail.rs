@@ -158,7 +158,8 @@ section! {
     }
 }
 
-/// A generous bound on the time from a boot until the node's engine is open.
+/// A generous bound on the time from a boot until the node's engine is open. Episodes also use it as the
+/// downtime of a brief crash.
 const OPEN_US: u64 = 30_000;
 
 /// The number of deliveries that fill custody.
@@ -306,7 +307,8 @@ impl MailEpisode<'_, '_> {
             at_us += 2 * drain_every_us;
         }
         if crashes_again {
-            // Crash during the drain pass, or after it and before the mail is taken.
+            // Crash during the drain pass, or after it and before the mail is taken. An application that
+            // refuses mail never takes it, so then the crash may come up to two drain intervals later.
             let untaken_us = if application_refuses { 2 * drain_every_us } else { take_after_us };
             at_us += self.dice.below(untaken_us + DRAIN_PASS_US);
             self.crash_hub(at_us, OPEN_US);
@@ -328,15 +330,23 @@ impl MailEpisode<'_, '_> {
     /// Fills the hub's custody with 64 mails that arrive while it is offline and that its application does
     /// not take.
     ///
-    /// In a custody stall, every carrier then loses those mails, and more mail arrives. In a store reset,
-    /// further mail is refused until an operator removes the hub's store, after which the mail that is still
-    /// held counts as new. The carriers may have lost the first 64 before the reset.
+    /// A custody stall continues as follows:
+    /// 1. Every carrier loses those mails, so they can never be delivered again.
+    /// 2. The hub crashes, so its application forgets them too, and they stay in custody.
+    /// 3. The application resumes taking mail, and more mail arrives during a second absence.
+    ///
+    /// A store reset continues as follows:
+    /// 1. The carriers may lose those mails.
+    /// 2. More mail arrives during a second absence, and is refused because custody is full.
+    /// 3. An operator removes the hub's store, after which the mail that is still held counts as new.
+    /// 4. The application resumes taking mail, and the origins send further messages.
     fn add_full_custody(mut self, kind: EpisodeKind) {
         let resets_store = kind == EpisodeKind::StoreReset;
         let draft = &self.draft;
         let dice = &mut self.dice;
         let away_us = draft.roll::<u64>(&MAIL.away_ms, dice) * 1_000;
         let requested_origins = draft.roll(&MAIL.origins, dice);
+        // The first absence always has 64 mails in total, so this applies only to the later traffic.
         let mails_per_origin = draft.roll(&MAIL.mails, dice);
         let is_lost_before_reset = resets_store && fault_occurs(draft, dice, &MAIL.lost_per_mille);
         let begin_us = OPEN_US + dice.below(START_JITTER_US);
@@ -353,8 +363,8 @@ impl MailEpisode<'_, '_> {
         let drain_every_us = self.mail.drain_every_us;
         let resume_taking = MailAct::Taking { after_us: Some(self.mail.take_after_us) };
         if !resets_store {
-            // A custody stall. After two drain passes the hub crashes, and its application forgets the
-            // untaken mail.
+            // A custody stall. The hub needs some time to open after its return, and waits one interval
+            // before each drain pass. Three intervals therefore leave time for two passes before the crash.
             let crash_us = begin_us + away_us + 3 * drain_every_us;
             self.add_mail_act(crash_us - STEP_GAP_US, MailAct::Lose {});
             self.crash_hub(crash_us, OPEN_US);

@@ -35,6 +35,9 @@ const FLUSHED_GEN: u8 = 7;
 const FAULTY_GEN: u8 = 8;
 const INTERRUPTED_GEN: u8 = 9;
 
+/// The length of an interrupted write. It ends within the third sector.
+const INTERRUPTED_LEN: usize = 1_100;
+
 /// One step of a test. `name`, `from` and `to` index [`NAMES`], `directory` indexes [`DIRECTORIES`], and
 /// `file` selects an open file. `bits` seeds [`coin`].
 #[derive(Clone, Debug)]
@@ -99,7 +102,8 @@ fn any_action() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// Actions without random choices, whose result does not depend on operation numbers.
+/// Actions that do not use `coin`. A disk numbers its operations and `coin` depends on those numbers, so it
+/// would treat two disks differently if one of them had performed extra operations.
 fn deterministic_action() -> impl Strategy<Value = Action> {
     any_action().prop_map(|action| {
         if let Action::WriteBack { .. } | Action::InterruptedWrite { .. } = action {
@@ -230,7 +234,11 @@ impl DiskPair {
             Action::WriteBack { bits } => self.disk.write_back(&mut |choice| coin(bits, choice)),
             Action::InterruptedWrite { bits, file } => {
                 if let Some((file, _)) = self.file(file) {
-                    let write = DiskRequest::Write { file, offset: 0, bytes: record(INTERRUPTED_GEN, 1_100) };
+                    let write = DiskRequest::Write {
+                        file,
+                        offset: 0,
+                        bytes: record(INTERRUPTED_GEN, INTERRUPTED_LEN),
+                    };
                     self.disk.apply_partly(&write, &mut |choice| coin(bits, choice));
                 }
             }
@@ -422,7 +430,9 @@ proptest! {
         shift_index in 0_usize..12,
         later in prop::collection::vec((deterministic_action(), 0_usize..NAMES.len()), 1..8),
     ) {
-        // The second disk also creates and removes a file, which shifts its operation and inode numbers.
+        // A sweep runs only one of several disks with equal digests, so such disks must behave alike from
+        // then on. Both disks get the same actions. After the action at `shift_index`, the second one also
+        // creates and removes `d/u`. That shifts its operation and inode numbers, which must not matter.
         let mut pairs =
             [DiskPair::new(profile, Renames::Anywhere), DiskPair::new(profile, Renames::Anywhere)];
         for pair in &mut pairs {
@@ -443,9 +453,10 @@ proptest! {
         }
         let is_unread = |path: &DiskPath| path.as_str() == "d/u" || UNREAD.contains(&path.as_str());
         prop_assert_eq!(pairs[0].disk.state(&is_unread), pairs[1].disk.state(&is_unread));
-        // After a crash, apply the same further actions to both.
+        // After a crash, both disks get the same further rounds. Each round creates a file, applies one
+        // action and removes a name, so that it leaves changes for a power failure to lose.
         pairs.iter_mut().for_each(|pair| pair.apply_any(&Action::ProcessCrash));
-        for (action, name) in &later {
+        for (action, removed_name) in &later {
             if pairs.iter().any(DiskPair::has_too_many_choices) {
                 break;
             }
@@ -453,7 +464,7 @@ proptest! {
                 // The crash closed every file, so open one for the action to use.
                 pair.files.push((pair.disk.create(NAMES[0]), pair.reference.create(NAMES[0])));
                 pair.apply_any(action);
-                pair.apply_any(&Action::Remove { name: *name });
+                pair.apply_any(&Action::Remove { name: *removed_name });
             }
         }
         pairs.iter_mut().for_each(|pair| pair.disk.process_crash());
@@ -549,7 +560,7 @@ proptest! {
         prop_assert_eq!(pair.disk.name_index.len(), pair.disk.inode_count());
         prop_assert_eq!(pair.disk.entries.iter().count(), pair.disk.inode_count());
         // The used space is the files' content in whole sectors, plus a fixed amount for each inode.
-        let contents = NAMES.iter().chain(&["d/fresh"]).filter_map(|name| pair.disk.visible(&path(name)));
+        let contents = NAMES.iter().filter_map(|name| pair.disk.visible(&path(name)));
         let bytes: u64 = contents.map(|bytes| bytes.len().next_multiple_of(SECTOR_BYTES) as u64).sum();
         prop_assert_eq!(pair.disk.used_bytes, bytes + INODE_BYTES * pair.disk.inode_count() as u64);
     }
