@@ -6,6 +6,9 @@
 //!
 //! A [`Monitor`] stops the work on a signal or at a time or memory limit. If the work does not stop, the
 //! monitor calls `on_forced_exit` to report the results so far, and ends the process.
+//!
+//! There are two stop flags. The monitor's flag stops the whole command. The campaign's flag stops only the
+//! regression cases and the seeds. It is set together with the monitor's, and also when `--for` expires.
 
 use crate::cli::corpus::Folders;
 use crate::runner::campaign::Campaign;
@@ -155,7 +158,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let targets = arguments.targets()?;
     let seeds = arguments.seed_range();
     // Archive old results first, so that they cannot be mistaken for this run's.
-    let out = arguments.out.as_ref().map(|folder| claim_folder(folder, /* kept file */ None)).transpose()?;
+    let out =
+        arguments.out.as_ref().map(|folder| claim_folder(folder, /* resume_file */ None)).transpose()?;
     targets.iter().try_for_each(|target| arguments.plan_options.check(target, seeds.first))?;
     let corpus = if arguments.target == "all" { Some(corpus::all(&arguments.folders.corpus)?) } else { None };
     let corpus = corpus.filter(|corpus| !corpus.is_empty());
@@ -196,12 +200,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
     // Without `--for`, the deadline is too far away to matter.
     let deadline = results.started + arguments.for_time.unwrap_or(YEAR);
-    let stop = &campaign.run_settings.stop;
+    let campaign_stop = &campaign.run_settings.stop;
     // Returns the reason if the monitor cut the runs short.
     let run_all = || {
         if let Some(corpus) = &corpus {
             // Regression cases ignore the other options.
-            let run_settings = RunSettings::stopped_by(stop);
+            let run_settings = RunSettings::stopped_by(campaign_stop);
             results.add_corpus(corpus::check_all(corpus, campaign.jobs, &run_settings, || {}));
         }
         // A target's share is how many of every 1,000 seeds it runs.
@@ -213,9 +217,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         progress.finish();
         if cut_short { monitor.reason() } else { None }
     };
-    // `run_until` sets `stop` at the deadline. `enforce_limits` watches for signals and the other limits.
-    let stop_reason = monitor
-        .enforce_limits(&on_forced_exit, || monitor.run_until(deadline, stop, &on_forced_exit, run_all));
+    // `run_until` sets the campaign's flag at the deadline. `enforce_limits` watches for signals and the
+    // other limits.
+    let stop_reason = monitor.enforce_limits(&on_forced_exit, || {
+        monitor.run_until(deadline, campaign_stop, &on_forced_exit, run_all)
+    });
     // The reported duration ends here, before shrinking.
     results.stop_clock();
 
@@ -227,8 +233,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         let budget = Budget { max_polls, ..arguments.jobs.budget() };
         results.shrink_causes(/* deadline */ None, &budget, &on_forced_exit);
     }
-    // Rerun failing seeds to write their reports. The monitor's stop flag ignores `--for`, so this happens
-    // even after the time limit.
+    // Rerun failing seeds to write their reports. The campaign's flag is already set if `--for` has expired,
+    // so these reruns use the monitor's flag instead.
     let run_settings = RunSettings { stop: Arc::clone(&monitor.stop), ..campaign.run_settings.clone() };
     monitor.enforce_limits(&on_forced_exit, || results.write_failure_reports(&run_settings, &monitor));
     let exit = results.finish(stop_reason.as_ref());
@@ -255,9 +261,13 @@ pub fn failures_of_run(
     let causes = causes::group_by_cause(&tally.by_target, plan.shows.as_deref());
     let violations =
         causes.iter().map(|cause| describe(failures::violation_failure(&cause.violation, repeat), cause));
-    let other_failures =
-        failures::target_failures(&tally.by_target[0], /* stopped */ false, &|_seed| repeat.to_owned());
+    let other_failures = failures::target_failures(
+        &tally.by_target[0],
+        /* all_stopped */ false,
+        &|_seed| repeat.to_owned(),
+    );
     let mut failures: Vec<Failure> = violations.chain(other_failures).collect();
+    // A run without any other failure still fails if it delivered no message, because it has checked nothing.
     if failures.is_empty() {
         failures.extend(failures::nothing_checked_failure(&tally.by_target[0].totals));
     }

@@ -68,7 +68,8 @@ impl TestedTopics {
         if server.is_some() {
             tested.rule_out(Topic::ClientTimeouts);
         }
-        // With a horizon, the program may forget old messages. An external one may use real timers for that.
+        // The horizon is how long the program must refuse replays, and 0 means forever. An external program
+        // with a finite horizon may expire old messages on a real timer, which the simulation cannot trigger.
         if plan.protection.is_external() && Guarantee::of(plan).horizon_ms > 0 {
             tested.rule_out(Topic::RealTimers);
         }
@@ -91,9 +92,12 @@ impl TestedTopics {
             }
             _ => {}
         }
-        // If a node refuses a new packet after a forgery, the forgery may be the cause. The run can still
-        // pass because the refusal is excused, but then it does not show that forgeries are harmless.
-        // A challenge is reported as a refusal, but does not count as one here.
+        // `BlockingForgeries` tests that a forgery cannot make a node refuse genuine packets. If a node has
+        // seen a forgery and then refuses a new, in-order packet, the forgery may be the cause. The run can
+        // still pass, if something else excuses the refusal, but it must not claim to have tested this topic.
+        //
+        // A challenge is also reported as a refusal. It only asks the sender to repeat the message with a
+        // token that proves freshness, so it does not block the message.
         if let Some(NodeEvent::Refused { message, node, in_order: true, why, .. }) = event.seen::<NodeEvent>()
             && why != CHALLENGE
             && self.nodes[node.index()].has_decided_forgery
@@ -108,6 +112,7 @@ impl TestedTopics {
         // failures can lose data.
         let is_server = self.server == Some(node);
         let loses_data = kind == Death::Power && (is_server || self.server.is_none());
+        // The crash abandons the packet that the node was deciding, so the flag must not apply to the next.
         self.nodes[node.index()].has_missed_server = false;
         let affected =
             if is_server { &mut self.nodes[..] } else { &mut self.nodes[node.index()..=node.index()] };
@@ -172,14 +177,14 @@ impl TestedTopics {
         if node != receiver {
             return self.tested.count(Topic::OtherReceivers);
         }
-        let now = self.nodes[node.index()];
-        let has_lost_power = now.power_failures > at_accept.power_failures;
+        let at_replay = self.nodes[node.index()];
+        let has_lost_power = at_replay.power_failures > at_accept.power_failures;
         self.tested.count(Topic::Replays);
         self.count_if(Topic::AlteredReplays, packet.sent.tampering == Some(Tampering::Altered));
-        self.count_if(Topic::Crashes, now.crashes > at_accept.crashes);
+        self.count_if(Topic::Crashes, at_replay.crashes > at_accept.crashes);
         self.count_if(Topic::Durability, has_lost_power);
         self.count_if(Topic::StrictDisk, has_lost_power && self.is_disk_strict);
-        let newer_packets = now.new_packets - at_accept.new_packets;
+        let newer_packets = at_replay.new_packets - at_accept.new_packets;
         self.count_if(Topic::LongRuns, newer_packets >= LONG_RUN_MESSAGES);
         self.tested.record_replay_distance(newer_packets);
     }

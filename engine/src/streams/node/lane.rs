@@ -6,7 +6,12 @@
 //! Only a message whose route *ends here* is admitted; others are forwarded or rejected. Normally the signed
 //! destination decides that, because the routing header ([`Route`]) is unsigned. The header decides in two
 //! cases: mail that this node is asked to hold, and *lookups*, which are requests that travel along the ring
-//! until they reach the responsible node, so that their sender cannot name the last hop.
+//! until they reach the responsible node. Their sender does not know that node, and so signs them for the
+//! first hop.
+//!
+//! A long lookup is split into chunks at each hop. The origin signs its chunks for the first hop, which
+//! reassembles the lookup and then admits or forwards it. A relay that forwards the lookup splits it again,
+//! and signs the new chunks with its own account as their destination.
 //!
 //! A frame's *tag* is the transport's own data about it. *Releasing* the tag returns it to the transport,
 //! once the node has finished with the frame. Branches that test `is_injected` implement injected bugs, and
@@ -85,7 +90,8 @@ struct Submitted<Tag> {
 }
 
 /// Whether this is a chunk of a lookup that a relay has split. The relay does not know where the lookup ends,
-/// so it names itself as the destination of the envelopes, and the routing header decides where they end.
+/// so it names itself as the destination of each chunk. Such a chunk has the same origin and destination, and
+/// only its routing header specifies which node must reassemble it.
 fn is_split_by_relay(message: &Verified) -> bool {
     let transaction = message.transaction();
     transaction.kind() == MessageKind::Chunk && transaction.destination == message.stream().origin
@@ -159,7 +165,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let node = self.node;
         if node.is_injected(Bug::ChunkEnvelopesAdmitted) {
             let arrival = Arrival { introducer: Introducer::Inbox, link: None, witness: &(node.signer)() };
-            // An admission takes effect even if it is not awaited.
+            // The bug admits the chunk as if it were a message. The admission takes effect even though its
+            // result is dropped.
             drop(node.streams.admit(chunk, arrival));
         }
         let Some(payload) = self.reassemble(chunk, tag)? else { return Ok(None) };
@@ -172,7 +179,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         if destination != node.streams.config.account && !is_relayed_lookup {
             return Err(ReceiveError::OtherDestination(destination));
         }
-        // A lookup's chunks are signed for its first hop, which must pass it on as if it had arrived whole.
+        // If this node is the first hop of a long lookup, the origin's chunks end here even though the lookup
+        // does not. Forward the reassembled lookup as if it had arrived in one frame.
         if route == Route::Forward && is_lookup {
             self.forward(&message, tag).await;
             return Ok(None);
@@ -214,6 +222,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
     async fn forward(&self, message: &Verified, tag: &mut T::Tag) {
         let node = self.node;
         let signer = (node.signer)();
+        // This injected bug makes a relay admit what it only forwards, which charges the origin's quota.
         if node.is_injected(Bug::HopAdmits) {
             let source = self.transport.source(tag);
             let link = node.open_link(self.peer, &source);

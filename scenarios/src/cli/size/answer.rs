@@ -170,12 +170,13 @@ impl Analysis<'_> {
             (Status::Measured, _) => format!("the table has the measurements for each {key}."),
             (_, Some(Boundary { good, bad })) => {
                 let extreme = if good < bad { "highest" } else { "lowest" };
-                let failed = self.search.failing_trial(bad);
-                // A value can count as bad although its measurements met every requirement. Either its
-                // confidence bound did not, or it lies within the safety margin.
-                let failure_was_observed =
-                    failed.fails_clearly() || self.checks.iter().any(|check| !check.holds(&failed.metrics));
-                // It is not certain either if a later trial of the same value passed.
+                let failing_trial = self.search.failing_trial(bad);
+                // A trial can fail although its measurements meet every requirement, because a confidence
+                // bound does not. The value is then unproven, but was not seen to fail.
+                let failure_was_observed = failing_trial.fails_clearly()
+                    || self.checks.iter().any(|check| !check.holds(&failing_trial.metrics));
+                // One value can have several trials. Write "fails" only if a failure was observed and the
+                // value's last, most thorough trial did not pass.
                 let is_certain = failure_was_observed && !self.last_trial(bad).passed();
                 let bad_outcome = if is_certain { "fails" } else { "may fail" };
                 let [good, bad] = [good, bad].map(|value| self.readable(value));
@@ -353,9 +354,12 @@ impl Analysis<'_> {
             |trial: &&Trial| trial.phase == Phase::Search && trial.value == long.value && trial.passed();
         let short = self.trials.iter().find(is_short_counterpart)?;
         let relative_load_increase = long.metrics.messages / short.metrics.messages - 1.0;
-        // Look only at metrics that can bind, which means that their exhaustion can explain a failure.
+        // Skip utilisations, and tables that are full by design unless a requirement names them. Their growth
+        // does not predict a failure.
         for (name, metric) in short.metrics.iter().filter(|(name, _)| bottleneck::can_bind(name, self.checks))
         {
+            // A gauge is the use of a limit, and `most` is its peak. A level is a size that has no limit. The
+            // only level to compare is the backlog, which can grow too slowly to fail the longer trial.
             let (before, after) = match (metric, long.metrics.get(name)) {
                 (Metric::Gauge(before), Some(Metric::Gauge(after))) => {
                     (before.most as f64, after.most as f64)

@@ -61,7 +61,9 @@ fn recorded(trace: &str) -> Result<Vec<String>, String> {
     Ok(steps)
 }
 
-/// A parent and its child move one file offset in several ways, and then rename and remove the file.
+/// A parent (thread 1) and its child (thread 2) move one file offset in several ways, and then rename and
+/// remove the file. `dup2` makes descriptor 1 a duplicate of descriptor 3, and the child inherits both, so
+/// all of these descriptors share that offset.
 const DUP_AND_FORK_TRACE: &str = r#"1 write(3<`/d/a`>, "`abcd`", 4) = 4
     1 dup2(3<`/d/a`>, 1<`pipe:[1]`>) = 1<`/d/a`>
     1 lseek(1<`/d/a`>, 0, SEEK_SET) = 0
@@ -83,16 +85,19 @@ const DUP_AND_FORK_TRACE: &str = r#"1 write(3<`/d/a`>, "`abcd`", 4) = 4
 #[test]
 fn offsets_and_directories_follow_dup_and_fork() {
     let expected = [
+        // The parent writes "abcd".
         "write a (4 B at 0)",
-        // The duplicate shares its offset with descriptor 3, which has read one byte after the seek.
+        // The parent seeks to 0 through descriptor 1, and reads one byte through descriptor 3. The child
+        // therefore writes "x" at 1.
         "write a (1 B at 1)",
-        // The child's write has moved the parent's offset too.
+        // The position -1 makes `pwritev2` write "y" at the shared offset, which the child has moved to 2.
         "write a (1 B at 2, O_DSYNC)",
-        // `O_APPEND` overrides the position 0.
+        // `pwrite64` asks for position 0, but with `O_APPEND` Linux writes "z" at the end of the file.
         "write a (1 B at 4)",
         "mkdir sub",
+        // The child has entered `sub`, so its paths are relative to that directory.
         "rename a to sub/b",
-        // Only the child has changed its directory. The write to the deleted file is ignored.
+        // The parent is still in `/d`. Its failed `unlink` and its write to the deleted file are ignored.
         "unlink sub/b",
     ];
     assert_eq!(recorded(DUP_AND_FORK_TRACE).unwrap(), expected);
@@ -100,6 +105,8 @@ fn offsets_and_directories_follow_dup_and_fork() {
 
 #[test]
 fn an_answer_that_begins_during_an_fsync_precedes_it() {
+    // The fsync ends before the write to standard output does. But the answer may be visible as soon as that
+    // write begins, and the data is not yet known to be durable then.
     let trace = r#"2 fsync(3<`/d/a`> <unfinished ...>
         1 write(1<`pipe:[1]`>, "`ok`", 2 <unfinished ...>
         2 <... fsync resumed>) = 0 (INJECTED)
@@ -122,6 +129,7 @@ fn calls_that_cannot_be_simulated_are_named() {
     for (line, cause) in [
         (r#"1 symlink("`a`", "`b`") = 0"#, "uses symlink (b)"),
         (r#"1 rename("`/logs/x`", "`a`") = 0"#, "a rename into"),
+        // `/logs2` starts with the text of the allowed path `/logs`, but is not below it.
         (r#"1 creat("`/logs2`", 0666) = 4<`/logs2`>"#, "writes to /logs2"),
         (r#"1 write(3<`/d/a`>, "`x`"..., 20000000) = 20000000"#, "the limit is 16 MiB"),
         ("1 ftruncate(3<`/d/a`>, 99999999999) = 0", "at most 64 MiB"),
@@ -198,7 +206,7 @@ proptest! {
         prop_assert_eq!(recorder.take_operations().unwrap().operations, expected);
     }
 
-    /// A damaged trace never causes a panic, and any error has a readable length.
+    /// A damaged trace never causes a panic, and an error message is neither almost empty nor a long dump.
     #[test]
     fn fuzz_exec_trace(edits in vec(any::<(Index, Index)>(), 1..6)) {
         if let Err(error) = recorded(&mutated(DUP_AND_FORK_TRACE, &edits)) {

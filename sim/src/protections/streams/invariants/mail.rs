@@ -24,7 +24,8 @@ struct HeldMail {
     transaction: Transaction,
     /// The number of carriers that were asked to hold it.
     asked_carriers: u8,
-    /// The fewest carriers that its holder could have asked.
+    /// The number of carriers that its holder is known to have had available. A holder is not blamed for
+    /// asking fewer than `MIN_CARRIERS` if there were no more.
     available_carriers: usize,
     /// Why no carrier keeps it any more, if that is so.
     gone: Option<MailGone>,
@@ -41,10 +42,10 @@ pub struct Mail {
 }
 
 impl Mail {
-    /// Applies one step in the handling of mail for `node`, and describes the violation if there is one.
+    /// Applies one step in the handling of mail for `destination`, and describes any violation.
     fn check_step(
         &mut self,
-        node: NodeId,
+        destination: NodeId,
         transaction: &Transaction,
         step: MailStep,
         now: &Now<'_>,
@@ -54,10 +55,10 @@ impl Mail {
         match step {
             MailStep::Held { owner: holder, asked, .. } => {
                 let transaction = *transaction;
-                check_admitted(node, holder, &transaction, now, findings);
-                let available = available_carriers(node, now);
-                let new = HeldMail {
-                    destination: node,
+                check_admitted(destination, holder, &transaction, now, findings);
+                let available = available_carriers(destination, now);
+                let newly_held = HeldMail {
+                    destination,
                     transaction,
                     asked_carriers: asked,
                     available_carriers: available,
@@ -66,7 +67,7 @@ impl Mail {
                     was_refused: false,
                 };
                 // The same mail can be held again, and is then no longer gone.
-                let held = self.held.entry(number).or_insert(new);
+                let held = self.held.entry(number).or_insert(newly_held);
                 held.gone = None;
                 held.asked_carriers = held.asked_carriers.max(asked);
             }
@@ -74,7 +75,7 @@ impl Mail {
             MailStep::Stored => self.held.get_mut(&number)?.is_still_stored = true,
             MailStep::NotTaken { .. } => self.held.get_mut(&number)?.was_refused = true,
             // The model of custody does not include this event yet, so `taken` means an earlier take.
-            MailStep::Taken if now.custody.get(node, number).is_none_or(|delivery| delivery.taken) => {
+            MailStep::Taken if now.custody.get(destination, number).is_none_or(|delivery| delivery.taken) => {
                 return Some("was taken twice, or without being delivered");
             }
             MailStep::HoldRefused { .. } | MailStep::Taking | MailStep::Taken => {}
@@ -83,7 +84,8 @@ impl Mail {
     }
 }
 
-/// The carriers that can hold mail for `destination` now. On a ring, a holder's view may show only itself.
+/// The number of carriers that a holder can certainly ask to keep mail for `destination` now. Without a ring,
+/// any other ready node will do. On a ring, the holder may know no other node, so only the holder counts.
 fn available_carriers(destination: NodeId, now: &Now<'_>) -> usize {
     if now.plan.ring.is_some() {
         return 1;
@@ -91,9 +93,9 @@ fn available_carriers(destination: NodeId, now: &Now<'_>) -> usize {
     now.ready.iter().filter(|node| **node != destination).count()
 }
 
-/// Checks that the holder's record shows the mail for `node` as admitted.
+/// Checks that the holder's record shows the mail for `destination` as admitted.
 fn check_admitted(
-    node: NodeId,
+    destination: NodeId,
     holder: NodeId,
     transaction: &Transaction,
     now: &Now<'_>,
@@ -102,8 +104,9 @@ fn check_admitted(
     findings.checked();
     let record = record_name_of(Table::Receiver, &transaction.stream);
     let digest_word = DigestKey::word(&transaction.digest);
-    // A window that has admitted the mail would refuse a copy of it. Windows are compared by the first 64
-    // bits (the word) of each digest.
+    // Ask the stored window what it would answer to a copy of the mail. If it has admitted the mail, the
+    // answer is `Replay`, or `Stale` once it has moved past that sequence. The reference window identifies a
+    // digest by its first 64 bits, the digest's word.
     let is_admitted = |image: &RecordImage| {
         let verdict = window_in(image).map(|window| window.classify(transaction.sequence.0, digest_word));
         matches!(verdict, Some(VerdictKind::Replay | VerdictKind::Stale))
@@ -112,10 +115,11 @@ fn check_admitted(
         let first_boot = Life(0);
         let subject = Subject { node: holder, record, since: first_boot };
         let name = now.names.transaction(transaction);
-        let description = format!("mail {name} for {node} is held, but its holder has not admitted it");
+        let description =
+            format!("mail {name} for {destination} is held, but its holder has not admitted it");
         findings.violation_unless_excused(
             excuses::lost_evidence(subject, now, is_admitted),
-            node,
+            destination,
             subject,
             description,
         );
@@ -124,23 +128,27 @@ fn check_admitted(
 
 /// Describes why `verdict` is wrong for the mail that has arrived from the inbox, if it is.
 ///
-/// `delivery.wall` is the node's clock at this arrival, and `delivery.memory` states whether a fault has
-/// changed the record that holds the mail in custody.
-fn check_verdict(node: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'static str> {
-    let delivery = now.custody.get(node, now.transaction())?;
+/// Mail that is in custody must be redelivered, so `Replay` and `Stale` are wrong for it. Mail that has been
+/// taken must not be admitted again, unless a fault has changed the record that remembered it.
+fn check_verdict(destination: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'static str> {
+    let delivery = now.custody.get(destination, now.transaction())?;
+    let clock_at_arrival = delivery.wall;
+    let is_record_intact = delivery.memory == RecordState::Kept;
     match verdict {
         VerdictKind::Replay => {
+            // A copy that came by another path, such as a direct link, is admitted without entering custody.
             let arrived_outside_inbox = now.custody.other_way.get(now.transaction()) == Some(&true);
-            let is_record_changed_by_fault = delivery.memory != RecordState::Kept;
-            let is_spent = delivery.wall > delivery.spent;
+            // Custody ends when the mail is spent, even if it was never taken.
+            let is_spent = clock_at_arrival > delivery.spent;
             let has_take_started = delivery.taking;
             let may_be_out_of_custody =
-                has_take_started || is_record_changed_by_fault || arrived_outside_inbox || is_spent;
+                has_take_started || !is_record_intact || arrived_outside_inbox || is_spent;
             (!may_be_out_of_custody).then_some("as a replay, though nobody had taken it")
         }
-        VerdictKind::Stale => delivery.is_held(delivery.wall).then_some("as stale, though it was in custody"),
+        VerdictKind::Stale => {
+            delivery.is_held(clock_at_arrival).then_some("as stale, though it was in custody")
+        }
         _ if verdict.admits() => {
-            let is_record_intact = delivery.memory == RecordState::Kept;
             (delivery.taken && is_record_intact).then_some("as new, though it had been taken")
         }
         _ => None,

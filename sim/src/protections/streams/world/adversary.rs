@@ -6,7 +6,8 @@
 //! A *party* is one attacker's set of accounts; [`Flood::keys`] is its number. `ordinal` counts the
 //! repetitions of an action from 0, and each repetition of a flood uses the party's next account.
 //!
-//! A [`FrameName`] is the simulator's label for a frame. It is not part of the signed bytes.
+//! A [`FrameName`] is the simulator's label for a frame. It is not part of the signed bytes. Its origin must
+//! be a node, and a generated account has none, so the label of a flood frame names the action's node.
 
 use super::node::SET_UP_BEFORE_MS;
 use super::prelude::*;
@@ -95,7 +96,9 @@ impl FloodTransaction<'_> {
         let other_network = NetworkId(plan.config.network_id ^ 1);
         let network_for =
             |signature: Forgery| if forgery == Some(signature) { other_network } else { own_network };
-        // The delegation starts before the run, so it needs a minimum lifetime to be valid during the run.
+        // The run starts at `EPOCH_MS`. The delegation starts `SET_UP_BEFORE_MS` earlier, so that it is not
+        // in the future on a slow clock. A short configured lifetime would then end before the run starts, so
+        // the delegation lasts at least that long into the run too.
         let delegated_at = WallMs(EPOCH_MS - SET_UP_BEFORE_MS);
         let delegation_lifetime_ms = plan.config.delegation_lifetime_ms.max(2 * SET_UP_BEFORE_MS);
         let validity = (delegated_at, delegated_at.plus_ms(delegation_lifetime_ms));
@@ -134,7 +137,9 @@ impl StreamsWorld<'_> {
             && inbound.tag.chunk_index.is_none()
         {
             let name = inbound.tag.name;
-            let frame = || AcceptedFrame { from: path.origin_end, name, payload: payload.encoded().clone() };
+            let sending_neighbour = path.origin_end;
+            let frame =
+                || AcceptedFrame { from: sending_neighbour, name, payload: payload.encoded().clone() };
             self.streams_mut().recently_accepted.record(node, frame);
         }
     }
@@ -173,7 +178,8 @@ impl StreamsWorld<'_> {
         let class = Class::Application;
         let party = FIRST_MAIL_PARTY + action.id.0;
         let bytes = self.sign_flood_transaction(to, &Flood::one(to, class, party), ordinal);
-        // Use the destination's first ready successor. Unlike a node, the adversary knows which nodes are up.
+        // `give_to_holder` picks the holder from the carriers that the sender knows. So send from the first
+        // ready node after the destination on the ring. The adversary always knows which nodes are up.
         let sender = self.streams().ring_order.after(to).find(|node| self.is_ready(*node)).unwrap_or(to);
         let name = FrameName { origin: to, destination: to, class, sequence: 0, copy: ordinal };
         let tag = FrameTag::new(name, self.now());
@@ -199,11 +205,13 @@ impl StreamsWorld<'_> {
 
     /// Signs and encodes one transaction of a flood, using the clock of `node`.
     pub(super) fn sign_flood_transaction(&mut self, node: NodeId, flood: &Flood, ordinal: u32) -> Bytes {
-        // `stamp_ms` shifts the timestamp away from that clock.
-        let issued = WallMs(self.wall_now(node).0.saturating_add_signed(flood.stamp_ms));
-        let derive_delegatee = || derive_key(&[b"groundhog minted delegatee", &flood.keys.to_le_bytes()]);
+        let party = flood.keys;
+        // A flood can postdate its transactions, or backdate them with a negative offset.
+        let clock_offset_ms = flood.stamp_ms;
+        let issued = WallMs(self.wall_now(node).0.saturating_add_signed(clock_offset_ms));
+        let derive_delegatee = || derive_key(&[b"groundhog minted delegatee", &party.to_le_bytes()]);
         let delegatee =
-            self.streams_mut().flood_delegatees.entry(flood.keys).or_insert_with(derive_delegatee).clone();
+            self.streams_mut().flood_delegatees.entry(party).or_insert_with(derive_delegatee).clone();
         let destination = self.account_of(flood.to);
         let transaction = FloodTransaction { flood, account_index: flood.first_key + ordinal, issued };
         transaction.payload(&self.streams().plan, destination, &delegatee).encoded().clone()

@@ -49,8 +49,9 @@ pub(super) struct RunState {
     pub recorder: Recorder,
     /// The frames that each node dispatched last, which are replayed after it crashes.
     pub recently_accepted: RecentlyAccepted<AcceptedFrame>,
-    /// The test of the determinism check sends pairs of messages in an unpredictable order. These are the
-    /// messages whose order it has already chosen. Other runs leave this empty.
+    /// Used only if nondeterminism is injected to test the determinism check. The injection may swap two
+    /// consecutive messages of a burst. Both are then added here, swapped or not, so that the order of each
+    /// pair is chosen only once.
     pub ordered_pairs: SortedSet<MessageId>,
     /// All mail that carriers have held, by destination and digest.
     pub known_mail: IndexMap<(NodeId, Digest), KnownMail, FxBuildHasher>,
@@ -68,7 +69,9 @@ pub(super) struct RunState {
     pub hostile_peers: SortedMap<ActionId, HostilePeer>,
     /// Collects the comparisons between engine components and their reference models.
     pub audit: Arc<Audit>,
-    /// Each transaction that reached an admission, to check fork evidence.
+    /// Each transaction that reached an admission. Fork evidence names a digest that the node claims to have
+    /// accepted earlier, and this set shows whether such a transaction really arrived. It is filled only if
+    /// fork evidence is checked.
     pub submitted: FxHashSet<SubmittedTransaction>,
 }
 
@@ -85,9 +88,10 @@ pub(super) struct NodeState {
     pub identity: Identity,
     /// Whether the node should run. False before it joins and after it leaves.
     pub should_run: bool,
-    /// The store budget, if a fault has lowered it.
+    /// The store budget for the next boot, while a fault lowers it. A running store keeps its budget.
     pub lowered_budget_bytes: Option<u64>,
-    /// Whether the current boot started with a lowered budget.
+    /// Whether the current boot started with a lowered budget. If so, the node must restart when the fault
+    /// ends, to get its normal budget back.
     pub has_low_budget: bool,
     /// The number of active faults that stall the application's handler, per class.
     pub handler_stalls: [u32; 4],
@@ -127,7 +131,8 @@ pub(super) struct VolatileState {
     pub in_mailbox: [u32; 4],
     /// Dispatched mail that the application has not taken yet, with the time of its dispatch.
     pub untaken: Queue<(SimTime, MailId)>,
-    /// One entry for each invalid mail that a hostile action has to offer.
+    /// The hostile actions that are due to attack this node with mail. A task of the node removes each entry,
+    /// generates the mail and passes it to the engine.
     pub hostile_mail: Queue<ActionId>,
     /// The number of unfinished calls of the engine's `drain_inbox` and `take_mail`.
     pub unfinished_mail_calls: u32,
@@ -145,9 +150,9 @@ impl RunState {
         recently_accepted: RecentlyAccepted<AcceptedFrame>,
         audit: Arc<Audit>,
     ) -> Self {
-        // `owners.of` is the node whose account a node uses. That is the node itself, except for a second
-        // runtime: a copy of another node, which starts only when an action boots it.
-        let owners = plan.accounts();
+        // A node normally has its own account. The exception is a *second runtime*, which models a second
+        // process that runs under another node's account. It stays down until an action boots it.
+        let account_owners = plan.accounts();
         let mail = plan.config.mail;
         // If the plan has no mail, the carriers have no room and the lifetime is a placeholder.
         let config = CarrierConfig {
@@ -157,8 +162,8 @@ impl RunState {
         };
         let starts_outside_ring = |node| plan.ring.as_ref().is_some_and(|ring| ring.outside.contains(&node));
         let nodes = plan.nodes.iter().map(|node| NodeState {
-            identity: Identity::new(&plan, owners.of(node.id)),
-            should_run: owners.of(node.id) == node.id && !starts_outside_ring(node.id),
+            identity: Identity::new(&plan, account_owners.of(node.id)),
+            should_run: account_owners.of(node.id) == node.id && !starts_outside_ring(node.id),
             lowered_budget_bytes: None,
             has_low_budget: false,
             handler_stalls: [0; 4],
