@@ -275,7 +275,8 @@ fn is_partial_array(variable: impl Fn(&str) -> Option<u32>, shards: Option<u32>)
     let Some(count) = variable("SLURM_ARRAY_TASK_COUNT") else { return false };
     let has_gaps = variable("SLURM_ARRAY_TASK_MAX").is_some_and(|max| max.saturating_sub(min) >= count);
     let has_too_few = shards.map_or(count == 1, |shards| count < shards);
-    // A complete array usually starts at 0 or 1, so a short one that starts later is taken for a selection.
+    // Slurm does not report the original array, so this is a guess. A complete array usually starts at 0 or
+    // 1. If an array starts later and also has too few tasks, it is assumed to be a rerun of some tasks.
     has_gaps || (has_too_few && min > 1)
 }
 
@@ -301,15 +302,16 @@ mod tests {
     }
 
     #[test]
-    fn most_seeds_of_a_built_in_scenario_have_the_plan_of_the_keyed_hash_setting() {
+    fn most_seeds_of_a_built_in_scenario_replace_ed25519_with_the_keyed_hash() {
         let spec = NightlySpec { shares: vec![("crash-mid-batch".to_owned(), 1_000)], ..spec(None) };
         let nightly = spec.targets().unwrap().remove(0);
-        let with = |setting| {
+        let target_with = |setting| {
             let found = target::find("crash-mid-batch", &[target::parse_setting(setting).unwrap()]).unwrap();
             target::with_swarm(found, true).unwrap().remove(0)
         };
-        let hashed = with("crypto=keyed-hash");
-        let signed = with("crypto=ed25519");
+        let hashed = target_with("crypto=keyed-hash");
+        let signed = target_with("crypto=ed25519");
+        // Each nightly plan must be the one that `--set crypto=...` gives, so that a user can reproduce it.
         for seed in 0..16 {
             let expected = if nightly.replaces_ed25519(seed) { &hashed } else { &signed };
             assert_eq!(nightly.plan(seed, &[]).to_json(), expected.plan(seed, &[]).to_json(), "seed {seed}");
@@ -320,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_file_and_a_list_without_a_share_keep_ed25519() {
+    fn every_seed_keeps_ed25519_in_a_scenario_file_or_if_ed25519_one_in_is_absent() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/catalogue/crash-mid-batch.toml");
         for (name, ed25519_one_in) in [(file, Some(ED25519_ONE_IN)), ("crash-mid-batch", None)] {
             let spec = NightlySpec { shares: vec![(name.to_owned(), 1_000)], ed25519_one_in, ..spec(None) };
@@ -375,7 +377,8 @@ mod tests {
     #[test]
     fn a_run_starts_with_every_scenario_and_its_shards_partition_it() {
         let whole: Vec<_> = spec(Some(40)).runs(ONLY_SHARD).collect();
-        // Each run is a seed and a scenario. Scenario 1 runs the first seed, and 4 of the other 39.
+        // Each run is a seed and a scenario, and the seeds are 5 to 44. Every scenario runs seed 5. After
+        // that, scenarios 0 and 2 run all of these seeds, and scenario 1 runs only 9, 19, 29 and 39.
         assert_eq!(whole[..6], [(5, 0), (5, 1), (5, 2), (6, 0), (6, 2), (7, 0)]);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 0).count(), 40);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 1).count(), 5);

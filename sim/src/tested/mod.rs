@@ -4,6 +4,9 @@
 //! how often each topic really reached the program. It also marks topics as unavailable if the program, or
 //! the way in which it is run, rules them out. The counts are metrics, so reports add them up over seeds, and
 //! [`Tested::untested`] lists the topics that no seed tried.
+//!
+//! Some topics are *caveats*: gaps that only certain programs have, such as a clock that is not simulated.
+//! A caveat is never counted. A run to which it applies marks it as unavailable, and it is listed only then.
 
 mod remedy;
 
@@ -94,8 +97,7 @@ topics! {
 }
 
 impl Topic {
-    /// Whether runs count how often it was tried. The other topics are caveats, such as a clock that is not
-    /// simulated, and are listed only if they apply.
+    /// Whether runs count how often it was tried. The other topics are the caveats and `LongerRuns`.
     const fn is_counted(self) -> bool {
         !matches!(
             self,
@@ -150,7 +152,8 @@ pub struct Tested {
     /// How often each topic reached the program. Every counted topic that applies to this kind of program has
     /// an entry, even if it is 0, so the keys also show what kind of program it is.
     tried: BTreeMap<Topic, u64>,
-    /// The number of runs in which each topic was ruled out.
+    /// For each topic, the number of runs that could not try it. For a caveat, these are the runs to which
+    /// it applies.
     unavailable: BTreeMap<Topic, u64>,
     /// The greatest distance of any replay. See [`REPLAY_DISTANCE`].
     #[serde(default)]
@@ -233,7 +236,8 @@ impl Tested {
 
     fn is_untried(&self, topic: Topic) -> bool {
         match topic {
-            // Once long runs were tried, still longer ones are what remains untested.
+            // No run tests every replay distance. Until a replay reaches `LONG_RUN_MESSAGES`, the report
+            // lists `LongRuns`. From then on, it lists `LongerRuns` with the greatest distance reached.
             Topic::LongerRuns => self.tried.get(&Topic::LongRuns).is_some_and(|count| *count > 0),
             _ if topic.is_counted() => self.tried.get(&topic) == Some(&0),
             // The remaining topics are caveats. A run marks a caveat that applies as unavailable.
@@ -260,7 +264,7 @@ impl Tested {
         *self.tried.entry(topic).or_default() += 1;
     }
 
-    /// Marks a topic as unavailable in this run.
+    /// Marks a topic as unavailable in this run. This is also how a run reports that a caveat applies.
     pub(crate) fn rule_out(&mut self, topic: Topic) {
         self.unavailable.insert(topic, 1);
     }

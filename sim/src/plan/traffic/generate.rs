@@ -133,12 +133,14 @@ impl Traffic {
             if count == 0 {
                 continue;
             }
+            // Limit the mean interval so that all `count` messages fit into the duration of the traffic.
+            let max_every_us = schedule.length_us() / u64::from(count);
             senders.push(Sender {
                 node: draft.add_node(),
                 to: receiver,
                 at_us: self.start_us,
                 count,
-                every_us: (schedule.interval_ns / 1_000).min(schedule.length_us() / u64::from(count)),
+                every_us: (schedule.interval_ns / 1_000).min(max_every_us),
                 bytes: draft.roll(&TRAFFIC.bytes, &mut dice),
                 schedule,
             });
@@ -158,12 +160,14 @@ impl Traffic {
 
     /// Describes the traffic for the generators that aim faults and bursts at it.
     fn steady(&self, receiver: NodeId, senders: &[Sender]) -> Steady {
-        // A cycle is a whole number of send intervals. It lasts at least a second, because ids and timestamps
-        // expire in whole seconds.
+        // Evenly spaced traffic repeats after each cycle. The fault generators need its length to make a
+        // fault equally likely at every point of the cycle. A cycle is a whole number of send intervals. It
+        // lasts at least a second, because ids and timestamps expire in whole seconds.
         let cycle_us = US_PER_S.next_multiple_of((self.schedule.interval_ns / 1_000).max(1));
         Steady {
             receiver,
             senders: senders.iter().map(|sender| sender.node).collect(),
+            // A protection that has relays or lanes fills in these two fields afterwards.
             relays: SortedMap::new(),
             lane: 0,
             start_us: self.start_us,
@@ -187,7 +191,8 @@ impl Draft {
     pub(crate) fn add_node(&mut self) -> NodeId {
         let index = self.scenario.nodes as usize + self.more.len();
         let node = NodeId(index as u16);
-        // For each added node, `more` lists the node whose cores and clock it copies. Its own id means none.
+        // `more` has one entry for each added node, which names the node whose cores and clock it copies.
+        // This node copies no other, so its entry is its own id.
         self.more.push(node);
         node
     }

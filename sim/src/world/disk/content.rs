@@ -200,21 +200,25 @@ impl FileContent {
             return;
         }
         self.settle(|_, change| !change.flush_failed);
-        // A file has only one size, so this flush also persists a size whose own flush had failed.
-        self.settle_parts(self.changes.len() - 1, &[Part::Size(self.visible.len())]);
+        // A flush always makes the current size durable, even if the change that set it was skipped above.
+        // Settling that size as a part of the newest change supersedes all pending sizes.
+        let newest_change = self.changes.len() - 1;
+        self.settle_parts(newest_change, &[Part::Size(self.visible.len())]);
         self.finish_settling();
     }
 
     /// The fast path of a flush, for a file without failed or damaged writes.
+    ///
+    /// Usually the medium just shares the cache's buffer. The next small write must then copy the whole file,
+    /// so a large file gets its pending changes applied one by one instead.
     fn copy_cache_to_medium(&mut self) {
         let size = self.visible.len();
         let has_diverged = std::mem::take(&mut self.may_diverge);
-        // A change that is as large as the file has already cost as much as a copy of it.
+        // If the program writes the whole file at once, one more copy costs no more than that write did.
         let is_rewritten = self.changes.iter().any(|change| change.data.len() >= size);
         if size <= LARGE_FILE_BYTES || is_rewritten || has_diverged {
             self.durable = StoredFile { blocks: self.visible.clone(), size, bad_sectors: Vec::new() };
         } else {
-            // Sharing the cache's buffer would make the next small write copy the whole file.
             write_all_parts(&self.changes, &mut self.durable);
         }
     }
@@ -383,8 +387,8 @@ impl FileContent {
         let last_surviving_resize =
             if self.orders_data() { self.changes.iter().rposition(size_survives) } else { None };
         let mut stored = self.durable.clone();
-        // The prefix of the file that gets no garbage. After a lost truncation, an append overwrites existing
-        // data instead of new blocks.
+        // Garbage appears only in blocks that an append newly allocates. If a truncation is lost, the file
+        // keeps its old blocks, so a lost append after it must leave the first `intact_bytes` as they were.
         let mut intact_bytes = 0;
         for (index, change) in self.changes.iter().enumerate() {
             let is_forced_by_size =

@@ -11,11 +11,14 @@ use crate::invariants::{EffectKind, FileId};
 use crate::plan::DiskOperation;
 use crate::protections::streams::model::stores::BadRecord;
 
+/// The `excuse` of a violation that no tolerated deviation covers.
+const NO_EXCUSE: Option<&str> = None;
+
 /// The state of one node.
 #[derive(Default)]
 pub struct Node {
-    /// Transactions that first arrived after the store was removed. Earlier ones may have become durable in
-    /// time.
+    /// Transactions that first arrived after the store was removed. The node must not admit them. It may
+    /// admit one that arrived earlier, because its record may have been written before the removal.
     arrived_without_store: FxHashSet<TransactionNumber>,
 }
 
@@ -31,15 +34,15 @@ fn check_still_bad(node: NodeId, now: &Now<'_>, findings: &mut Found) {
     };
     for (record, bad) in previously_bad {
         let subject = Subject { node, record: *record, since: *previous_boot };
-        // A record that may have healed counts as skipped. `checked_if` returns its argument.
+        // A record that is no longer bad is a violation, unless there is a reason why it may have healed. In
+        // that case, `checked_if` counts it as skipped and returns false.
         if now.bad_record(node, *record).is_some() {
             findings.checked();
         } else if findings.checked_if(!may_have_healed(subject, bad, now)) {
             let title = now.record_title(node, *record);
             let detail = "at its last start and no longer is, though no operator changed it";
-            let excuse = None;
             findings.violation_unless_excused(
-                excuse,
+                NO_EXCUSE,
                 node,
                 subject,
                 format!("{title} of {node} was {} {detail}", bad.reason),
@@ -81,9 +84,8 @@ fn check_answer(
         (None, Some(UNAVAILABLE)) => "refused a stream as unavailable, but its record is intact".to_owned(),
         _ => return,
     };
-    let excuse = None;
     findings.violation_unless_excused(
-        excuse,
+        NO_EXCUSE,
         node,
         subject,
         format!("{node} {detail}: {}", now.names.stream(stream)),

@@ -69,8 +69,9 @@ impl StreamsInstrument {
     }
 
     /// Declares each configured limit, so that reports can name those that differ from production.
-    /// `limit` takes the key's default as the production value. If the two differ, `limit_against` is used,
-    /// with the production value as its last argument.
+    ///
+    /// For most keys, the default is the production value, and `limit` assumes that. The other keys use
+    /// `limit_against`, whose last argument is the production value.
     fn declare_limits(&self, metrics: &mut Metrics) {
         let config = &self.config;
         let slots = config.slot_limits();
@@ -118,7 +119,7 @@ impl StreamsInstrument {
     /// Counts deliveries, refusals, losses and connections, from events observed outside the engine.
     fn on_observed(&mut self, observed: &Observed, metrics: &mut Metrics) {
         match *observed {
-            // `NO_LATENCY` marks held mail.
+            // This message is held mail, which is dispatched with `NO_LATENCY` in place of its send times.
             Observed::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
                 if let Some(latency_ns) = metrics.delivered_in_class(message, MAIL_CLASS) {
                     // `record` takes the latencies from the intended and the actual send. Mail has only one.
@@ -173,7 +174,9 @@ impl StreamsInstrument {
                 let Some(quota) = self.config.quota else { return };
                 let QuotaBuckets { messages, bytes } =
                     self.quotas.entry(node).or_default().entry(stream).or_default();
-                // Taking tokens returns how much of the burst is in use.
+                // `take` and `take_many` return how much of the burst is in use, and take nothing if too few
+                // tokens are left. The message gauge counts every attempt, and the byte gauge counts only the
+                // messages that the quota allowed.
                 let used = messages.take(metrics.now(), quota.messages_per_s, quota.message_burst);
                 metrics.sample(QUOTA_BURST, used);
                 if charge.refused.is_none() {

@@ -5,9 +5,13 @@
 //! victim is a random member, and the attacker's nodes are ordinary members that reach it directly or through
 //! its predecessor.
 //!
-//! `draft.roll` samples a scenario key, and `draft.intensity` scales the sample by the seed's swarm level.
-//! The *fault period* is the start of the run, up to `draft.chaos_us`. The `draft` is the plan under
-//! construction, and `dice` is a seeded random stream.
+//! The `draft` is the plan under construction. Its *fault period* lasts from the start of the run until
+//! `draft.chaos_us`. `draft.roll` samples a scenario key from `dice`, which is a seeded random stream.
+//!
+//! Swarm testing gives each kind of fault a *swarm level* in each seed, which can turn it off or multiply it.
+//! `draft.intensity` returns that level for a key, and its methods scale a sampled value accordingly.
+//!
+//! An account is a signing key, so the names `flood_keys`, `keys` and `first_key` all refer to accounts.
 
 use super::adversaries::{ADVERSARIES, add_reconnect, generate_backup_restores, generate_reconnects};
 use super::draft::prelude::*;
@@ -135,9 +139,9 @@ fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
         let precedes_traffic = scenario_sets(&TRAFFIC.start_ms) && first_us < steady.start_us;
         if !precedes_traffic {
             if !scenario_sets(&ADVERSARIES.flood_wave_ms) {
-                // Without a given interval, the waves are spread over the measured time like other faults.
+                // The scenario sets no interval between waves, so they are spread over the measured time like
+                // other faults. Each wave gets a random stream whose `aim` holds the time chosen for it.
                 let occurrences = draft.occurrence_streams(key, waves, "flood-wave");
-                // `aim` holds the time that was chosen for each occurrence.
                 return occurrences.iter().filter_map(|dice| Some(dice.aim?.at_us)).collect();
             }
             first_us = steady.window_us.start;
@@ -156,7 +160,6 @@ fn add_flood(
     at_us: u64,
     mut dice: Dice,
 ) {
-    // `swarm_intensity.count` scales a number by the seed's swarm level.
     let swarm_intensity = draft.intensity(&ADVERSARIES.flood_keys);
     let sampled_accounts: u32 = draft.roll(&ADVERSARIES.flood_keys, &mut dice);
     let every_us: u64 = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
@@ -177,7 +180,8 @@ fn add_flood(
         *dice.pick(&[Class::Control, Class::Storage, Class::E2e]).expect("three classes")
     };
     let forgeries = [Forgery::Transaction, Forgery::Payload, Forgery::Delegation];
-    // `thin_share` keeps a heavy swarm level from raising the share above one half.
+    // A heavy swarm level multiplies the share of forged floods. `thin_share` does not raise it above one
+    // half, so that valid floods still occur.
     let forged_per_mille = draft.intensity(&ADVERSARIES.forged_per_mille).thin_share(forged_per_mille);
     let forgery = *dice.pick(&forgeries).expect("three forgeries");
     let is_forged = dice.per_mille(forged_per_mille);
@@ -188,7 +192,8 @@ fn add_flood(
         to: party.victim,
         via: if is_relayed { relay } else { None },
         class,
-        // `keys` selects the party's accounts, and `first_key` the first of them to use.
+        // Each party has its own numbered series of accounts. `keys` selects the series, and the flood uses
+        // `count` accounts from the index `first_key` on.
         keys: party.number,
         first_key: account_block.saturating_mul(saturating_u32(block_size)),
         sequence: 0,

@@ -8,6 +8,9 @@
 //! A *device* is the application and transport around one engine. A node has one engine for the workload,
 //! and may have a second for probes; an [`Instance`] says which. When the engine gives up on handling a
 //! message, it must *audit* that by reporting it to the application.
+//!
+//! A *copy* is one arrival of a message. Retries and duplicates make a message arrive several times, so each
+//! copy carries a `CopyTag` in its payload. The model uses it to match a handler call with its arrival.
 
 mod admission;
 mod answering;
@@ -52,7 +55,8 @@ pub const AUDIT_FAILED: &str = "receipts/audit-failed";
 /// The attempt number that asks for no receipt.
 const NO_RECEIPT: u32 = 0;
 
-/// A fast clock skips some nanoseconds, so a timer can fire just after its deadline.
+/// How late a timer may fire. A clock that runs fast advances by more than 1 ns in some simulated
+/// nanoseconds, so it may never show the exact deadline.
 const TIMER_SLACK: Duration = Duration::from_micros(1);
 
 /// `Ok` with the coverage point that a call reached, if any, or `Err` with how the call differs from the
@@ -113,7 +117,8 @@ impl Judge for MatchesModel {
         for (&(node, instance), model) in &self.devices {
             let counters = match instance {
                 Instance::Workload => published_counters(node, found),
-                // Its counters are compared whenever the prober reads them.
+                // A probed engine's counters are compared at each `Call::CountersRead` instead. Passing the
+                // model's own counters makes `check_progress` look only for overdue work.
                 Instance::Probed => Some(model.counters),
             };
             if let Some(counters) = counters
@@ -328,7 +333,8 @@ impl DeviceModel {
         }
         self.handlers.enqueue(config, attempt, message, now);
         if !wants_answer {
-            // There is no answer to wait for, so the handler is due at once.
+            // A handler is due once its copy has been answered. This copy needs no answer, so it is marked as
+            // answered at once.
             let answered =
                 AnsweredCopies { copies: vec![CopyTag::read_from(message)], are_all_answered: true };
             self.handlers.mark_answered(&answered, now);
