@@ -26,7 +26,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// What a program finds on this disk.
-fn contents(disk: &Disk) -> Directory {
+fn visible_files(disk: &Disk) -> Directory {
     let mut directory = Directory::default();
     for (path, bytes) in disk.snapshot(&DiskPath::new(DATA_DIRECTORY)) {
         // A directory has no bytes.
@@ -68,7 +68,7 @@ impl Mirror {
     /// Returns the files that the boot starts on, and reports what faults have done to them.
     pub fn start(&self) -> Arc<Directory> {
         let node = self.peer.id();
-        let contents = Arc::new(self.peer.inspect_disk(contents));
+        let contents = Arc::new(self.peer.inspect_disk(visible_files));
         self.report(Step::Started(Arc::clone(&contents)));
         // Every restart records `Step::Lost`, even if nothing was lost. Losses can depend on random file
         // contents, which must not affect the fingerprint.
@@ -91,11 +91,14 @@ impl Mirror {
             outside_server::record(socket);
             self.peer.observe(&TopicReport::Unavailable(Topic::OutsideServer));
         }
-        // The disk numbers its operations. `first_number..=last_number` are those of the current request.
+        // The disk numbers its operations. `first_number..=last_number` are those of the current request, so
+        // that a report can tell which request's work a crash has lost. The range starts empty.
         let mut last_number = self.peer.inspect_disk(Disk::operations);
         let mut first_number = last_number + 1;
         // The paths that the request has changed.
         let mut changed = SortedSet::new();
+        // The batch can begin with background work, which the program did before it read the request. If the
+        // trace does not show that read, all operations count as work for the request.
         let background_count = batch.before_request.unwrap_or(0);
         for (index, operation) in batch.operations.iter().enumerate() {
             self.report(Step::File(operation.clone()));
@@ -104,7 +107,7 @@ impl Mirror {
             last_number = self.peer.inspect_disk(Disk::operations);
             sessions::with(node, |session| session.losses.record_operation(operation, last_number));
             if index < background_count {
-                // This is background work from before the program read the request.
+                // Background work is not part of the request, so start the range after it.
                 first_number = last_number + 1;
             } else {
                 changed.extend(operation.changed_paths().into_iter().map(str::to_owned));

@@ -8,6 +8,9 @@
 //! number means nothing to a reader, so it is replaced with a step or a time. The numbers are also shifted to
 //! follow the removal of earlier work.
 //!
+//! A *waiting crash* has a start time and a deadline, and strikes at the Nth occurrence of some event between
+//! them. `Fault::can_have_trigger` and `Plan::trigger` refer only to that event, not to the fault's `When`.
+//!
 //! `search.best` is the smallest failing plan so far, and `best_run` is its result. `try_any` and `bisect`
 //! run candidate plans, and replace `best` with one that still violates the invariant.
 
@@ -41,10 +44,12 @@ pub(super) fn end_after_failure(search: &mut Search<'_>) -> Result<(), OutOfTime
     let mut candidates =
         vec![remove::truncated_at(plan, violation_us), remove::truncated_at(plan, just_after_us)];
     let run_end = search.best_run.covered;
+    // A run can continue after `plan.end_us`, to drain a backlog.
     let is_found_before_run_ends = violation.at < run_end;
-    if is_found_before_run_ends && just_after_us >= plan.end_us {
-        // The plan already ends at the violation, and the end of the run is not what reveals it. So the
-        // shorter endings below cannot help.
+    let plan_ends_by_violation = just_after_us >= plan.end_us;
+    if is_found_before_run_ends && plan_ends_by_violation {
+        // The shorter endings below are for violations that the final checks of a run find. This one was
+        // found earlier, and the plan has no time left after it to remove.
         return search.try_any(candidates).map(drop);
     }
     // An invariant that is checked at the end of the run fails whenever the run ends, so try shorter endings.
@@ -156,9 +161,9 @@ const MAX_INCARNATIONS: usize = 4;
 /// How far the number in a trigger is shifted after something before it has been removed.
 const MAX_SHIFT: i32 = 4;
 
-/// How often triggers are simplified while the number of actions and faults stays the same. A crash has
-/// dozens of possible triggers, so they are tried only once before times are first simplified, and once
-/// after.
+/// How often `simplify_triggers` runs while the number of actions and faults stays the same. A round is
+/// expensive, because a crash has dozens of possible triggers. Two rounds allow one before `shorten_gaps`
+/// changes the plan's times, and one after.
 const TRIGGER_ROUNDS: u32 = 2;
 
 /// Tries simpler triggers for every fault.
@@ -183,9 +188,9 @@ pub(super) fn simplify_triggers(search: &mut Search<'_>) -> Result<(), OutOfTime
 fn with_trigger(plan: &Plan, index: usize, at: When) -> Plan {
     let mut plan = plan.clone();
     let fault = &mut plan.faults[index];
-    if fault.can_have_trigger() {
-        // This is a crash that waits for some event between its start time and a deadline. Without the
-        // deadline, it strikes at `at`.
+    let is_waiting_crash = fault.can_have_trigger();
+    if is_waiting_crash {
+        // Without its deadline, the crash no longer waits for an event, and strikes at `at`.
         fault.until_us = None;
     }
     fault.at = at;
@@ -222,8 +227,8 @@ fn alternative_triggers(plan: &Plan, fault: &Fault, began: Option<SimTime>) -> V
     }
     // The time at which the fault struck, unless it is a plain time already.
     let is_in_incarnation = fault.at.life().is_some();
-    let may_wait_for_event = fault.can_have_trigger();
-    if is_in_incarnation || may_wait_for_event {
+    let is_waiting_crash = fault.can_have_trigger();
+    if is_in_incarnation || is_waiting_crash {
         triggers.extend(began.into_iter().flat_map(time_triggers));
     }
     triggers
@@ -249,10 +254,10 @@ pub(super) fn with_shifted_triggers(plan: &Plan, run: &CandidateResult) -> Vec<P
         let triggers = nearby(fault.at).chain(strike_times(fault));
         candidates.extend(triggers.map(|at| with_trigger(plan, index, at)));
     }
-    // Crashes that wait for the Nth occurrence of an event.
+    // Waiting crashes, at an earlier occurrence of their event or at a plain time.
     for (index, fault) in plan.faults.iter().enumerate() {
-        let Some(trigger) = plan.trigger(fault) else { continue };
-        let lower_counts = (1..trigger.count).rev().take(MAX_SHIFT as usize);
+        let Some(awaited_event) = plan.trigger(fault) else { continue };
+        let lower_counts = (1..awaited_event.count).rev().take(MAX_SHIFT as usize);
         candidates.extend(lower_counts.map(|count| with_trigger_count(plan, fault, count)));
         candidates.extend(strike_times(fault).map(|at| with_trigger(plan, index, at)));
     }

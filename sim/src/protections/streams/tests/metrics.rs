@@ -159,7 +159,9 @@ fn a_crash_is_counted_by_kind_role_and_phase_of_the_batch_in_flight() {
         (flushed, "renames"),
         (renamed, "renames"),
         (renamed, "directory-flush"),
+        // This phase lasts until the engine reports the batch as durable, which is after the flush has ended.
         (commit_step(BatchNumber(1), Step::DirectoryFlushed), "directory-flush"),
+        // Either of these two events is such a report.
         (commit_step(BatchNumber(1), Step::BeforeRelease), "before-release"),
         (batch_durable(BatchNumber(1)), "before-release"),
     ];
@@ -331,10 +333,13 @@ fn clocks_and_delegations_reach_their_coverage() {
     let planned_step = vec![FaultKind::Clock { node: NODE, fault: ClockFault::Step { by_ms: 1 } }];
     assert_eq!(points_reached(&[clock_set(1, 2)]), NO_POINTS);
     assert_eq!(points_reached(&[clock_set(2, 1)]), ["clock/stepped-back"]);
-    // The clock boots 4 ms behind, so the step from 5 to 9 ms corrects it.
+    // The clock boots 4 ms behind. The first change that no fault explains counts as its correction. A
+    // further forward change must reach no other point.
+    let correction = clock_set(5, 9);
+    let further_change = clock_set(9, 10);
     assert_eq!(
         points_in_plan(
-            &[booted(Life(0), WallMs(5)), clock_set(5, 9), clock_set(9, 10)],
+            &[booted(Life(0), WallMs(5)), correction, further_change],
             &plan_with_wrong_clock(vec![])
         ),
         ["clock/wrong-at-boot-corrected"]
@@ -343,7 +348,8 @@ fn clocks_and_delegations_reach_their_coverage() {
         points_reached(&[booted(Life(0), WallMs(5)), booted(Life(1), WallMs(4))]),
         ["clock/boot-before-earlier-life"]
     );
-    // A planned clock step does not count as a correction.
+    // The clock boots wrong again, but now it changes at the instant at which a planned step of 1 ms begins.
+    // The fault explains that change, so it is not a correction.
     let plan = plan_with_wrong_clock(planned_step);
     let events = [
         (0, booted(Life(0), WallMs(5))),
@@ -426,8 +432,16 @@ fn every_coverage_point_has_a_unique_id_a_description_and_a_scenario() {
         );
         assert_eq!(COVERAGE_POINTS.iter().find(|other| other.id == point.id), Some(point));
     }
-    // 21 points must be reached in 5% of the seeds; most are the phases of a crash.
-    assert_eq!(COVERAGE_POINTS.iter().filter(|point| point.per_thousand_seeds == 50).count(), 21);
+    // Pin how many points must be reached in 5% of the seeds, so that lowering one of these targets fails the
+    // test. They are the crashes during a batch, and `batch/failed-with-another-gathering`.
+    let crash_kinds = 2;
+    let roles = 2;
+    let phases = 5;
+    let failed_batch_points = 1;
+    assert_eq!(
+        COVERAGE_POINTS.iter().filter(|point| point.per_thousand_seeds == 50).count(),
+        crash_kinds * roles * phases + failed_batch_points
+    );
 }
 
 #[test]
@@ -532,15 +546,19 @@ fn a_fault_span_lasts_until_the_fault_ends_or_its_node_reboots() {
 
 #[test]
 fn verdicts_refusals_and_messages_are_counted() {
-    // `distinct_events` is a fixed list of sample events. The counts below are those of its answers.
+    // `distinct_events` is a fixed list of sample events. Its answers to admissions include one stale
+    // transaction, two refusals and one failed batch. It also has one reservation of a sequence that is
+    // refused as "exhausted".
     let outcome = run_events(&distinct_events());
     assert_eq!(outcome.events, distinct_events().len() as u64);
     let answers =
         distinct_events().iter().filter(|event| event.number() == ObservedKind::Answered as u8).count()
             as u64;
+    // The metric "verdicts" counts each answer to an admission, and puts all refusals under "refused".
     let Shape::Counts(verdicts) = &outcome.figures["verdicts"].shape else { panic!("unexpected shape") };
     assert_eq!(verdicts.values().sum::<u64>(), answers);
     assert_eq!((verdicts["stale"], verdicts["refused"], verdicts["failed-batch"]), (1, 2, 1));
+    // The metric "refusals" counts refusals by reason, and includes those of reservations.
     assert_eq!(outcome.counted("refusals", "exhausted"), 1);
     // The samples dispatch one message, and lose two whose callers cancelled their reservations.
     let accounted = outcome.dispatched + outcome.losses.values().sum::<u64>();

@@ -1,8 +1,8 @@
 //! Implements [`Protection`] for streams: the callbacks through which the simulator generates a plan, sets up
 //! a run and drives it. Most of them only forward to [`StreamsWorld`].
 //!
-//! Two types are named `Plan` here. `plan::Plan` is the general plan, which holds a protection's own parts as
-//! JSON. The unqualified `Plan` is the typed plan of streams, which `Plan::of` parses from it.
+//! The callbacks receive the general `plan::Plan`, which holds a protection's own parts as JSON.
+//! `StreamsPlan::of` parses those parts into the types of streams.
 
 use super::node;
 use super::prelude::*;
@@ -17,19 +17,26 @@ use crate::protections::streams::checkers::StreamsMonitor;
 use crate::protections::streams::conformance::{Audit, defaults};
 use crate::protections::streams::event::subjects::Subjects;
 use crate::protections::streams::event::{LANES, kinds};
-use crate::protections::streams::invariants::{Names, catalogue};
+use crate::protections::streams::invariants::{Names as NodesByAccount, catalogue};
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
 use crate::protections::streams::workload::hostile::{describe as describe_hostile, is_hostile};
 use crate::protections::streams::workload::rewrites::Rewrite;
 use crate::protections::streams::workload::{draft, lost_mail, overtaking, settle_time};
-use crate::protections::streams::{Act, Own, OwnFault, Streams, VOCABULARY, config, coverage};
+use crate::protections::streams::{
+    Act, Own, OwnFault, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage,
+};
 use crate::words::time;
 use crate::world::Node;
 use crate::world::recently_accepted::RecentlyAccepted;
 use futures_util::future::BoxFuture;
 
-/// Events that expose a node's state to others, which the node must honour after a crash. Crash sweeps use
-/// them. The part before `::` is the event's source. `Seen` marks what the simulator observes of a node.
+/// The events that can commit a node to something that it must still honour after a crash.
+///
+/// A crash sweep hashes these events up to each crash point. Two crashes that leave the same disk image are
+/// different cases if one of these events happened between them. The engine's reports of transitions and
+/// batches are included, so a decision counts even before its result has left the node.
+///
+/// The part before `::` is the event's source. `Seen` marks what the simulator observes of a node.
 const EXPOSING_EVENTS: EventMask = kinds![
     Seen::ReserveAnswered,
     Seen::Exposed,
@@ -54,8 +61,11 @@ impl Protection for Streams {
         &VOCABULARY
     }
 
-    /// Adapts the scenario for one seed. A *quiet* seed keeps the load, but its only faults are the stalled
-    /// classes and channels that the scenario section `[scenes]` specifies.
+    /// Adapts the scenario if this seed is *quiet*.
+    ///
+    /// The scenario section `[scenes]` stalls one class or channel, to test that the other traffic overtakes
+    /// it without delay. Other faults could excuse a delay, so a share of the seeds is quiet: they keep the
+    /// load and these stalls, but have no crashes and no disk, network, handler or clock faults.
     fn scenario(&self, scenario: &Scenario, seed: u64) -> Scenario {
         overtaking::scenario_for_seed(scenario, seed)
     }
@@ -76,11 +86,12 @@ impl Protection for Streams {
 
     /// An upper bound on the time at which the nodes finish their work.
     fn at_rest_us(&self, plan: &plan::Plan) -> u64 {
-        Plan::of(&Arc::new(plan.clone())).map_or(plan.end_us, |plan| settle_time::estimate_idle_us(&plan))
+        StreamsPlan::of(&Arc::new(plan.clone()))
+            .map_or(plan.end_us, |plan| settle_time::estimate_idle_us(&plan))
     }
 
     fn check(&self, plan: &plan::Plan) -> Result<(), PlanError> {
-        Plan::of(&Arc::new(plan.clone()))?.check()
+        StreamsPlan::of(&Arc::new(plan.clone()))?.check()
     }
 
     /// Describes an action for reports.
@@ -116,26 +127,26 @@ impl Protection for Streams {
     fn set_up(&self, plan: &Arc<plan::Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
         // This keeps the packets that an attacker replays after a crash.
         let accepted = RecentlyAccepted::new(plan);
-        let plan = Arc::new(Plan::of(plan)?);
+        let plan = Arc::new(StreamsPlan::of(plan)?);
         let bugs = VOCABULARY.bugs(&plan.bugs).map_err(|what| PlanError::wrong("plan", what))?;
         // The audit collects the differences between components of the engine and their reference models.
         let audit = Audit::new(selection);
         // Compare the engine's defaults with the documented ones. No node is involved, so node 0 reports.
         defaults::check(&audit.auditor(Component::Defaults, NodeId(0)));
         let state = RunState::new(Arc::clone(&plan), bugs, accepted, Arc::clone(&audit));
-        let owners = plan.accounts();
+        // Several nodes can share an account. Reports name it after its owner, the node that had it first.
+        let account_owner = plan.accounts();
         let node_ids = plan.nodes.iter().map(|node| node.id);
-        let accounts = state.nodes.iter().map(|node| node.identity.did);
-        // A *second runtime* is a node that uses another node's account. `owners.of` gives that other node.
-        // Reports name each account after its original node.
-        let original_nodes = node_ids.zip(accounts).filter(|(node, _)| owners.of(*node) == *node);
-        let names = Names::new(original_nodes);
+        let node_accounts = state.nodes.iter().map(|node| node.identity.did);
+        let owning_nodes = node_ids.zip(node_accounts).filter(|(node, _)| account_owner.of(*node) == *node);
+        let nodes_by_account = NodesByAccount::new(owning_nodes);
         // The consumers of the run's events: the invariants, and the naming and filtering of timelines.
         let readers = Readers {
             monitor: Box::new(
-                StreamsMonitor::new(&plan, &names, catalogue::build_all(), selection).with_audit(&audit),
+                StreamsMonitor::new(&plan, &nodes_by_account, catalogue::build_all(), selection)
+                    .with_audit(&audit),
             ),
-            names: ledger::names::Names::new(Box::new(move |did| names.node(did)), LANES, &plan),
+            names: ledger::names::Names::new(Box::new(move |did| nodes_by_account.node(did)), LANES, &plan),
             subjects: Box::new(Subjects::new(&plan)),
         };
         Ok(Setup {
@@ -254,7 +265,8 @@ impl Protection for Streams {
         let Connection { peer, generation, .. } = connection;
         world.close_lanes(Direction { from: node, to: peer }, LossCause::SENDER_CRASH);
         world.close_lanes(Direction { from: peer, to: node }, LossCause::RECEIVER_CRASH);
-        // Losses due to a crash are not counted.
+        // `lost` feeds the coverage point `ring/retired-under-way`, which is about closing a working
+        // connection with frames in flight. A crash must not reach that point, so it reports no losses here.
         let kind = ChangeKind::Closed { lost: 0 };
         world.volatile(peer).connection_changes.push(ConnectionChange { peer: node, generation, kind });
     }
@@ -303,11 +315,12 @@ impl Protection for Streams {
         StreamsWorld(world).end_own_fault(index);
     }
 
-    /// Called at the end of the run. Records the mail that is still stored, and checks that no reference
-    /// table leaks and that no node is stuck with work.
+    /// Called at the end of the run. Records the mail that is still stored, and checks for leaks and for
+    /// nodes that are stuck with work.
     fn over(&self, world: &mut World) {
         let mut world = StreamsWorld(world);
         world.record_stored_mail();
+        // Freeing the tables is the check for leaks: their model reports any table that remains afterwards.
         world.free_reference_tables();
         world.check_idle_nodes();
     }

@@ -124,7 +124,11 @@ fn nothing_passes_without_a_link_or_a_live_connection() {
 #[test]
 fn a_crash_closes_connections_and_returns_each_frame_once_with_its_cause() {
     let mut run = Run::with_nodes(3, &[plain_link(0, 1), plain_link(1, 2)]);
-    // Node 1 crashes at 15 ms. Frames 0 and 1 have arrived by then, 2 and 3 are stalled, and 4 is in flight.
+    // The network numbers frames from 0 in the order of sending, so here a frame's number is its sequence.
+    // Node 1 crashes at 15 ms. By then:
+    // - frames 0 and 1, between nodes 0 and 1, have arrived at 10 ms;
+    // - frame 2, to node 1, and frame 3, from node 1, are stalled on the link to node 2;
+    // - frame 4, sent to node 1 at 9 ms, is in flight.
     run.begin_fault(FaultId(0), BothWays(2, 1), LinkFault::StallChannel { channel: 0 });
     for (from, to, sequence) in [(0, 1, 0), (1, 0, 1), (2, 1, 2), (1, 2, 3)] {
         run.send(SimTime(0), Route::new(from, to), sequence);
@@ -146,7 +150,7 @@ fn a_crash_closes_connections_and_returns_each_frame_once_with_its_cause() {
     run.end_fault(at_ms(20), FaultId(0));
     run.finish();
     assert_eq!(run.sequences(), [0, 1]);
-    // After one more crash the node is not ready, so a further call has nothing to close.
+    // Disconnecting is idempotent: the first call closes the new connections, and the second finds none.
     run.disconnect_crashed(1);
     assert!(run.disconnect_crashed(1).connections.is_empty());
 }
@@ -170,8 +174,8 @@ fn a_replayed_frame_has_its_own_latency() {
         Run::with_nodes(2, &[LinkPlan { jitter_us: 1_000_000, ordered: false, ..plain_link(0, 1) }]);
     let original = outgoing(FORWARD, LinkGeneration(1), 5);
     let mut latencies = Vec::new();
-    // A frame's random values are derived from its identity, whose last word numbers the replay. Only the two
-    // equal identities give equal latencies.
+    // A frame's random values are derived from its identity, which is four arbitrary numbers. Here the last
+    // one tells the replays apart. Replay 0 is sent twice, and only those two frames have equal latencies.
     for replay in [0, 0, 1, 2] {
         let identity = [0, 1, 5, replay];
         let sent = run.send_frame(SimTime(0), Outgoing { identity, ..original.clone() });
