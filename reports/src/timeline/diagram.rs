@@ -101,7 +101,7 @@ impl Diagram {
         Self { is_unabridged: true, ..self }
     }
 
-    /// Adds the next event. Unless `matches_filter` is set, it is only counted as omitted.
+    /// Adds the next event. If `matches_filter` is false, the event is not shown but counted as omitted.
     pub fn take(&mut self, line: &Line<'_>, matches_filter: bool) {
         // `broken` holds the violations that this event caused.
         let violations = line.broken;
@@ -137,6 +137,7 @@ impl Diagram {
 
     /// Records the nodes that a violating event involves, so that they are preferred for columns.
     fn note_involved_nodes(&mut self, line: &Line<'_>) {
+        // `take` does not call this for events after the end, so an end time can only come from this event.
         let ends_diagram = self.end_time.is_some();
         // With a shared server, the node that acted on the same message first is part of the violation.
         if self.rows.server.is_some()
@@ -148,8 +149,10 @@ impl Diagram {
                 self.involved_nodes.push(first_actor);
             }
         }
-        let is_violation_in_whole_run = self.until == Until::End && !line.broken.is_empty();
-        if ends_diagram || is_violation_in_whole_run {
+        // No violation ends a diagram of a whole run, so there the nodes of every violation are preferred.
+        let shows_whole_run = self.until == Until::End;
+        let causes_violation = !line.broken.is_empty();
+        if ends_diagram || (shows_whole_run && causes_violation) {
             // `subjects` is the traffic that the event concerns.
             for stream in line.subjects {
                 self.involved_nodes.extend([stream.origin, stream.destination]);
@@ -201,14 +204,15 @@ impl Diagram {
         let rows = self.rows.finish();
         let focus = self.messages_in_focus(&rows);
         let (columns, nodes_without_column) = self.choose_columns(&rows, ascii::max_columns(width));
-        let disks = self.nodes_with_visible_disk();
+        let disk_nodes = self.nodes_with_visible_disk();
         let height = match self.until {
+            // Without a height, there is no limit on lines and repeated rows do not collapse.
             Until::End => None,
-            // `None` would also stop repeated rows from collapsing.
+            // The largest height leaves no row out for lack of space, but repeated rows still collapse.
             _ if self.is_unabridged => Some(usize::MAX),
             _ => Some(MAX_LINES),
         };
-        let selection = Selection { columns: &columns, disks: &disks, focus: &focus, width, height };
+        let selection = Selection { columns: &columns, disks: &disk_nodes, focus: &focus, width, height };
 
         // Number the messages by relevance: those in focus, then the most recently mentioned.
         let mut message_indexes = BTreeMap::new();
@@ -231,7 +235,8 @@ impl Diagram {
             notes.push(format!("n{} is the server.", server.0));
         }
         let has_hidden_disk = |node: &NodeId| {
-            !disks.contains(node) && rows.iter().any(|row| row.role == Role::Disk && row.nodes() == [*node])
+            !disk_nodes.contains(node)
+                && rows.iter().any(|row| row.role == Role::Disk && row.nodes() == [*node])
         };
         let hidden_disks: Vec<NodeId> =
             timeline.diagram.nodes.iter().copied().filter(has_hidden_disk).collect();

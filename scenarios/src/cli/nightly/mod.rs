@@ -107,8 +107,9 @@ pub struct Arguments {
 /// The content of a file that `--write-list` writes.
 #[derive(Serialize, Deserialize)]
 struct List {
+    /// The seed list.
     #[serde(flatten)]
-    night: NightlySpec,
+    spec: NightlySpec,
     /// The value of `--for`, rounded up. The scripts that submit shards to a cluster derive their
     /// scheduler's deadline from it. Older files do not have it.
     #[serde(default)]
@@ -151,22 +152,22 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // Reject a history file inside the output folder, where it would be archived.
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
 
-    // An error in the seed list is returned only after the output folder has been claimed.
+    // Claiming the output folder archives the previous report. That must happen even if the seed list is
+    // invalid, or the old verdict could be taken for this run's. An error in the list is therefore kept in a
+    // `Result` until the folder has been claimed.
     let list = load_seed_list(arguments, now_s);
     let time = time_limit(arguments, list.as_ref().ok());
-    let shard_set = list.map(|list| requested_shard_set(arguments, list.night, time, now_s));
-    let previous_backlog = Saved::read(&arguments.out).map(|saved| saved.backlog).unwrap_or_default();
-    let run_to_resume = Saved::unfinished(&arguments.out).filter(|saved| match &shard_set {
+    let requested_or_error = list.map(|list| requested_shard_set(arguments, list.spec, time, now_s));
+    let backlog_in_output_folder = Saved::read(&arguments.out).map(|saved| saved.backlog).unwrap_or_default();
+    let run_to_resume = Saved::unfinished(&arguments.out).filter(|saved| match &requested_or_error {
         Ok(requested) => should_resume(arguments, time, requested, &saved.shard_set),
         // An invalid call leaves unfinished work in place for the corrected call.
         Err(_) => true,
     });
-    // Claiming the folder archives its contents, unless it holds this file.
+    // A resumed run needs its saved progress. `claim_folder` archives nothing if it finds `resume_file`.
     let resume_file = run_to_resume.as_ref().map(|_| saved::FILE);
-    // Archive the previous report before returning any error, so that its verdict is not taken for this
-    // run's.
     let out = claim_folder(&arguments.out, resume_file)?;
-    let mut shard_set = shard_set?;
+    let mut shard_set = requested_or_error?;
     // Check now that this run's entry can be appended at the end. This needs the output folder to exist.
     history::check(arguments.history.as_deref(), &arguments.out)?;
     if let Some(saved) = &run_to_resume {
@@ -179,8 +180,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let bugs = spec.bugs.iter().map(|id| target::parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
     check_bugs_apply(&bugs, &targets)?;
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
+    // Skipped work is recorded in two places: the history, from which the seed list has copied it, and the
+    // previous results in the output folder.
     let mut backlog = spec.backlog.clone();
-    backlog.merge(previous_backlog);
+    backlog.merge(backlog_in_output_folder);
 
     // Select the regression cases and the self-test's bugs that belong to the selected scenarios.
     let shard = arguments.shard;
@@ -328,7 +331,7 @@ fn load_seed_list(arguments: &Arguments, now_s: u64) -> Result<List> {
     };
     let time = time_limit(arguments, None);
     let rounded_up_s = time.as_secs() + u64::from(time.subsec_nanos() > 0);
-    Ok(List { night: spec, time_limit_s: Some(rounded_up_s) })
+    Ok(List { spec, time_limit_s: Some(rounded_up_s) })
 }
 
 /// The first of today's seeds that no run in the history has used. Every machine derives the same range of

@@ -118,7 +118,7 @@ impl Draft {
             let mut spokes: Vec<NodeId> = nodes.iter().copied().filter(|other| *other != node).collect();
             dice.shuffle(&mut spokes);
             spokes.truncate(requested_spokes);
-            // Report if there were too few nodes.
+            // Warn the user if there were too few nodes for the number of spokes that the scenario sets.
             self.adjusted(&LINKS.spokes, requested_spokes, spokes.len(), MORE_NODES);
             hubs.push(Hub { node, spokes, waves_us: Vec::new(), dice });
         }
@@ -127,7 +127,8 @@ impl Draft {
 
     /// Samples the properties of the link between two nodes, given with the lower id first.
     fn sample_link(&self, (a, b): (NodeId, NodeId)) -> LinkPlan {
-        // The stream's index holds both 16-bit ids, so a link's properties do not depend on the other links.
+        // Each link has its own random stream, so that its properties do not depend on the other links. The
+        // two 16-bit node ids together identify that stream.
         let stream_index = (u64::from(a.0) << 16) | u64::from(b.0);
         let mut dice = self.dice("link", stream_index);
         LinkPlan {
@@ -225,7 +226,8 @@ impl Draft {
         }
         match dice.pick(&self.links) {
             Some(link) => (link.a, link.b),
-            // The plan lists no links, so prefer a pair from `near`, whose nodes connect on demand.
+            // The plan lists no links, as in a ring overlay, whose nodes connect on demand. `near` holds the
+            // pairs that can connect in that way. If it is empty too, any two nodes will do.
             None => dice.pick(&self.near).copied().unwrap_or_else(|| self.pair(dice)),
         }
     }
@@ -280,8 +282,8 @@ pub(super) fn add_faults(draft: &mut Draft) {
             let span = draft.sample_span(&NETWORK.lasts_ms, &mut dice);
             // Steady traffic measures the worse case, a fault in both directions, unless the scenario asks
             // for one-way faults.
-            let may_be_one_way =
-                dice.aim.is_none() || draft.scenario.draws.contains_key(NETWORK.one_way_per_mille.path);
+            let scenario_sets_one_way = draft.scenario.draws.contains_key(NETWORK.one_way_per_mille.path);
+            let may_be_one_way = dice.aim.is_none() || scenario_sets_one_way;
             let one_way = draft.chance(&NETWORK.one_way_per_mille, &mut dice) && may_be_one_way;
             let fault = build(draft, &mut dice);
             draft.link_fault(ends, one_way, span, fault);

@@ -177,11 +177,13 @@ fn a_horizon_runs_from_taking_the_packet_and_restarts_with_each_act() {
     // The horizon ends 1 ms early, to allow for the resolution of clocks.
     assert!(!holds(&[Act(FIRST), AtMs(98), Act(REPLAY)]));
     assert!(holds(&[Act(FIRST), AtMs(99), Act(REPLAY)]));
-    // It starts when the packet is taken, unless a crash discards that packet.
+    // The horizon starts when the packet is taken, at 0 ms, so it has ended by 100 ms.
     assert!(holds(&[Take(FIRST), AtMs(30), Act(FIRST), AtMs(100), Act(REPLAY)]));
+    // The crash discards the packet taken at 0 ms. The horizon starts at 30 ms instead, and covers 100 ms.
     assert!(!holds(&[Take(FIRST), Crash, AtMs(30), Take(REPLAY), Act(REPLAY), AtMs(100), Act(REPLAY)]));
-    // A permitted second act starts a new horizon, but by default a refusal does not.
+    // The act at 200 ms is permitted. It starts a new horizon, which forbids the act at 250 ms.
     assert!(!holds(&[Act(FIRST), AtMs(200), Act(REPLAY), AtMs(250), Act(REPLAY)]));
+    // By default a refusal starts no new horizon, so the one at 80 ms does not forbid the act at 160 ms.
     assert!(holds(&[Act(FIRST), AtMs(80), Refuse(REPLAY), AtMs(160), Act(REPLAY)]));
 }
 
@@ -256,8 +258,10 @@ fn the_refusal_bound_counts_only_messages_that_are_never_acted_on() {
     // Refused replays and duplicates do not count, nor does a refusal whose retry is accepted.
     assert!(holds(0, &[Refuse(REPLAY), Act(SECOND), Refuse(SECOND)]));
     assert!(holds(0, &[Refuse(FIRST), Act(RETRY)]));
-    // After a challenge, only a refusal of the retry counts.
+    // The node challenges a packet and refuses a duplicate of that packet. The retry is lost, so the node
+    // never decides the message, and no refusal counts.
     assert!(holds(0, &[Challenge(FIRST), Refuse(FIRST), Lose(FIRST)]));
+    // If the retry arrives and is refused, that refusal counts.
     assert!(!holds(0, &[Challenge(FIRST), Refuse(RETRY)]));
 }
 

@@ -179,9 +179,9 @@ impl Disk {
     pub fn state(&self, is_unread: IsDeletedUnread<'_>) -> State {
         let scope = Scope::new(self, is_unread);
         let mut state = State::default();
-        // Unlike the set in `Scope`, these two describe only the names that are visible now.
-        let mut dirs_with_read_names = SortedSet::new();
-        let mut dirs_with_unread_names = SortedSet::new();
+        // These two sets find the directories in which every visible name is unread.
+        let mut dirs_with_visible_read_names = SortedSet::new();
+        let mut dirs_with_visible_unread_names = SortedSet::new();
         for (path, id) in &self.name_index {
             let entry = &self.entries[*id];
             let Some(inode) = entry.visible else { continue };
@@ -190,16 +190,16 @@ impl Disk {
                 continue;
             }
             if !scope.read.contains(id) {
-                dirs_with_unread_names.insert(entry.directory);
+                dirs_with_visible_unread_names.insert(entry.directory);
                 continue;
             }
-            dirs_with_read_names.insert(entry.directory);
+            dirs_with_visible_read_names.insert(entry.directory);
             state = state.plus_term(match &self.inodes[inode].file {
                 None => directory_term(path),
                 Some(content) => file_term(path, visible_content_digest(content)),
             });
         }
-        for directory in dirs_with_unread_names.difference(&dirs_with_read_names) {
+        for directory in dirs_with_visible_unread_names.difference(&dirs_with_visible_read_names) {
             let path = self.path_of_directory(*directory, &|id| self.entries[id].visible);
             state = state.plus_term(unread_only_term(path));
         }
@@ -277,7 +277,7 @@ impl<'a> PendingEncoder<'a> {
         let entries = entries_not_durable(disk, scope);
         changes.iter().for_each(|(_, change)| encoder.encode_change(change));
         entries.iter().for_each(|entry| encoder.encode_entry(*entry));
-        // Describe each inode that was referred to above.
+        // The changes and entries refer to inodes only by position, so the content of each inode follows.
         let mut index = 0;
         while let Some(inode) = encoder.referenced_inodes.get_index(index).copied() {
             encoder.encode_inode(inode, &changes);
@@ -332,9 +332,9 @@ impl<'a> PendingEncoder<'a> {
         self.encode_inode_reference(visible);
     }
 
-    /// Encodes the cache, medium and pending writes of a file. `changes` are the relevant name changes, each
-    /// with the number of its operation.
-    fn encode_inode(&mut self, inode: InodeId, changes: &[(u64, NameChange)]) {
+    /// Encodes the cache, medium and pending writes of a file. `name_changes` are the relevant name changes,
+    /// each with the number of its operation.
+    fn encode_inode(&mut self, inode: InodeId, name_changes: &[(u64, NameChange)]) {
         let disk = self.disk;
         let Some(file) = &disk.inodes[inode].file else {
             self.bytes.push(b'd');
@@ -348,11 +348,11 @@ impl<'a> PendingEncoder<'a> {
         file.durable.bad_sectors.iter().for_each(|sector| self.encode_number((*sector).into()));
         self.encode_number(file.changes.len() as u64);
         file.changes.iter().for_each(|change| self.encode_content_change(change));
-        for (index, (operation, change)) in changes.iter().enumerate() {
-            if change.inode == inode && file.replacing_renames.contains(operation) {
+        for (index, (operation, name_change)) in name_changes.iter().enumerate() {
+            if name_change.inode == inode && file.replacing_renames.contains(operation) {
                 // If the rename survives, so does everything written before it.
                 let earlier_writes =
-                    file.changes.iter().filter(|change| change.operation <= *operation).count();
+                    file.changes.iter().filter(|write| write.operation <= *operation).count();
                 self.encode_number(index as u64);
                 self.encode_number(earlier_writes as u64);
             }
@@ -361,13 +361,15 @@ impl<'a> PendingEncoder<'a> {
 
     fn encode_content_change(&mut self, change: &ContentChange) {
         let size = change.size_part().and_then(Part::size);
-        // `size_kind` is 0 if the change sets no file size, 2 if it truncates the file to a length above
-        // zero, and otherwise 1. Only a truncation can set the size to zero, so 1 is unambiguous for that.
+        // `size_kind` keeps a truncation from being encoded like a write that sets the same size:
+        // - 0: the change sets no size.
+        // - 1: it extends the file, or truncates it to zero. The size, encoded below, shows which.
+        // - 2: it truncates the file to a length above zero.
         let is_partial_truncation = change.truncation().is_some_and(|length| length > 0);
         let size_kind = if is_partial_truncation { 2 } else { u8::from(size.is_some()) };
         self.bytes.extend([u8::from(change.flush_failed), size_kind]);
-        // `garbage` is set if a torn append can leave garbage in the file.
-        if self.disk.garbage.is_some() {
+        let torn_appends_leave_garbage = self.disk.garbage.is_some();
+        if torn_appends_leave_garbage {
             // The old length determines where the garbage of a torn append starts.
             self.encode_number(change.old_length as u64);
         }

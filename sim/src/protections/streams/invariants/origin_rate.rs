@@ -18,7 +18,7 @@ const NS_PER_S: u128 = 1_000_000_000;
 struct OriginUsage {
     first_arrival_ns: u64,
     /// The arrivals that may have been charged: all except those whose answer shows that they were not.
-    arrivals: u64,
+    possibly_charged: u64,
     dispatched: u64,
 }
 
@@ -67,16 +67,19 @@ impl OriginRate {
         now: &Now<'_>,
     ) -> Option<String> {
         let state = self.at(node);
-        let arrivals = state.usage_by_payer.get(&payer(stream)).map_or(0, |usage| usage.arrivals);
+        let possibly_charged =
+            state.usage_by_payer.get(&payer(stream)).map_or(0, |usage| usage.possibly_charged);
         let origins = state.origins_by_class[stream.class.index()];
-        let why = match (now.plan.config.quota, reason) {
+        let contradiction = match (now.plan.config.quota, reason) {
             (_, "quota-clock-regressed") => "the monotonic clock never goes back".to_owned(),
             (None, "message-rate-exhausted" | "byte-rate-exhausted" | "quota-table-capacity-exhausted") => {
                 "no quota is set".to_owned()
             }
-            (Some(Quota { message_burst, .. }), "message-rate-exhausted") if arrivals <= message_burst => {
+            (Some(Quota { message_burst, .. }), "message-rate-exhausted")
+                if possibly_charged <= message_burst =>
+            {
                 format!(
-                    "at most {arrivals} of its messages were charged, this one included, and {message_burst} may come at once"
+                    "at most {possibly_charged} of its messages were charged, this one included, and {message_burst} may come at once"
                 )
             }
             (Some(Quota { records, .. }), "quota-table-capacity-exhausted")
@@ -85,7 +88,7 @@ impl OriginRate {
                 format!("only {origins} streams of its class have arrived, and there is room for {records}")
             }
             (Some(Quota { byte_burst, .. }), "byte-rate-exhausted") => {
-                let charged = arrivals.saturating_mul(largest_charge_bytes(&now.plan)?);
+                let charged = possibly_charged.saturating_mul(largest_charge_bytes(&now.plan)?);
                 if charged > byte_burst {
                     return None;
                 }
@@ -95,7 +98,7 @@ impl OriginRate {
             }
             _ => return None,
         };
-        Some(format!("{node} refused {} as {reason}, but {why}", now.names.stream(stream)))
+        Some(format!("{node} refused {} as {reason}, but {contradiction}", now.names.stream(stream)))
     }
 }
 
@@ -141,9 +144,13 @@ impl Monitor for OriginRate {
                 let Node { usage_by_payer, origins_by_class } = self.at(*node);
                 let usage = usage_by_payer.entry(payer(&transaction.stream)).or_insert_with(|| {
                     origins_by_class[transaction.stream.class.index()] += 1;
-                    OriginUsage { first_arrival_ns: monotonic_ns(*node, now), arrivals: 0, dispatched: 0 }
+                    OriginUsage {
+                        first_arrival_ns: monotonic_ns(*node, now),
+                        possibly_charged: 0,
+                        dispatched: 0,
+                    }
                 });
-                usage.arrivals += 1;
+                usage.possibly_charged += 1;
             }
             // Mail in custody was charged when it was first admitted.
             Event::Seen(Observed::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
@@ -174,7 +181,7 @@ impl Monitor for OriginRate {
                 // Replays, forks, stale transactions and refusals are not charged, and a failed batch refunds
                 // its charges.
                 if let Some(usage) = self.at(*node).usage_by_payer.get_mut(&payer(&transaction.stream)) {
-                    usage.arrivals = usage.arrivals.saturating_sub(1);
+                    usage.possibly_charged = usage.possibly_charged.saturating_sub(1);
                 }
             }
             _ => {}
@@ -228,8 +235,10 @@ mod tests {
         let mut restarted = ledger(Some(LIMITS));
         let mut without_quota = ledger(None);
         // Each boot dispatches two messages, which is the whole burst.
-        for life in 0..2 {
-            (1..3).for_each(|sequence| dispatch(&mut restarted, 2 * life + sequence));
+        for sequences_of_boot in [[1, 2], [3, 4]] {
+            for sequence in sequences_of_boot {
+                dispatch(&mut restarted, sequence);
+            }
             restarted.restarted(RECEIVER);
         }
         (0..9).for_each(|sequence| dispatch(&mut without_quota, sequence));
@@ -251,15 +260,17 @@ mod tests {
             ledger.answered(RECEIVER, &last, RETRANSMITTED, Answer::Refused(reason));
             ledger.finish().len()
         };
-        // The burst is two messages, and the quota's table has room for one origin.
         let limits = Some(LIMITS);
+        // The burst is two messages, so refusing the second is a violation and refusing the third is not.
         assert_eq!(violations_after_refusal(limits, &[SENDER], 2, "message-rate-exhausted"), 1);
         assert_eq!(violations_after_refusal(limits, &[SENDER], 3, "message-rate-exhausted"), 0);
+        // The quota's table has room for one origin, so only a second origin can find it full.
         assert_eq!(violations_after_refusal(limits, &[SENDER], 3, "quota-table-capacity-exhausted"), 1);
         assert_eq!(
             violations_after_refusal(limits, &[SENDER, OTHER_SENDER], 1, "quota-table-capacity-exhausted"),
             0
         );
+        // The monotonic clock never goes back, so no amount of traffic justifies this refusal.
         assert_eq!(violations_after_refusal(limits, &[SENDER], 9, "quota-clock-regressed"), 1);
         // This plan has no messages from which to bound the bytes, so a byte refusal cannot be judged.
         assert_eq!(violations_after_refusal(limits, &[SENDER], 1, "byte-rate-exhausted"), 0);
@@ -270,6 +281,8 @@ mod tests {
 
     #[test]
     fn a_byte_refusal_within_the_burst_is_a_violation() {
+        // The invariant reads only the message size from the plan, and `plan_of_a_burst` sets that to one
+        // byte. Exactly `byte_burst` arrivals therefore fit, and only the next one may be refused.
         for (arrivals, expected_violations) in [(LIMITS.byte_burst, 1), (LIMITS.byte_burst + 1, 0)] {
             let message_count = 1;
             let mut one_byte_messages = plan_of_a_burst(SENDER, RECEIVER, message_count);

@@ -40,8 +40,8 @@ struct Buckets {
     bytes: u128,
 }
 
-/// The reason for a refusal, or `None` if the charge succeeds.
-type Refusal = Option<&'static str>;
+/// The result of a charge: the reason if it is refused, or `None` if it succeeds.
+type RefusalIfAny = Option<&'static str>;
 
 /// The previous values of the records that one charge has changed, or `None` for a record that it created.
 type UndoLog = Vec<(StreamKey, Option<Buckets>)>;
@@ -66,7 +66,7 @@ pub struct ReferenceQuota {
 impl ReferenceQuota {
     /// Reads one report of the engine. For a quota charge, returns the expected result: `Some(None)` for
     /// success, or the reason for a refusal. Returns `None` for other reports, and if the state is unknown.
-    pub fn event(&mut self, event: &Report<'_>, limits: &Quota) -> Option<Refusal> {
+    pub fn event(&mut self, event: &Report<'_>, limits: &Quota) -> Option<RefusalIfAny> {
         match *event {
             Report::Commit(CommitEvent::Opened { .. }) => *self = Self::default(),
             Report::Own(EngineEvent::Quota { transition, stream, charge }) => {
@@ -106,7 +106,8 @@ impl ReferenceQuota {
         if let Some(gathering) = &mut self.gathering {
             gathering.push(undo);
         } else if self.is_after_failure && !undo.is_empty() {
-            // The charge may wait for a batch that the engine has not reported.
+            // The charge has changed a record, and might be waiting for a rewrite batch that the engine has
+            // not reported. The model cannot tell whether a later failure rolls the charge back.
             self.is_unknown = true;
         } else if let Some(in_flight) = &mut self.in_flight {
             in_flight.push(undo);
@@ -128,14 +129,21 @@ impl ReferenceQuota {
     }
 
     /// Attempts a charge, and returns its result and its undo log.
-    fn try_charge(&mut self, stream: &StreamKey, charge: &QuotaCharge, limits: &Quota) -> (Refusal, UndoLog) {
+    fn try_charge(
+        &mut self,
+        stream: &StreamKey,
+        charge: &QuotaCharge,
+        limits: &Quota,
+    ) -> (RefusalIfAny, UndoLog) {
         let now_ns = charge.at.0;
         let previous = self.records.get(stream).copied();
-        let available = match previous {
+        let unless_clock_regressed = match previous {
             Some(buckets) => refilled(buckets, now_ns, limits),
             None => Some(full_buckets(now_ns, limits)),
         };
-        let Some(available) = available else { return (Some("quota-clock-regressed"), UndoLog::new()) };
+        let Some(available) = unless_clock_regressed else {
+            return (Some("quota-clock-regressed"), UndoLog::new());
+        };
         let (message_cost, charged_bytes) = match charge.limit {
             MessageLimit::Enforced => (PARTS_PER_TOKEN, charge.data_bytes),
             MessageLimit::Delegated => (0, charge.data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
@@ -161,6 +169,7 @@ impl ReferenceQuota {
             }
             _ => {}
         }
+        // The log lists the newest change first, and this record is written after any eviction.
         undo.insert(0, (*stream, previous));
         // A refused charge still stores the refill.
         let remaining = match refusal {

@@ -152,32 +152,51 @@ fn the_least_recently_seen_attempt_is_evicted() {
     assert_accepts_and_rejects(&history, (0, arrive(2, RECORDED)), (0, arrive(2, DUPLICATE)));
 }
 
+/// The message arrives and is answered, and its handler starts and defers it, all at `ms`.
+fn arrive_and_defer(number: u8, ms: u64) -> Vec<TimedCall> {
+    let mut history = arrive_and_answer(number, ms).to_vec();
+    history.extend([(ms, start_handler(number)), (ms, handler_defers(number))]);
+    history
+}
+
+/// The engine gives up on a message because the deferred queue, which holds one message, is full.
+fn audit_queue_full(number: u8) -> Call {
+    Call::Audit { attempt: first_attempt(number), reason: GaveUp::QueueFull { capacity: 1 } }
+}
+
 #[test]
-fn handlers_and_deferrals_stay_within_their_limits() {
-    let audit = |number, reason| Call::Audit { attempt: first_attempt(number), reason };
-    // The audit record with which the engine gives up on message 2.
-    let full = audit(2, GaveUp::QueueFull { capacity: 1 });
-    // While the handler of message 1 runs, that of message 2 must not start.
+fn a_second_handler_waits_for_the_running_one() {
+    // The only permitted handler is busy with message 1 when message 2 arrives.
     let mut history = arrive_and_answer(1, 0).to_vec();
     history.push((0, start_handler(1)));
-    assert_accepts_and_rejects(
-        &[&history[..], &arrive_and_answer(2, 0)].concat(),
-        (0, handler_defers(1)),
-        (0, start_handler(2)),
-    );
-    // Message 1 is deferred. Its handler runs again at the limit of 500 ms, not after the usual second.
-    history.push((0, handler_defers(1)));
+    history.extend(arrive_and_answer(2, 0));
+    assert_accepts_and_rejects(&history, (0, handler_defers(1)), (0, start_handler(2)));
+}
+
+#[test]
+fn a_deferred_handler_runs_again_at_the_time_limit() {
+    // The limit of 500 ms comes before the usual interval of one second has passed.
+    let history = arrive_and_defer(1, 0);
     assert_accepts_and_rejects(&history, (500, start_handler(1)), (1_000, start_handler(1)));
-    // The deferred queue is full, so message 2 must be abandoned instead of deferred.
-    let overflow =
-        [&history[..], &arrive_and_answer(2, 0), &[(0, start_handler(2)), (0, handler_defers(2))]].concat();
-    assert_accepts_and_rejects(&overflow, (0, full.clone()), (500, start_handler(2)));
-    // Once message 1 has expired, the queue has room for message 2.
-    let expired = audit(1, GaveUp::Expired { ceiling: Duration::from_millis(500) });
+}
+
+#[test]
+fn a_message_is_abandoned_if_the_deferred_queue_is_full() {
+    // Message 1 fills the queue, so message 2 must be abandoned at once instead of running again at 500 ms.
+    let history = [arrive_and_defer(1, 0), arrive_and_defer(2, 0)].concat();
+    assert_accepts_and_rejects(&history, (0, audit_queue_full(2)), (500, start_handler(2)));
+}
+
+#[test]
+fn an_expired_message_frees_its_place_in_the_deferred_queue() {
+    // Message 1 is deferred at 0 ms. At its limit of 500 ms, its handler defers it once more, so it expires.
+    let mut history = arrive_and_defer(1, 0);
+    let reason = GaveUp::Expired { ceiling: Duration::from_millis(500) };
+    let expired = Call::Audit { attempt: first_attempt(1), reason };
     history.extend([start_handler(1), handler_defers(1), expired].map(|call| (500, call)));
-    history.extend(arrive_and_answer(2, 500));
-    history.extend([(500, start_handler(2)), (500, handler_defers(2))]);
-    assert_accepts_and_rejects(&history, (1_000, start_handler(2)), (500, full));
+    // Message 2 is deferred at 500 ms and finds room, so it runs again at its own limit, 500 ms later.
+    history.extend(arrive_and_defer(2, 500));
+    assert_accepts_and_rejects(&history, (1_000, start_handler(2)), (500, audit_queue_full(2)));
 }
 
 #[test]
@@ -196,8 +215,11 @@ fn the_end_of_a_run_reveals_stuck_work_and_wrong_counters() {
 #[test]
 fn a_receipt_is_written_at_once_and_given_up_after_one_window() {
     let history = [(0, arrive(1, RECORDED)), (0, write_receipt(1))];
+    // After the arrival alone, the write must start at 0 ms. A delay of 1 ms is too long.
     assert_accepts_and_rejects(&history[..1], (0, write_receipt(1)), (1, write_receipt(1)));
-    let given_up = |ms| (ms, receipt_write_ended(1, 0, WriteResult::Dropped));
+    // A write that hangs must be given up exactly one window after it began.
+    let began_ms = 0;
+    let given_up = |ms| (ms, receipt_write_ended(1, began_ms, WriteResult::Dropped));
     for rejected_ms in [4_999, 5_001] {
         assert_accepts_and_rejects(&history, given_up(5_000), given_up(rejected_ms));
     }
@@ -208,7 +230,8 @@ fn a_handler_starts_as_soon_as_its_receipt_is_written() {
     let history = arrive_and_answer(1, 0);
     assert_accepts_and_rejects(&history, (0, start_handler(1)), (1, start_handler(1)));
     // The handler must not start while the write of the receipt is still in progress.
-    assert_accepts_and_rejects(&history[..2], history[2].clone(), (0, start_handler(1)));
+    let [arrival, write_starts, write_ends] = history;
+    assert_accepts_and_rejects(&[arrival, write_starts], write_ends, (0, start_handler(1)));
 }
 
 #[test]

@@ -50,12 +50,15 @@ impl Process {
                     world.streams_mut().submitted.insert(submitted);
                 }
                 if self.plan.config.quota.is_some() {
-                    // Tell the quota's reference model what this admission should cost. This records no
-                    // event.
+                    // Work out what this admission should cost, so that `streams/quota-charges` can compare
+                    // it with what the engine charges. `observe` passes it on without recording an event.
                     let namespace = self.plan.config.links.namespace;
                     let charge = DueCharge {
+                        // An origin has one quota per class at this node, whichever destination it signs for.
+                        // The quota is therefore keyed by this node's account.
                         payer: StreamKey { destination: self.config.account, ..transaction.stream },
-                        // `streams/verification` compares this length with the wire.
+                        // This length comes from the engine. It can be trusted here, because
+                        // `streams/verification` checks it against the bytes of the frame.
                         data_bytes: verified.transaction().data().len() as u64,
                         // A namespace can take over the quota on the number of messages.
                         is_delegated: is_link_local
@@ -153,8 +156,8 @@ impl Process {
         };
         self.if_alive(|world| {
             let account = world.account_of(peer);
-            let mut model = self.reassembly.lock().expect("a panic ends the incarnation");
-            model.check(account, envelope, now, outcome, reassembly);
+            let mut reference_model = self.reassembly.lock().expect("a panic ends the incarnation");
+            reference_model.check(account, envelope, now, outcome, reassembly);
             world.record_link(self.node, event);
             let readings = [
                 (buffer_gauges::PENDING_MESSAGES, reassembly.pending_of(&account)),
