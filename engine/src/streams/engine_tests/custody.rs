@@ -112,7 +112,8 @@ async fn a_redelivery_bypasses_window_and_quota_and_changes_nothing() {
     let config = StreamsConfig { quota, ..fixtures::config(Bugs::NONE) };
     let node = TestNode::start_with(config).await;
     assert_eq!(node.deliver(mail(ALICE, 5)).await, "first");
-    // Move the window past the mail. This leaves one message of the burst of 40.
+    // These 38 messages move the window past the mail. Together with the mail, they use 39 messages of the
+    // burst of 40.
     for sequence in 6..44 {
         assert_eq!(node.verdict(mail(ALICE, sequence)).await, "advance");
     }
@@ -162,8 +163,8 @@ async fn full_custody_refuses_new_mail_but_allows_redelivery() {
 async fn mail_refused_by_full_custody_is_not_charged_to_the_inbox_share() {
     let node = TestNode::with_full_custody().await;
     let charged = node.streams_charged_to(INBOX);
-    // Each of these origins would open a new stream.
-    for origin in 2..6 {
+    // Only Alice has a stream, so mail from each of these four origins would open a new one.
+    for origin in DAVE..DAVE + 4 {
         assert_eq!(node.deliver(mail(origin, 0)).await, "relay-custody-full");
     }
     assert_eq!(node.streams_charged_to(INBOX), charged);
@@ -230,6 +231,8 @@ async fn a_restart_restores_custody_from_the_records() {
     assert_eq!(node.take(&mail(ALICE, 3)).await, "taken");
     node.restart().await;
     assert_eq!(node.streams.custody_len(), 63);
+    // The window covers sequences 32 to 63. Mail 3 is below it, so it is refused as stale and not as a
+    // replay. If the restart had put it back into custody, it would be redelivered.
     assert_eq!(node.deliver(mail(ALICE, 3)).await, "stale", "taken mail is not restored");
     assert_eq!(node.deliver(mail(ALICE, 63)).await, "redelivered");
     assert_eq!(node.deliver(mail(ALICE, 64)).await, "advance");
@@ -304,6 +307,7 @@ async fn a_redelivery_waits_for_the_batch_that_admitted_it() {
 async fn a_failed_batch_undoes_all_custody_changes() {
     for operation in ["create", "write", "flush", "rename", "flush directory"] {
         let mut node = TestNode::start().await;
+        // Put six mails into custody: five from Alice, and a short-lived one from Dave.
         let short_lived = mail_with_lifetime(DAVE, 1, SHORT_MS);
         for sequence in 0..5 {
             assert!(["first", "advance"].contains(&node.deliver(mail(ALICE, sequence)).await));
@@ -312,10 +316,12 @@ async fn a_failed_batch_undoes_all_custody_changes() {
         run_until_idle().await;
         let digest = node.streams.state_digest();
         let before = node.streams.counters().custody;
+
+        // Make every kind of custody change while the next batch is set to fail. Dave's mail expires, and two
+        // of Alice's mails are taken. New mail arrives for Alice's existing stream and for Bob's new one, and
+        // Bob's mail is then redelivered.
         node.set_wall_clock(spent(&short_lived).plus_ms(1));
-        // The failing batch also expires the short-lived mail.
         node.fail_next_disk_operation(operation);
-        // Two takes, then mail for an old stream, mail for a new stream, and a redelivery of that mail.
         let takes = [node.start_take(&mail(ALICE, 2)), node.start_take(&mail(ALICE, 0))];
         let admissions = [mail(ALICE, 9), mail(BOB, 0), mail(BOB, 0)].map(|mail| node.admit_via(INBOX, mail));
         for taking in takes {
@@ -326,9 +332,12 @@ async fn a_failed_batch_undoes_all_custody_changes() {
         }
         assert_eq!(node.streams.state_digest(), digest, "{operation}: memory is as it was");
         let after = node.streams.counters().custody;
-        assert_eq!((after.taken_in, after.taken, after.expired), (before.taken_in, 0, 0), "{operation}");
+        assert_eq!(after.taken_in, before.taken_in, "{operation}: the new mail is not counted");
+        assert_eq!(after.taken, 0, "{operation}: the takes are not counted");
+        assert_eq!(after.expired, 0, "{operation}: the expiry is not counted");
 
-        // Set the clock back, to check that the expired entry was restored too.
+        // Set the clock back, or the next delivery would expire Dave's mail again. The expired mail and the
+        // taken mail must be back in custody, and the two mails that failed must be admitted as new.
         node.set_wall_clock(WallMs(0));
         assert_eq!(node.deliver(short_lived.clone()).await, "redelivered", "{operation}");
         assert_eq!(node.deliver(mail(ALICE, 2)).await, "redelivered", "{operation}");
@@ -372,6 +381,8 @@ async fn a_crash_at_any_point_of_a_take_hands_mail_over_at_most_once() {
         node.restart().await;
         assert!(node.streams.unrestorable().is_empty(), "crash point {crash_point}");
         let after_restart = node.deliver(mail(ALICE, 5)).await;
+        // A take that has returned must survive the crash. One that has not returned may have become durable
+        // or not.
         match result_before_crash {
             Some(result) => {
                 assert_eq!((result, after_restart), ("taken", "replay"), "crash point {crash_point}")
@@ -392,7 +403,11 @@ async fn a_crash_at_any_point_of_a_take_hands_mail_over_at_most_once() {
             "crash point {crash_point}: others stay"
         );
     }
-    assert!(crashes_that_kept_custody >= 3, "before the rename the mail is still in custody");
+    let operations_before_rename = ["create", "write", "flush"].len();
+    assert!(
+        crashes_that_kept_custody >= operations_before_rename,
+        "before the rename the mail is still in custody"
+    );
 }
 
 #[tokio::test]
@@ -424,6 +439,8 @@ async fn a_crash_at_any_point_of_an_inbox_admission_leaves_the_mail_deliverable(
             node.restart().await;
             assert!(node.streams.unrestorable().is_empty(), "crash point {crash_point}");
             let after_restart = node.deliver(mail(ALICE, 5)).await;
+            // If the admission has returned, the mail must be in custody. Otherwise the crash may have undone
+            // the admission, and the mail is then admitted as new. It must never be refused.
             let expected: &[&str] = match result_before_crash {
                 Some(_) => &["redelivered"],
                 None => &["redelivered", "first", "advance"],

@@ -6,7 +6,7 @@
 //! failures are shrunk between two batches.
 //!
 //! A single run is written as a pair of its seed and the index of its scenario among the targets. `spec` is
-//! the seed list, and `spec.seeds` is the value of `--seeds`, which is `None` in a time-limited run.
+//! the seed list.
 //!
 //! The *backlog* lists what earlier nightly runs had no time for. A scenario is *long* if one seed has so
 //! many events that it could take the time of many others. A *shard* is one machine's part of a nightly run.
@@ -37,6 +37,11 @@ const ROUND: Duration = Duration::from_secs(300);
 const MIN_BATCH_TIME: Duration = Duration::from_secs(1);
 
 impl Worker<'_> {
+    /// Whether `--seeds` fixes the number of seeds. Otherwise the run takes as many as fit in its time limit.
+    fn has_seed_count(&self) -> bool {
+        self.spec.seeds.is_some()
+    }
+
     /// The scenarios whose first seed belongs to this shard, in the order in which they should run.
     fn first_seed_items(&self) -> Vec<Item> {
         let item = |(target, scenario): (usize, &Target)| Item {
@@ -48,7 +53,7 @@ impl Worker<'_> {
         items.retain(|item| self.arguments.shard.contains_index(item.target));
         // Without a time limit nothing is skipped, and the order of the seed list keeps the output
         // independent of earlier runs.
-        if self.spec.seeds.is_none() {
+        if !self.has_seed_count() {
             costs::order(&mut items, &self.backlog, PHASE);
             // Long scenarios wait until the others have shown how fast this machine is.
             items.sort_by_key(Item::is_long);
@@ -102,7 +107,8 @@ impl Worker<'_> {
             check_every: Some(CHECKED_EVERY),
         };
         self.run_until(deadline, &campaign.run_settings.stop, || {
-            // The monitor reports why a run was cut short.
+            // This returns whether any run was skipped or stopped. The result is not needed, because the
+            // monitor reports the reason for a stop.
             campaign.run(runs, &results.tally, self.monitor, || {
                 progress.step(|| results.tally().failed_runs());
                 results.write_so_far();
@@ -119,10 +125,13 @@ impl Worker<'_> {
         phase.run(self.results, self.monitor);
     }
 
-    /// The number of runs with random settings: that of `--random-runs`, or 0 with `--seeds`. `None` means
-    /// that they alternate with the new seeds instead, in rounds of [`ROUND`].
+    /// The number of runs with random settings, if the command line fixes it.
+    ///
+    /// `--random-runs N` gives `Some(N)`. `--seeds` alone gives `Some(0)`, which turns random settings off.
+    /// With neither option, the result is `None`. Random settings then get a share of the time instead of a
+    /// number of runs, and alternate with the new seeds in rounds of [`ROUND`].
     fn requested_random_run_count(&self) -> Option<u64> {
-        let default = if self.spec.seeds.is_some() { Some(0) } else { None };
+        let default = if self.has_seed_count() { Some(0) } else { None };
         self.arguments.random_runs.or(default)
     }
 
@@ -157,11 +166,15 @@ impl Worker<'_> {
                 results.shrink_causes(Some(deadline), &shrink_budget, &on_forced_exit);
             }
         };
-        // The first seeds may have been the only ones, or the run was interrupted while shrinking.
+        // If no seed is left to run, the loop below never starts, but failures may still need shrinking. This
+        // happens if the first seeds were the only ones, or if the resumed run was interrupted while it was
+        // shrinking.
         if runs.peek().is_none() {
             shrink_failures();
         }
         let mut next_round = Instant::now();
+        // No more seeds start once a run of an external program has been aborted, because a program that
+        // hangs would cost one timeout per seed.
         while runs.peek().is_some()
             && Instant::now() < deadline
             && !results.tally().has_aborted_program()
@@ -177,8 +190,7 @@ impl Worker<'_> {
             let time_left = deadline.saturating_duration_since(Instant::now());
             // Leave time to shrink early failures. With `--seeds`, run all seeds first, so that the choice of
             // what to shrink does not depend on speed.
-            let has_seed_count = self.spec.seeds.is_some();
-            let batch_time = if has_seed_count {
+            let batch_time = if self.has_seed_count() {
                 time_left
             } else {
                 (time_left / 4).clamp(MIN_BATCH_TIME.min(time_left), MAX_BATCH_TIME)

@@ -14,7 +14,7 @@ use super::formats::{Item, NOT_UTF_8, Record};
 use super::keywords;
 use super::lines::{self, Line};
 use super::mapping::Mapping;
-use super::node::{JudgedNode, ready};
+use super::node::{JudgedNode, ready as immediate_answer};
 use super::output::{AnswerWriter, Pending};
 use super::records::RecordReader;
 use super::{Answer, Judge, Options};
@@ -39,6 +39,8 @@ pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn F
     if let Err(cause) = session.judge_all(&mut reader).and_then(|()| session.check_observed_path()) {
         session.diagnostics.fatal = Some((reader.position(), cause));
     }
+    // Copy what the reader has learned about the log's format: the word for a position in it, and whether its
+    // lines had terminal colour codes or `tracing` spans.
     session.diagnostics.position_noun = reader.position_noun();
     session.diagnostics.has_colours = reader.has_colours();
     session.diagnostics.has_spans = reader.has_spans();
@@ -94,8 +96,10 @@ impl<J: Judge> Session<'_, J> {
         Ok(())
     }
 
-    /// Queues the answer to a record. `logged_at` is the time in the line's prefix or wrapper. Fails if
-    /// judging must stop.
+    /// Queues the answer to a record. Fails if judging must stop.
+    ///
+    /// `logged_at` is the timestamp that the logger put in front of the record or in an object around it, if
+    /// any. It serves as the record's time if the record has no `at_ms`.
     fn judge_record(&mut self, line: u64, record: &Record, logged_at: Option<String>) -> Result<(), String> {
         self.diagnostics.records += 1;
         // The node has a time only after it has applied a record.
@@ -115,7 +119,7 @@ impl<J: Judge> Session<'_, J> {
             },
             Err(cause) => (cause, is_first_record),
         };
-        let answer = ready(Answer::new("malformed").with("error", cause.as_str()));
+        let answer = immediate_answer(Answer::new("malformed").with("error", cause.as_str()));
         self.writer.pending.push_back(Pending {
             line,
             origin: None,
@@ -153,6 +157,7 @@ impl<J: Judge> Session<'_, J> {
             fields.reject_extra().map_err(|error| error.to_string())?;
         }
         self.diagnostics.note_extra_fields(fields);
+        // Timestamps in a log can go backwards. This is how far the record's time is before the previous one.
         let stepped_back_ms = self.node.at_ms().map_or(0, |previous_ms| previous_ms.saturating_sub(at_ms));
         let answer = self.node.apply(at_ms, action)?;
         self.writer.pending.push_back(Pending { line, origin, observed, stepped_back_ms, answer });
@@ -161,6 +166,7 @@ impl<J: Judge> Session<'_, J> {
 
     /// Lets simulated time pass for the pending answers, and writes the remaining output.
     fn finish(mut self) -> Diagnostics {
+        // The node advances its clock until this callback returns true, or until its final wait is over.
         self.node.shut_down(|| {
             self.writer.drain(&mut self.diagnostics);
             self.writer.pending.is_empty()

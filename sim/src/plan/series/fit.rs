@@ -16,7 +16,7 @@ use super::kinds::{DOWNTIME_KEY, DurationPart, Subject};
 use crate::plan::generator::TIME;
 use crate::plan::traffic::{self, TRAFFIC};
 use crate::plan::{Draft, Draw, Key, Scenario, Section};
-use crate::words::{count, time};
+use crate::words::{count as format_count, time as format_time};
 
 /// The longest that faults may make a run, in microseconds: 30 days.
 const MAX_FITTED_US: u64 = 30 * 86_400_000_000;
@@ -54,7 +54,9 @@ impl Series<'_> {
     /// The time needed for all occurrences, if no two may overlap at the same node or link. A rate needs time
     /// for only one.
     fn needed_us(&self, sender_count: u64) -> u64 {
-        // If each occurrence affects only one sender, different senders can have one at the same time.
+        // If each occurrence affects only one sender, different senders can have one at the same time. A
+        // burst comes from one sender unless it targets `AllSenders`. A fault moves from sender to sender
+        // only if it targets `Senders`.
         let senders_take_turns = match self.group.subject {
             Subject::Burst => self.target() != Target::AllSenders,
             _ => self.target() == Target::Senders,
@@ -76,6 +78,7 @@ impl Series<'_> {
     /// Rounds `time_us` up to a whole number of a rate's intervals. Returns it unchanged if the count is not
     /// a rate.
     fn round_up_to_intervals(&self, time_us: u64) -> u64 {
+        // Without a period, `period_us` and `rounded_us` are 0, so the final `max` returns `time_us`.
         let period_us = u128::from(self.period_ms().unwrap_or(0)) * 1_000;
         let occurrences = u128::from(self.count_in(self.max_count(), time_us));
         let rounded_us = occurrences * period_us / u128::from(self.max_count());
@@ -132,7 +135,7 @@ pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
         if measured_us > MAX_FITTED_US {
             let problem = format!(
                 "the faults and bursts need more than {}: lower their number or duration",
-                time(MAX_FITTED_US)
+                format_time(MAX_FITTED_US)
             );
             return Some((TRAFFIC.duration_ms.path, problem));
         }
@@ -158,7 +161,8 @@ fn excess_occurrences(series: &Series<'_>, fault_period_us: u64, sender_count: u
     if series.period_ms().is_some() {
         limit = limit.min(MAX_OCCURRENCES);
     } else if limit == MAX_STRIKES {
-        // A plain count with one strike each is left to the key's range and the plan's own limits.
+        // The division left the limit unchanged, so each occurrence has one strike. The count is not a rate
+        // either, so the key's range and the plan's own limits are enough to bound it.
         return None;
     }
     if total <= limit {
@@ -166,13 +170,13 @@ fn excess_occurrences(series: &Series<'_>, fault_period_us: u64, sender_count: u
     }
     Some(format!(
         "expected at most {} in a run, found {}: lower it or shorten the run",
-        count(limit),
-        count(total)
+        format_count(limit),
+        format_count(total)
     ))
 }
 
 /// Sets `time.fit_faults` if the user has given the duration of a fault, but not the length of the run.
-/// `is_given` returns whether the user has overridden the key with a path.
+/// `is_given` takes the path of a key, and returns whether the user has overridden that key.
 pub fn fit_given_durations(scenario: &mut Scenario, is_given: impl Fn(&str) -> bool) {
     let has_duration = Series::all(scenario).iter().flat_map(Series::duration_keys).any(&is_given);
     let supports_fitting = super::find_key(scenario, FIT.fit_faults.path).is_some();
@@ -199,21 +203,23 @@ impl Draft {
             );
             return;
         }
-        // Keep only the kinds of fault that crash their node.
-        faults.retain(|series| series.duration_keys().any(|path| path == DOWNTIME_KEY));
-        let down_us = faults.first().map_or(0, |series| series.max_value_at(DOWNTIME_KEY));
-        let crash_count: u64 = faults.iter().map(Series::max_count).sum();
+        // The kinds of fault that crash their node all take their downtime from the same key, so the first of
+        // them gives the longest downtime.
+        let mut crashing_faults = faults;
+        crashing_faults.retain(|series| series.duration_keys().any(|path| path == DOWNTIME_KEY));
+        let down_us = crashing_faults.first().map_or(0, |series| series.max_value_at(DOWNTIME_KEY));
+        let crash_count: u64 = crashing_faults.iter().map(Series::max_count).sum();
         // A fault starts in the first 90 % of the fault period (`chaos_us`), so it fits if it needs no more
         // than the last 10 %.
         if longest_us > self.chaos_us / 10 {
             // The crashes of one node strike one after the other, so their downtimes may add up.
             let added_us = longest_us.max(down_us.saturating_mul(crash_count)).min(MAX_FITTED_US);
-            let remedy = "the run was lengthened to fit its faults";
+            let explanation = "the run was lengthened to fit its faults";
             self.report_change(
                 TIME.chaos_ms.path,
                 self.chaos_us / 1_000,
                 (self.chaos_us + added_us) / 1_000,
-                remedy,
+                explanation,
             );
             self.chaos_us += added_us;
             self.end_us += added_us;

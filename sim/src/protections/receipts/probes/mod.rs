@@ -1,4 +1,6 @@
-//! Drives a second engine with edge-case frames and sends that the workload never produces.
+//! Tests the receipts engine with edge-case frames and sends that the workload never produces.
+//!
+//! The node runs an extra instance of the engine for this, so that the workload's instance is not disturbed.
 //!
 //! A *probe* is one random call: a message, a send, a receipt or a malformed frame. Peers, ids and attempt
 //! numbers often differ from recent ones in a single bit. The prober only chooses the input, and the
@@ -48,7 +50,7 @@ enum Binding {
     Claimed,
 }
 
-/// The result of one scripted call, and the result that follows from how it was made.
+/// The engine's actual result in one scripted case, and the result that the case expects.
 /// `receipts/matches-model` reports a violation if they differ.
 pub(super) struct CheckedCase {
     pub case: &'static str,
@@ -101,7 +103,10 @@ fn kind_of(id: MessageId) -> Kind {
     KINDS[usize::from(id.0[KIND_BYTE]) % KINDS.len()]
 }
 
+/// Chooses the probes of one boot and passes them to the extra engine.
 struct Prober {
+    /// The simulated node that the prober runs on. In contrast, the `peer` of an `Attempt` is the made-up
+    /// identity of a remote device.
     peer: Peer,
     config: Config,
     dice: Dice,
@@ -131,8 +136,11 @@ impl Prober {
             }
             8..13 => {
                 let attempt = self.next_attempt();
-                let cancel_after =
-                    self.dice.per_mille(150).then(|| Duration::from_millis(self.dice.below(20_000)));
+                let cancelled_per_mille = 150;
+                let cancel_after = self
+                    .dice
+                    .per_mille(cancelled_per_mille)
+                    .then(|| Duration::from_millis(self.dice.below(20_000)));
                 self.send(attempt.peer, attempt.message, cancel_after);
             }
             13..18 => self.deliver_receipts().await,
@@ -256,10 +264,13 @@ impl Prober {
         });
     }
 
-    /// Sends a message of each kind without a receipt, and receives two copies of one.
+    /// Tests messages that ask for no receipt. For each kind, the engine sends one such message, and then
+    /// receives one twice, so that the model also checks how it treats the duplicate.
     async fn exchange_without_receipts(&mut self) {
+        // The random probes use another identity, so their sends cannot be confused with these.
+        let remote = Did([0xee; 20]);
         for kind in KINDS {
-            let attempt = Attempt { peer: Did([0xee; 20]), number: NO_RECEIPT, ..self.fresh_attempt(kind) };
+            let attempt = Attempt { peer: remote, number: NO_RECEIPT, ..self.fresh_attempt(kind) };
             let message = Message { kind, id: attempt.message, body: Bytes::new() };
             self.receipts.send_without_receipt(attempt.peer, message).await;
             for _ in 0..2 {
@@ -283,7 +294,8 @@ impl Prober {
             self.sleep(due.since(self.peer.host().monotonic_now())).await;
         }
         let near_miss = self.vary(attempt);
-        // The correct receipt may arrive twice. Each of the three may be left out, or be a notice instead.
+        // Deliver up to three receipts: the near miss, the correct one, and a duplicate of the correct one.
+        // Each is left out 4 times in 10, and is replaced by an opening's notice once in 10.
         for Attempt { peer, message: id, number } in [near_miss, attempt, attempt] {
             let frame = match self.dice.below(10) {
                 0..4 => continue,

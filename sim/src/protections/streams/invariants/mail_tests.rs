@@ -52,8 +52,8 @@ const TAKING: Action = Action::Mail(MailStep::Taking);
 const TAKEN: Action = Action::Mail(MailStep::Taken);
 const STORED: Action = Action::Mail(MailStep::Stored);
 
-/// The mail. It expires, so that a test can move the clock past its spent time.
-fn sent() -> Transaction {
+/// The mail of every test. It expires, so that a test can move the clock past its spent time.
+fn expiring_mail() -> Transaction {
     Transaction { expires: WallMs(1_000), ..sample_transaction() }
 }
 
@@ -69,18 +69,25 @@ fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String>
     plan.nodes =
         (0..4).map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default() }).collect();
     let mut ledger = Ledger::checking(Mail::ID, plan);
-    // Only a node that is ready counts as a possible carrier, and a restart makes it ready. Node 3 is the
-    // receiver.
+    // Make nodes 0 to 2, which are all but the receiver, available as carriers. The invariant counts only
+    // nodes that are ready, and `restarted` reports a node as ready.
     (0..=2).for_each(|carrier| ledger.restarted(carrier));
     if has_admitted {
-        // The sequence and digest tag are those of `sample_transaction`.
+        // Put the mail into the holder's durable window. The two values must match `sample_transaction`. The
+        // tag is the byte from which the fake builds the transaction's digest.
+        let sequence = 41;
+        let digest_tag = 7;
         ledger.view.set_durable(
             SENDER,
             receiver_record(SENDER, RECEIVER),
-            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(41, 7)] },
+            Image::Window {
+                generation: 1,
+                ends: (SENDER, RECEIVER),
+                sequences_and_tags: vec![(sequence, digest_tag)],
+            },
         );
     }
-    let sent = sent();
+    let sent = expiring_mail();
     let mut wall = WallMs(0);
     for action in history {
         match action {
@@ -100,33 +107,57 @@ fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String>
     ledger.finish()
 }
 
+#[track_caller]
+fn assert_legal(history: &[Action]) {
+    assert_eq!(violations(history), Vec::<String>::new());
+}
+
 #[test]
-fn stored_taken_or_explicably_lost_mail_is_no_violation() {
-    let good: [&[Action]; 12] = [
-        &[held(THREE_CARRIERS), STORED],
-        &[held(THREE_CARRIERS), Delivered(FIRST), TAKING, TAKEN, gone(MailGone::Fetched)],
-        &[held(THREE_CARRIERS), Delivered(FIRST), STORED],
-        &[
-            held(THREE_CARRIERS),
-            Delivered(FIRST),
-            Delivered(REDELIVERED),
-            TAKING,
-            TAKEN,
-            gone(MailGone::Fetched),
-        ],
-        &[held(THREE_CARRIERS), gone(MailGone::LostEverywhere)],
-        &[held(THREE_CARRIERS), gone(MailGone::PushedOut)],
-        &[held(ONE_CARRIER), gone(MailGone::Expired)],
-        &[held(THREE_CARRIERS), gone(MailGone::CarrierLost)],
-        &[held(THREE_CARRIERS), Delivered(STALE), gone(MailGone::Fetched)],
-        // A replay is legal after a direct copy, or once a take has started.
-        &[held(THREE_CARRIERS), ArrivesDirectly, Delivered(REPLAY), gone(MailGone::Fetched)],
-        &[held(THREE_CARRIERS), Delivered(FIRST), TAKING, Delivered(REPLAY), gone(MailGone::Fetched)],
-        &[held(THREE_CARRIERS), Unanswered, Delivered(REDELIVERED), STORED],
-    ];
-    for (case, history) in good.iter().enumerate() {
-        assert_eq!(violations(history), Vec::<String>::new(), "case {case}");
-    }
+fn mail_that_a_carrier_still_stores_is_no_violation() {
+    assert_legal(&[held(THREE_CARRIERS), STORED]);
+    assert_legal(&[held(THREE_CARRIERS), Delivered(FIRST), STORED]);
+    // The admission became durable before the crash, so the mail is in custody when it arrives again.
+    assert_legal(&[held(THREE_CARRIERS), Unanswered, Delivered(REDELIVERED), STORED]);
+}
+
+#[test]
+fn the_receiver_may_delete_mail_that_it_has_taken() {
+    assert_legal(&[held(THREE_CARRIERS), Delivered(FIRST), TAKING, TAKEN, gone(MailGone::Fetched)]);
+    assert_legal(&[
+        held(THREE_CARRIERS),
+        Delivered(FIRST),
+        Delivered(REDELIVERED),
+        TAKING,
+        TAKEN,
+        gone(MailGone::Fetched),
+    ]);
+}
+
+#[test]
+fn the_receiver_may_delete_mail_that_it_has_rightly_refused() {
+    // The mail was never in custody, so the window may have moved past it.
+    assert_legal(&[held(THREE_CARRIERS), Delivered(STALE), gone(MailGone::Fetched)]);
+    // A direct copy came first, so the mail really is a replay.
+    assert_legal(&[held(THREE_CARRIERS), ArrivesDirectly, Delivered(REPLAY), gone(MailGone::Fetched)]);
+    // A take removes the mail from custody as soon as it starts, so a later delivery is a replay.
+    assert_legal(&[
+        held(THREE_CARRIERS),
+        Delivered(FIRST),
+        TAKING,
+        Delivered(REPLAY),
+        gone(MailGone::Fetched),
+    ]);
+}
+
+#[test]
+fn mail_may_be_lost_for_a_known_cause() {
+    // A fault removed the mail from every carrier.
+    assert_legal(&[held(THREE_CARRIERS), gone(MailGone::LostEverywhere)]);
+    // Newer mail for the same inbox evicted it.
+    assert_legal(&[held(THREE_CARRIERS), gone(MailGone::PushedOut)]);
+    assert_legal(&[held(ONE_CARRIER), gone(MailGone::Expired)]);
+    // A fault removed the only copy. The holder is not to blame, because it had asked other carriers too.
+    assert_legal(&[held(THREE_CARRIERS), gone(MailGone::CarrierLost)]);
 }
 
 #[test]
@@ -159,7 +190,7 @@ fn mail_taken_twice_or_unaccounted_for_is_a_violation() {
 
 #[test]
 fn spent_mail_may_be_forgotten() {
-    let spent_ms = spent(&sent()).0;
+    let spent_ms = spent(&expiring_mail()).0;
     // Mail in custody may be refused as stale only after its spent time.
     for (wall, expected_violations) in [(spent_ms, 1), (spent_ms + 1, 0)] {
         let history = [held(THREE_CARRIERS), Delivered(FIRST), ClockAt(wall), Delivered(STALE), STORED];

@@ -18,8 +18,8 @@ use groundhog_engine::host::disk::DiskRequest;
 
 const RECORD_LEN: usize = 9;
 
-/// Any bit of a record would do.
-const FLIPPED_BIT: u64 = 3;
+/// The index of the bit that the tests flip. Any bit of a record would do.
+const BIT_INDEX: u64 = 3;
 
 /// The fields of an effect that the tests compare.
 #[derive(Debug, PartialEq)]
@@ -71,6 +71,9 @@ fn lying_directory_flush(disk: &mut Disk) {
 
 #[test]
 fn a_lying_flush_is_the_cause_only_of_the_changes_that_it_covered() {
+    // One file is replaced before a lying directory flush, and one after it. A power failure then undoes both
+    // renames. The lie is to blame only for the first, because an honest flush would not have saved the
+    // second.
     for (name, cause) in [("d/before", LyingFlush), ("d/after", PowerFailure)] {
         let mut disk = new_disk(DiskProfile::Strict);
         disk.create_durable("d/before", record(FIRST_GEN, RECORD_LEN));
@@ -143,6 +146,7 @@ fn damage_follows_a_rename_and_ends_with_a_durable_rewrite() {
 #[test]
 fn a_misdirected_write_damages_both_files() {
     let mut disk = new_disk(DiskProfile::Strict);
+    // The misdirected sector lands in another file, and this is the only other one.
     disk.create_durable("d/victim", record(FIRST_GEN, RECORD_LEN));
     let file = disk.create("d/a");
     let write = DiskRequest::Write { file, offset: 0, bytes: record(SECOND_GEN, RECORD_LEN) };
@@ -182,13 +186,15 @@ fn a_backup_carries_its_damage_and_rolls_back_only_what_has_changed() {
     for name in ["d/damaged", "d/changed", "d/same"] {
         disk.create_durable(name, record(FIRST_GEN, RECORD_LEN));
     }
-    disk.record_tampering(|disk| disk.flip_bit(&path("d/damaged"), FLIPPED_BIT));
+    disk.record_tampering(|disk| disk.flip_bit(&path("d/damaged"), BIT_INDEX));
     disk.take_effects();
     // The backup holds the damaged file. Two files change before it is restored.
     let backup = disk.clone();
     replace_by_rename(&mut disk, "d/damaged", SECOND_GEN);
     replace_by_rename(&mut disk, "d/changed", SECOND_GEN);
     disk.restore(backup);
+    // The restored file has the bit that the operator flipped, and the restore has also rolled it back. Only
+    // the start of the list is compared, because `lasting_effects` can report an effect more than once.
     assert_eq!(lasting_causes(&disk, "d/damaged")[..2], [Operator, Backup]);
     assert_eq!(lasting_causes(&disk, "d/same"), []);
     assert_eq!(
@@ -205,6 +211,8 @@ fn a_backup_carries_its_damage_and_rolls_back_only_what_has_changed() {
 #[test]
 fn a_change_that_was_pending_in_a_backup_is_lost_because_of_the_backup() {
     let mut disk = new_disk(DiskProfile::Strict);
+    // The backup is taken while the rename is pending, and the program flushes the rename afterwards. The
+    // restore makes it pending again, so the program is not to blame when the power failure undoes it.
     replace_by_rename(&mut disk, "d/a", FIRST_GEN);
     let backup = disk.clone();
     disk.flush_directory("d");
@@ -218,7 +226,7 @@ fn corruption_outlasts_a_bad_sector_that_hid_it() {
     let mut disk = new_disk(DiskProfile::Strict);
     disk.create_durable("d/a", record(FIRST_GEN, RECORD_LEN));
     disk.record_tampering(|disk| disk.break_sector(&path("d/a"), 0));
-    disk.record_tampering(|disk| disk.flip_bit(&path("d/a"), FLIPPED_BIT));
+    disk.record_tampering(|disk| disk.flip_bit(&path("d/a"), BIT_INDEX));
     // `heal` makes bad sectors readable again, but does not restore flipped bits.
     disk.heal();
     let kinds: Vec<_> = disk.visible_damage(&path("d/a")).iter().map(|effect| effect.kind).collect();
