@@ -141,7 +141,8 @@ fn per_second(messages: u64, window_us: u64) -> String {
 fn throughput(totals: &Totals) -> Option<String> {
     let window_us = named_count(totals, THROUGHPUT, "window-us").filter(|us| *us > 0)?;
     let offered = per_second(named_count(totals, THROUGHPUT, "offered")?, window_us);
-    // `completed` counts the deliveries inside the window.
+    // A rate needs the deliveries that happened inside the window, which the metric calls `completed`. Its
+    // `delivered` count would also include messages that were offered in the window and arrived after it.
     let delivered = per_second(named_count(totals, THROUGHPUT, "completed")?, window_us);
     let window_per_seed_us = window_us / totals.seeds.max(1);
     let window = format_period(window_per_seed_us.saturating_mul(1_000));
@@ -184,8 +185,11 @@ fn peak_use(totals: &Totals) -> Option<String> {
     )
 }
 
-/// The limits that the scenario set to other values than production uses. Each is a metric with the unit
-/// `SETTING`, whose cells hold a configured value in `most` and the production value in `limit`.
+/// The limits that the scenario set to other values than production uses.
+///
+/// Each is a metric with the unit `SETTING`. Seeds can sample different values for a limit, so the metric has
+/// a row for each value. A row reuses `LimitUse`, with that value in `most` and the production value in
+/// `limit`.
 fn changed_limits(totals: &Totals) -> Option<String> {
     let settings = totals.figures.iter().filter(|(_, total)| total.figure.unit == SETTING);
     let settings = settings.filter_map(|(key, total)| {

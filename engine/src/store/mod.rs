@@ -151,7 +151,7 @@ pub struct FileStore {
     capacity_bytes: u64,
     bugs: Bugs,
     lock: FileHandle,
-    /// Length of every record file that the owner knows of, as of the last durable batch.
+    /// The file length of each record that may be replaced or removed, as of the last durable batch.
     index: IndexMap<RecordName, u64, FxBuildHasher>,
     /// Names of bad records: kept, never overwritten, never removed.
     bad_records: BTreeSet<RecordName>,
@@ -161,14 +161,16 @@ pub struct FileStore {
     last_durable_batch: BatchNumber,
     /// The number of the first batch of this boot.
     next_batch: BatchNumber,
-    /// Records that became durable without a marker. `finish_batch` marks them. Each comes with its table for
-    /// observers, as a `Roles`: a count of records per table, in which only this record is counted.
+    /// New records that are durable and still need a marker, which `finish_batch` creates. The `Roles` only
+    /// tells observers whether the marker belongs to a sender record or to a receiver record.
     unmarked: Vec<(RecordName, Roles)>,
-    /// Names that are not in `index` but may still have a file. `finish_batch` unlinks them.
+    /// Records that may still have a file although they were removed, or although the batch that added them
+    /// failed. They are not in `index`, and `finish_batch` unlinks them.
     pending_unlinks: BTreeSet<RecordName>,
     /// Markers created since the last directory flush that succeeded.
     unflushed_markers: Vec<RecordName>,
-    /// Markers whose state after a power failure is unknown. The next batch rewrites them.
+    /// Markers that may or may not exist after a power failure, because creating, removing or flushing them
+    /// failed. The next batch rewrites them.
     unknown_markers: BTreeSet<RecordName>,
 }
 
@@ -194,7 +196,8 @@ impl FileStore {
     /// Lets the owner overwrite or remove the bad records. Their files count against the budget until the
     /// next open.
     pub fn give_up_bad_records(&mut self) {
-        // With a length of zero in the index, replacing one of them frees nothing in `used_bytes`.
+        // `used_bytes` includes these files, but their individual lengths were not kept. They enter the
+        // index with a length of zero, so a batch that replaces or removes one subtracts nothing for it.
         let bad_records = std::mem::take(&mut self.bad_records);
         self.index.extend(bad_records.into_iter().map(|name| (name, 0)));
     }

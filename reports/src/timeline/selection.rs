@@ -116,7 +116,8 @@ impl Selection<'_> {
         let mut ranked: Vec<_> = shown.map(|index| (priority_of(index), Reverse(index))).collect();
         ranked.sort_unstable();
         let mut lines_left = height;
-        // Half of the height is kept for the steps, however many faults there are.
+        // Landmarks may use only half of the height, so that many faults cannot crowd out the steps. They are
+        // ranked before all steps, so it does not matter that steps reduce this allowance too.
         let mut lines_left_for_landmarks = height / 2;
         for (priority, Reverse(index)) in ranked {
             // Violations are always shown, and do not count towards the height.
@@ -153,7 +154,8 @@ fn collapse_repeats(rows: &[Row], in_focus: &[bool], visibility: &mut [Visibilit
             if indexes.len() < MIN_REPEATS {
                 continue;
             }
-            // The last row stays visible, unless a later row in focus has the same pattern and replaces it.
+            // The last row normally stays visible, to show where the repetition ends. If a row in focus with
+            // the same pattern comes later, that row shows the end, so the last row is hidden too.
             let similar_in_focus = || rows_by_pattern.get(&(true, pattern.clone()));
             let is_followed_by_focus =
                 !is_in_focus && similar_in_focus().is_some_and(|focused| focused.last() > indexes.last());
@@ -254,9 +256,11 @@ mod tests {
         let expected = [
             "takes 0",
             "writes 0",
+            // Messages 1 to 3, with two rows each.
             "... 6 more events like those above, until 0.000003 s",
             "takes 4",
             "writes 4",
+            // Messages 5 to 8, with two rows each.
             "... 8 more events like those above, until 0.000008 s",
             "takes 9",
             "writes 9",

@@ -103,12 +103,8 @@ impl Arguments {
         } else if self.all || self.around.is_some() {
             Until::End
         } else {
-            // End at the violation that the verdict names. `Exit::Broken` marks a violation, and `what` is
-            // its invariant. The repeat command and the details are not needed here.
-            let mut failures = failures_of_run(plan, &outcome, "", |failure, _| failure).into_iter();
-            let violation = failures.find(|failure| failure.exit == Exit::Broken);
-            // `Until::Broken` ends at the first violation of any invariant.
-            violation.map_or(Until::Broken, |violation| Until::Invariant(violation.what))
+            let until_any_violation = Until::Broken;
+            invariant_in_verdict(plan, &outcome).map_or(until_any_violation, Until::Invariant)
         };
         Ok((Filter::new(plan, self, &traffic)?, until, names))
     }
@@ -151,14 +147,24 @@ impl Arguments {
     }
 }
 
+/// The id of the violated invariant that the verdict of a run names first, or `None` if it names none.
+fn invariant_in_verdict(plan: &Plan, outcome: &Outcome) -> Option<String> {
+    // These failures are never printed, so they need neither a repeat command nor details.
+    let no_repeat_command = "";
+    let failures = failures_of_run(plan, outcome, no_repeat_command, |failure, _| failure);
+    let is_violation = |failure: &Failure| failure.exit == Exit::Broken;
+    failures.into_iter().find(is_violation).map(|violation| violation.what)
+}
+
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::read_plan(&arguments.plan)?;
     let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
     let repeat = arguments.repeat_command(&arguments.stream);
-    // The first argument is the memory limit. The second `?` passes on an error of the replay itself.
-    let failures = exit_on_interrupt_within(arguments.memory_bytes, &repeat, || {
+    // The process exits if the user interrupts the replay, or if the replay exceeds the memory limit.
+    let replay_result = exit_on_interrupt_within(arguments.memory_bytes, &repeat, || {
         replay(arguments, &plan, &run_settings)
-    })??;
+    })?;
+    let failures = replay_result?;
     Ok(print_failures(&failures, arguments.json))
 }
 

@@ -107,9 +107,12 @@ fn a_scenario_that_contradicts_itself_or_sends_nothing_names_the_key() {
     ] {
         read("test.toml", &text, &[]).expect(&text);
     }
-    // Eight hubs are valid on two nodes if `--set` lowers the nodes, because the hubs are scaled down too.
-    let fewer = [setting("nodes", "2")];
-    read("test.toml", &with_nodes(8, "[links]\nhubs = 8"), &fewer).expect("counts are scaled to the nodes");
+    // This file has eight nodes and eight hubs. It stays valid with `--set nodes=2`, because changing the
+    // number of nodes scales the number of hubs with it.
+    let two_nodes = [setting("nodes", "2")];
+    read("test.toml", &with_nodes(8, "[links]\nhubs = 8"), &two_nodes)
+        .expect("counts are scaled to the nodes");
+    // Setting the hubs scales nothing, so five are too many for the four nodes of the minimal scenario.
     assert!(setting_error("links.hubs", "5").starts_with("--set: links.hubs: expected at most as many hubs"));
 }
 
@@ -249,22 +252,22 @@ fn assert_valid_plans(step: usize) {
 
 /// When the plan requests its last copy of a message.
 fn last_send_us(plan: &Plan) -> u64 {
-    // The time from the first repeat to the last. `count` and `interval` are the names of the entry's fields
-    // that hold the number of repeats and the time between them.
-    let repeats_span =
-        |entry: &Entry, count, interval| entry.number(count).saturating_sub(1) * entry.number(interval);
+    // The time from the first repeat to the last, in the unit of the interval field.
+    let repeats_span = |entry: &Entry, count_field, interval_field| {
+        entry.number(count_field).saturating_sub(1) * entry.number(interval_field)
+    };
     let ends = plan.actions.iter().map(|action| {
         action.at_us
             + repeats_span(&action.act, "count", "every_us")
             + repeats_span(&action.act, "copies", "copy_every_us")
     });
-    // The protection's own settings can make it send each message several times.
+    // A guard node sends each message `copies` times, and waits `again_ms` between the copies.
     let resend_ms = repeats_span(&plan.config, "copies", "again_ms");
     ends.max().unwrap_or(0) + resend_ms * 1_000
 }
 
 #[test]
-fn only_slow_machines_extend_the_settle_time_far_beyond_the_setting() {
+fn the_catalogues_plans_keep_the_settle_time_near_the_setting() {
     for entry in CATALOGUE.iter() {
         let scenario = read(entry.name, entry.text, &[]).expect(entry.name);
         for seed in seeds_to_test(&scenario) {
@@ -272,11 +275,13 @@ fn only_slow_machines_extend_the_settle_time_far_beyond_the_setting() {
                 // The settle time runs from the end of the faults (`quiesce_us`) to the end of the run.
                 let settles_ms = (plan.end_us - plan.quiesce_us) / 1_000;
                 let (min_ms, max_ms) = scenario.draw(&TIME.settle_ms).bounds();
-                // A plan may add time to work off its load, such as bursts against slow verification. Allow
-                // as much again as the file specifies, or the remaining sending time if that is longer.
+                // The generator extends the settle time if the nodes need longer to process their load. The
+                // extension must stay below the scenario's longest settle time, or below the time for which
+                // nodes keep sending after the faults end, whichever is longer.
                 let sending_ms = last_send_us(&plan).saturating_sub(plan.quiesce_us) / 1_000;
                 let max_ms = max_ms.cast_unsigned();
-                let expected_ms = min_ms.cast_unsigned()..max_ms + max_ms.max(sending_ms);
+                let extension_limit_ms = max_ms.max(sending_ms);
+                let expected_ms = min_ms.cast_unsigned()..max_ms + extension_limit_ms;
                 assert!(
                     expected_ms.contains(&settles_ms),
                     "{} {seed}: {settles_ms} ms, {expected_ms:?}",
@@ -285,10 +290,14 @@ fn only_slow_machines_extend_the_settle_time_far_beyond_the_setting() {
             }
         }
     }
-    // With flushes of one second, it is extended to more than a minute.
-    let slow = Setting { key: "machines.flush_us".to_owned(), value: "1000000".to_owned() };
+}
+
+#[test]
+fn slow_flushes_extend_the_settle_time_to_over_a_minute() {
+    let one_second_flushes = setting("machines.flush_us", "1000000");
+    // The first scenario serves as an example of one whose nodes flush their disks.
     let entry = CATALOGUE[0];
-    let scenario = read(entry.name, entry.text, &[slow]).expect(entry.name);
+    let scenario = read(entry.name, entry.text, &[one_second_flushes]).expect(entry.name);
     let plan = generate(&scenario, 1);
     assert!(plan.end_us - plan.quiesce_us > 60_000_000, "{} us", plan.end_us - plan.quiesce_us);
 }

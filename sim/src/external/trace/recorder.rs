@@ -33,10 +33,11 @@ const STDIN: u64 = 0;
 #[derive(Default)]
 pub struct Batch {
     pub operations: Vec<Operation>,
-    /// The number of operations that preceded the read of the request, if that read was seen.
+    /// The number of operations that preceded the read of the request, if that read was seen. Those are
+    /// background work, and were not caused by the request.
     pub before_request: Option<usize>,
-    /// For each accepted TCP connection, by the port at its other end: the number of operations before the
-    /// last write to it.
+    /// A shared server replies to its clients over TCP. For each client's port, this is the number of
+    /// operations that preceded the last reply, so that the simulator applies them before it sends the reply.
     pub reply_positions: SortedMap<u16, usize>,
     /// The path of a socket that leads to another program, if the user has allowed it and it was used.
     pub outside_server: Option<String>,
@@ -145,7 +146,8 @@ impl Recorder {
         // `task` is the calling thread's state, such as its working directory and open files.
         let task = self.tasks.apply(call)?;
         let class = calls::class(call.name);
-        // First, the calls whose start matters.
+        // The start of three kinds of call matters: an answer on standard output, a server's reply on a
+        // socket, and a flush. None of them may be ordered after operations that ended while it was running.
         match class {
             Class::Modelled(Model::Write) if call.argument(0).target().as_ref() == Some(&self.stdout) => {
                 return self.write_output(call);
@@ -228,8 +230,8 @@ impl Recorder {
         }
     }
 
-    /// Records a read. Any read permits the next answer, and the first read of standard input marks where the
-    /// request begins in the batch.
+    /// Records a read. A read of any descriptor is taken as the possible arrival of a request, so the program
+    /// may answer again. The first read of standard input also marks where the request begins in the batch.
     pub(super) fn note_read(&mut self, descriptor: Value<'_>) {
         self.may_answer = true;
         if descriptor.number() == Ok(STDIN) {

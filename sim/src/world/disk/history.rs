@@ -4,8 +4,9 @@
 //! consequence of a fault is an [`Effect`]: its cause, the version of the file that was `lost`, and the
 //! version that is `left`.
 //!
-//! A *false promise* marks a pending change that the program has reason to think is durable, because a flush
-//! lied or a backup was restored.
+//! A *false promise* marks a pending change that the program has reason to think is durable. A flush that
+//! lies makes one. So does restoring a backup that holds pending changes, because the program may have
+//! flushed them after the backup was taken.
 //!
 //! Damage belongs to a file rather than to its name, so it follows renames and ends with a durable rewrite.
 //! This state is part of the disk, so a backup carries it. It never influences what the disk does.
@@ -42,7 +43,8 @@ struct FileDamage {
 /// Why the program may rely on a change that is still pending.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FalsePromise {
-    /// The number of the effect that reports this promise.
+    /// An effect number that is reserved for this promise. `lasting_effects` builds the promise's effect anew
+    /// on each call, and always gives it this number.
     number: u64,
     pub origin: EffectOrigin,
     pub cause: EffectCause,
@@ -52,7 +54,8 @@ pub(super) struct FalsePromise {
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     pub origin: EffectOrigin,
-    /// The operation that new effects report as undone. Set only while a power failure is being recorded.
+    /// While a power failure records the loss at one path, this is the number of the newest disk operation
+    /// that was lost there. `record` copies it into the effect. At all other times it is `None`.
     pub undone_operation: Option<u64>,
     /// The number of the latest effect.
     pub last_effect_number: u64,

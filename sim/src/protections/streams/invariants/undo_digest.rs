@@ -4,8 +4,8 @@
 //! The engine reports a digest of its tables: the sum of the SHA-256 hashes of its record values and quota
 //! records, as four little-endian words. This invariant recomputes it from the disk and the reference quota.
 //!
-//! A failure is skipped if the failed batch has overwritten a durable value on disk, if a fault has changed a
-//! record, or if custody has expired only in memory.
+//! The disk does not always show what the tables must hold. A failed batch is therefore not checked if it has
+//! overwritten a durable value, if a fault has changed a record, or if custody has expired only in memory.
 //!
 //! A file's *generation* is the number of the batch that wrote it, which identifies the durable value among
 //! the versions on disk.
@@ -85,7 +85,7 @@ impl Monitor for UndoDigest {
             Report::Own(EngineEvent::Custody { change: CustodyChange::Expired { .. }, .. }) => {
                 state.custody_expired = true;
             }
-            // The tables in memory may then differ from the disk for a legitimate reason.
+            // Expired mail has left the tables but may still be on disk, so correct digests can differ.
             Report::Commit(CommitEvent::BatchFailed { .. }) if state.custody_expired => findings.skipped(),
             Report::Commit(CommitEvent::BatchFailed { batch, state_digest, .. }) => {
                 let expected =
@@ -138,11 +138,18 @@ mod tests {
     #[test]
     fn tables_must_match_the_durable_records_after_a_rollback() {
         let records = [receiver_record(SENDER, RECEIVER), sender_record(RECEIVER, SENDER)];
-        // `tables` is what the engine's digest covers. It may omit the second record only if that was damaged
-        // at boot.
-        for (tables, is_second_intact, is_violation) in
-            [(&records[..], true, false), (&records[..1], true, true), (&records[..1], false, false)]
-        {
+        let both_records = &records[..];
+        let only_first_record = &records[..1];
+        // In each case the node opens a store with both records, and its first batch fails. The engine then
+        // reports a digest of `records_in_tables`.
+        for (records_in_tables, is_second_intact, is_violation) in [
+            // The rollback is correct.
+            (both_records, true, false),
+            // The rollback has lost the second record.
+            (only_first_record, true, true),
+            // The second record was already torn at the open, so the tables never held it.
+            (only_first_record, false, false),
+        ] {
             let mut ledger = Ledger::checking(UndoDigest::ID, Ledger::plan());
             ledger.view.set_durable(
                 RECEIVER,
@@ -154,7 +161,7 @@ mod tests {
                 records[1],
                 Image::Lease { generation: 1, ends: (RECEIVER, SENDER), lease_end: 63 },
             );
-            let state_digest = digest_of(&ledger, tables);
+            let state_digest = digest_of(&ledger, records_in_tables);
             if !is_second_intact {
                 ledger.view.set_durable(RECEIVER, records[1], Image::Torn);
             }
@@ -218,9 +225,16 @@ mod tests {
     #[test]
     fn a_rollback_is_checked_only_if_the_latest_durable_value_is_on_disk() {
         let record = receiver_record(SENDER, RECEIVER);
-        // Batch 2 becomes durable, and batch 3 fails with a wrong digest. That shows only if the disk still
-        // has generation 2.
-        for (generation, is_violation) in [(1, false), (2, true), (3, false)] {
+        // Batches 2 and 3 write the same record. Batch 2 becomes durable, and batch 3 fails with a wrong
+        // digest. The invariant needs the value from batch 2 to compute the right digest.
+        for (generation, is_violation) in [
+            // The disk holds only an older value, as if it had lost the write of batch 2.
+            (1, false),
+            // The disk holds the durable value, so the wrong digest is detected.
+            (2, true),
+            // The failed batch has overwritten the durable value.
+            (3, false),
+        ] {
             let mut ledger = Ledger::checking(UndoDigest::ID, Ledger::plan());
             ledger.engine_reported(RECEIVER, opened());
             for batch in [2, 3] {
