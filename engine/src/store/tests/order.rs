@@ -296,7 +296,8 @@ mod injected_bugs {
             (None, None)
         );
         let (log, _) = open_unmarked(Bug::MarkBeforeFlushAtOpen).await;
-        assert!(line_index(&log, "create b.p") < line_index(&log, "flush directory root"), "{log:?}");
+        let marker_created = line_index(&log, "create b.p").expect("the marker is created");
+        assert!(Some(marker_created) < line_index(&log, "flush directory root"), "{log:?}");
         let (_, scan) = open_unmarked(Bug::MemoryStoreAfterRestart).await;
         assert_eq!(restored_values(&scan), value_map(&[]));
     }

@@ -94,7 +94,7 @@ impl NodeCost {
                     self.stage(record, at);
                     if changes_nothing(decision) {
                         // A decision is formatted with its own leading space or `#`.
-                        return Err(format!("wrote a record for a call that changed nothing:{decision}"));
+                        return Err(format!("wrote a record for a call that changed nothing: {decision}"));
                     }
                 }
             }
