@@ -1,8 +1,8 @@
 //! Writes a batch in an order that is safe at every crash point.
 //!
 //! When [`FileStore::write_batch`] succeeds, every value of the batch survives any crash. When it fails, the
-//! store's owner rolls back to the previous values, and every file whose state on disk is now unknown is
-//! rewritten before the next batch is reported as durable.
+//! store's owner rolls back to the previous values, and every record whose state on disk is now unknown is
+//! rewritten before the next batch is reported as durable. That batch also tries to repair their markers.
 //!
 //! Each record has a *marker*, an empty file that reveals if the record is lost. A crash must never leave a
 //! marker without its record, so a marker is created after its record is durable, and removed before it.
@@ -270,7 +270,7 @@ impl FileStore {
         self.host.rename(&temporary, &marker_path(&self.root, name)).await
     }
 
-    /// Flushes the directory. If that fails, it is unknown which entries changed since the last flush would
+    /// Flushes the directory. If that fails, any change of its entries since the last flush may or may not
     /// survive a power failure.
     pub(super) async fn flush_root(&mut self) -> Result<(), DiskError> {
         let flushed = self.host.flush_directory(&self.root).await;
@@ -316,7 +316,8 @@ impl FileStore {
         }
     }
 
-    /// The records in `puts` that the store does not have yet, each with the count to report for it.
+    /// The records in `puts` that the store does not have yet, each with a `Roles` that counts one record
+    /// of its table.
     fn new_records(&self, puts: &[Put]) -> Vec<(RecordName, Roles)> {
         puts.iter()
             .filter(|put| !self.index.contains_key(&put.name))

@@ -1,4 +1,5 @@
-//! Ends a command: prints failures, handles interrupts and reports write errors.
+//! What commands share at their start and end: claiming an output folder, handling interrupts, and printing
+//! failures and write errors.
 //!
 //! The *failure block* is the list of failures at the end of a command's output. The exit status is that of
 //! the most severe failure. `Exit::Broken` marks a violated invariant, and `Exit::Wrong` invalid input or a
@@ -112,7 +113,7 @@ pub fn is_within(folder: &Path, out: &Path) -> bool {
     canonical(folder).zip(canonical(out)).is_some_and(|(folder, out)| folder.starts_with(out))
 }
 
-/// Locks an output folder and archives its contents, unless it contains `resume_file`.
+/// Locks an output folder. Its contents are archived, unless `resume_file` is among them.
 pub fn claim_folder(folder: &Path, resume_file: Option<&str>) -> Result<RunFolder> {
     RunFolder::begin(folder, &folder_timestamp(), resume_file)
         .map_err(|error| format!("--out: {error}").into())

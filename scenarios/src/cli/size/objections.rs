@@ -6,6 +6,8 @@
 //! test the boundary again with more seeds and longer runs. The *decisive* verdicts are those of the
 //! confirmation if there was one, and otherwise those of the search.
 //!
+//! A [`Finding`] holds the verdicts of both, and a *verdict* here is whether one value passed.
+//!
 //! An [`Adjustment`] records a setting that the plan generator changed or ignored.
 
 use super::confirmation::has_traffic;
@@ -99,7 +101,7 @@ fn weakens_question(
         _ if key.ends_with(".period_ms") => false,
         // With Poisson arrivals, a few senders may have no message in a run, so 99 % are enough.
         "traffic.senders" => applied * 100 < requested * 99,
-        // A larger value is not easier.
+        // The generator raised the value, or kept its size. The remaining arms are about lowered values.
         _ if applied.unsigned_abs() >= requested.unsigned_abs() => false,
         // The value was lowered. That always matters for a key that the command line or the question sets.
         _ if experiment.sets_key(key) => true,

@@ -31,9 +31,10 @@ use reads::Reads;
 #[derive(Debug)]
 struct LoggedEffect {
     effect: Effect,
-    /// The last boot to which the effect is relevant. A query with a later `since` omits the effect. Normally
-    /// this is the boot in which the effect happened. If another fault replaces the damaged file in a later
-    /// boot, this becomes that later boot.
+    /// The last boot to which the effect is relevant. Invariants ask for the effects since some boot, and
+    /// get this one if that boot is no later. Normally it is the boot in which the effect happened. If
+    /// another fault replaces the damaged file in a later boot, the damage lasted until then, so it is that
+    /// later boot.
     last_relevant_boot: Life,
 }
 
@@ -62,7 +63,8 @@ impl NodeRecord {
         }
     }
 
-    /// Logs an effect, in order of number. If it is already logged, only extends how long it is relevant.
+    /// Logs an effect. Effects are numbered in the order in which they happen, and are kept in that order. An
+    /// effect that is logged again only stays relevant for longer.
     fn add(&mut self, effect: Effect, last_relevant_boot: Life) {
         let logged = self.effects.entry(effect.path.clone()).or_default();
         match logged.binary_search_by_key(&effect.number, |known| known.effect.number) {

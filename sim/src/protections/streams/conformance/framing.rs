@@ -3,6 +3,10 @@
 //!
 //! The simulator knows the [`Form`] in which each frame was built. Each step that the receiving engine
 //! reports implies a form too, and the two must be equal.
+//!
+//! A *link frame* is a payload whose delegations may be replaced by references. The receiver first rebuilds
+//! the payload from it, so a link frame that cannot be parsed reaches the payload's decoder, which rejects it
+//! as `OutsideLink`.
 
 use super::Auditor;
 use groundhog_engine::streams::chunks::NotLogical;
