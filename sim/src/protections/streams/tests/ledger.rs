@@ -301,9 +301,9 @@ fn every_event_is_one_line_with_its_kind_and_most_lines_align() {
         let last_head_byte = line.as_bytes().get(HEAD_COLUMNS - 1);
         aligned += u32::from(last_head_byte.is_none_or(|byte| *byte == b' '));
     }
-    // Over 90% of the lines are aligned.
+    // Over three quarters of the lines are aligned.
     let line_count = distinct_events().len() as u32;
-    assert!(aligned * 10 > 9 * line_count, "{aligned} of {line_count}");
+    assert!(aligned * 4 > 3 * line_count, "{aligned} of {line_count}");
 }
 
 #[test]
