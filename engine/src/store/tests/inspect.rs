@@ -73,7 +73,7 @@ async fn clear_removes_an_empty_directory_in_place_of_a_record() {
 #[tokio::test]
 async fn read_contents_and_clear_refuse_a_locked_or_missing_store() {
     let disk = RealDisk::with_records(RECORDS).await;
-    // A second host on the same directory stands for an operator's tool. The open store holds the lock.
+    // A second host on the same directory represents an operator's tool. The open store holds the lock.
     let other = NativeMachine::new(disk.directory.path()).expect("a machine").host();
     let (store, _) = disk.open().await;
     let locked = OpenError::Locked { root: root() };

@@ -127,7 +127,7 @@ async fn a_namespace_acts_once_on_a_payload_that_the_engine_dispatches_many_time
     let payload = namespace_sender().payload(EPOCH, PAYLOAD_CONTENT);
     let mut acted = 0;
     let mut dispatched = 0;
-    // Stands in for a node's dispatch. If the engine has admitted the transaction, its payload goes to the
+    // Replaces a node's dispatch. If the engine has admitted the transaction, its payload goes to the
     // namespace, whose `act` refuses a payload that it has seen before.
     let mut deliver = |namespace: &mut ReferenceNamespace, result: Result<VerdictKind, AdmitError>| {
         dispatched += u32::from(result.is_ok());

@@ -39,7 +39,7 @@ impl NativeNode {
         let class = Class::Application;
         let transaction =
             fixtures::sign(origin, destination, class, sequence, content, (now, DEFAULT_LIFETIME_MS));
-        // Alice signs as the last hop, whoever the origin is.
+        // Alice signs as the last hop, regardless of the origin.
         let payload = Payload::sign(transaction, &signer_of(ALICE), fixtures::NETWORK, fixtures::CRYPTO);
         let mut verifier = Verifier::new(fixtures::NETWORK, fixtures::CRYPTO, Bugs::NONE);
         // The `witness` is the key that signs the evidence of a fork.

@@ -335,7 +335,7 @@ async fn a_crash_at_any_point_of_a_retirement_causes_no_bad_record_or_duplicate(
         u32::try_from(node.take_disk_log().len()).unwrap()
     };
     assert!(operation_count >= 10, "it writes one record and removes two, each with its marker");
-    // The last crash point lies after the final operation.
+    // The last crash point is after the final operation.
     for crash_point in 1..=operation_count + 1 {
         let mut node = about_to_retire().await;
         // The disk stops after this many operations, and the restart then crashes the node.

@@ -7,7 +7,7 @@
 //! `over_floor` counts the slots that have such streams.
 //!
 //! `room_for` returns the limit that refuses one more stream, if any. `Introducer::Own` is the node's own
-//! signalling, whose limit is `self_share`. `Introducer::Slotless` stands for all senders without a slot.
+//! signalling, whose limit is `self_share`. `Introducer::Slotless` represents all senders without a slot.
 
 use super::*;
 use crate::streams::slots::{DEFAULT_SUCCESSORS, SlotIndex};
