@@ -2,7 +2,7 @@
 //! behaviour cannot change unnoticed. A change that alters one fails here, and its commit message must
 //! explain why.
 
-use crate::common::{fingerprint, groundhog};
+use crate::common::{fingerprint, groundhog, stdout};
 use std::fmt::Write;
 use std::path::Path;
 
@@ -32,8 +32,9 @@ fn assert_golden(is_selected: fn(&str) -> bool) {
     let selected_runs = || golden_runs().filter(|[scenario, ..]| is_selected(scenario));
     let mut actual = String::new();
     for [scenario, seed, _] in selected_runs() {
-        let actual_fingerprint = fingerprint(&groundhog(&["run", scenario, "--seed", seed]));
-        let _ = writeln!(actual, "{scenario} {seed} {actual_fingerprint}");
+        let output = groundhog(&["run", scenario, "--seed", seed]);
+        assert!(output.status.success(), "seed {seed} of {scenario} did not pass:\n{}", stdout(&output));
+        let _ = writeln!(actual, "{scenario} {seed} {}", fingerprint(&output));
     }
     let expected: String = selected_runs().map(|line| line.join(" ") + "\n").collect();
     assert!(
