@@ -7,7 +7,6 @@
 //! because on the `ordered` profile a surviving rename over a file forces the renamed file's data to survive.
 //!
 //! An *entry* is a name in a directory. It has a `visible` inode, which readers find, and a `durable` one.
-//! An inode whose `file` is `None` is a directory.
 //! Inodes are reference-counted: open handles and pending name changes hold a reference until `release`.
 //!
 //! A `Choice` is one unflushed change, and the caller's function `choose` returns whether it survives.
@@ -41,11 +40,7 @@ impl Disk {
         // Hold a reference to every directory, so that a lost one keeps its entries until all names are
         // decided.
         let has_pending_directories = self.pending_directory_changes > 0;
-        let mut held_directories: Vec<InodeId> = Vec::new();
-        if has_pending_directories {
-            let directories = self.inodes.iter().filter(|(_, inode)| inode.file.is_none());
-            held_directories = directories.map(|(id, _)| id).collect();
-        }
+        let held_directories = if has_pending_directories { self.directories() } else { Vec::new() };
         held_directories.iter().for_each(|directory| self.add_reference(*directory));
         let forced_writes = self.decide_names(choose, &mut report);
         self.decide_contents(&forced_writes, choose, &mut report);
@@ -87,6 +82,11 @@ impl Disk {
             self.content(id).append_choices(&mut choices);
         }
         choices
+    }
+
+    /// All directories, visible or not.
+    fn directories(&self) -> Vec<InodeId> {
+        self.inodes.iter().filter(|(_, inode)| inode.file.is_none()).map(|(id, _)| id).collect()
     }
 
     /// The files that have pending changes.
@@ -156,17 +156,22 @@ impl Disk {
         report.kept += report.names_kept;
         report.lost += report.names_lost;
         self.record_lost_files(pending.values());
-        // Reset the visible names to the durable ones.
-        for change in pending.values() {
+        self.reset_visible_names(&pending);
+        forced_writes
+    }
+
+    /// Resets the visible inode of each entry that the `decided` changes involve to its durable inode, and
+    /// releases what those changes held.
+    fn reset_visible_names(&mut self, decided: &SortedMap<u64, NameChange>) {
+        for change in decided.values() {
             for (entry, _) in change.entry_updates() {
                 self.entries[entry].changes.clear();
                 self.set_visible(entry, self.entries[entry].durable);
             }
             self.release(change.inode);
         }
-        for (entry, _) in pending.values().flat_map(NameChange::entry_updates) {
+        for (entry, _) in decided.values().flat_map(NameChange::entry_updates) {
             self.remove_entry_if_unused(entry);
         }
-        forced_writes
     }
 }

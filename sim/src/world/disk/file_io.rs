@@ -7,7 +7,8 @@
 //! The `record_*` methods note in the disk's history which data a fault has damaged, and which damage was
 //! later overwritten. Invariants read that history to excuse a loss.
 
-use super::operations::{Access, OpFault, Outcome};
+use super::handles::Access;
+use super::operations::{OpFault, Outcome};
 use super::{Disk, FILE_BYTES_MAX, INODE_BYTES, InodeId, Request, SECTOR_BYTES};
 use crate::plan::disk_model::Eviction;
 use crate::plan::{DiskFault, DiskProfile};

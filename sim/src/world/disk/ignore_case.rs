@@ -22,39 +22,14 @@ impl Disk {
     pub(super) fn with_lowercase_paths(&self, request: &Request) -> Option<Request> {
         // Only a case-insensitive volume has spellings.
         self.spellings.as_ref()?;
-        // A `Basic` request is converted below. The other kinds are handled here.
-        let mut folded = match request {
-            Request::Basic(request) => request.clone(),
+        match request {
+            Request::Basic(request) => Some(Request::Basic(lowercase_basic_request(request))),
             Request::File(FileRequest::OpenWith { path, options }) => {
-                return Some(Request::File(FileRequest::OpenWith {
-                    path: lowercase(path),
-                    options: *options,
-                }));
+                Some(Request::File(FileRequest::OpenWith { path: lowercase(path), options: *options }))
             }
-            Request::File(_) => return None,
-            Request::Link { from, to } => {
-                return Some(Request::Link { from: lowercase(from), to: lowercase(to) });
-            }
-        };
-        match &mut folded {
-            DiskRequest::Write { .. }
-            | DiskRequest::Flush { .. }
-            | DiskRequest::Read { .. }
-            | DiskRequest::Length { .. } => {}
-            DiskRequest::Rename { from, to } => {
-                *from = lowercase(from);
-                *to = lowercase(to);
-            }
-            DiskRequest::Create { path }
-            | DiskRequest::Open { path }
-            | DiskRequest::Remove { path }
-            | DiskRequest::CreateDirectory { path }
-            | DiskRequest::List { path }
-            | DiskRequest::FlushDirectory { path }
-            | DiskRequest::LockDirectory { path }
-            | DiskRequest::RemoveDirectory { path } => *path = lowercase(path),
+            Request::File(_) => None,
+            Request::Link { from, to } => Some(Request::Link { from: lowercase(from), to: lowercase(to) }),
         }
-        Some(Request::Basic(folded))
     }
 
     /// Updates the spellings after a request has succeeded. `request` must have its original case.
@@ -75,6 +50,29 @@ impl Disk {
         let spellings = self.spellings.as_ref().and_then(|spellings| spellings.get(path));
         spellings.cloned().unwrap_or_else(|| path.name().to_owned())
     }
+}
+
+fn lowercase_basic_request(request: &DiskRequest) -> DiskRequest {
+    let mut folded = request.clone();
+    match &mut folded {
+        DiskRequest::Write { .. }
+        | DiskRequest::Flush { .. }
+        | DiskRequest::Read { .. }
+        | DiskRequest::Length { .. } => {}
+        DiskRequest::Rename { from, to } => {
+            *from = lowercase(from);
+            *to = lowercase(to);
+        }
+        DiskRequest::Create { path }
+        | DiskRequest::Open { path }
+        | DiskRequest::Remove { path }
+        | DiskRequest::CreateDirectory { path }
+        | DiskRequest::List { path }
+        | DiskRequest::FlushDirectory { path }
+        | DiskRequest::LockDirectory { path }
+        | DiskRequest::RemoveDirectory { path } => *path = lowercase(path),
+    }
+    folded
 }
 
 fn lowercase(path: &DiskPath) -> DiskPath {

@@ -7,13 +7,16 @@
 //! Each page, sector or atomic operation is one [`Choice`], which the caller decides. Errors are ignored,
 //! because the crashed process never sees the result.
 
-use super::{Choice, Choose, Disk, Request, SECTOR_BYTES};
+use super::{Choice, Choose, Disk, InodeId, OpFault, Request, SECTOR_BYTES};
+use bytes::Bytes;
 use groundhog_engine::host::disk::DiskRequest;
 
 /// The sector size in bytes, with the type of a file offset.
 const SECTOR: u64 = SECTOR_BYTES as u64;
 /// The page size in bytes.
 const PAGE: u64 = 4_096;
+
+const NO_FAULT: Option<&OpFault> = None;
 
 impl Disk {
     /// Applies the parts of an interrupted operation that `choose` selects.
@@ -33,42 +36,59 @@ impl Disk {
     pub(crate) fn interrupt(&mut self, request: &Request, choose: Choose<'_>) {
         let choices = self.interruption_choices(request);
         let Some((file, bytes)) = request.payload() else {
-            // It writes no data, so it is atomic and has at most one choice.
-            let takes_effect = choices.into_iter().any(choose);
-            if takes_effect {
-                // `execute` advances `latest_operation` itself. `None` means that no fault applies.
-                let _ = self.execute(request, None);
-            } else {
-                self.latest_operation += 1;
-            }
-            return;
+            return self.interrupt_atomic(request, choices, choose);
         };
         self.latest_operation += 1;
         let Ok(inode) = self.writable_inode(file) else { return };
-        let file_length = self.content(inode).visible.len() as u64;
+        let explicit_offset = write_offset(request);
+        let offset = explicit_offset.unwrap_or(self.content(inode).visible.len() as u64);
         if self.page_prefixes {
-            // A prefix of the pages takes effect. The write may start within the first of them.
-            let offset = write_offset(request).unwrap_or(file_length);
-            let page_count = choices.into_iter().take_while(|choice| choose(*choice)).count() as u64;
-            let bytes_in_pages = (page_count * PAGE).saturating_sub(offset % PAGE);
-            let length = bytes_in_pages.min(bytes.len() as u64);
-            let _ = self.write_inode(inode, offset, &bytes.slice(..length as usize), None);
-        } else if let Some(mut offset) = write_offset(request) {
-            // Each sector of a write takes effect independently.
-            let mut remaining = bytes.clone();
-            for choice in choices {
-                let bytes_to_sector_end = (SECTOR - offset % SECTOR) as usize;
-                let chunk = remaining.split_to(remaining.len().min(bytes_to_sector_end));
-                if choose(choice) {
-                    let _ = self.write_inode(inode, offset, &chunk, None);
-                }
-                offset = offset.saturating_add(chunk.len() as u64);
-            }
+            // The write may start within its first page.
+            let page_count = count_leading_chosen(choices, choose);
+            let prefix_length = (page_count * PAGE).saturating_sub(offset % PAGE);
+            self.write_prefix(inode, offset, bytes, prefix_length);
+        } else if explicit_offset.is_some() {
+            self.write_chosen_sectors(inode, offset, bytes, choices, choose);
         } else {
-            // A prefix of an append takes effect, in units of a sector.
-            let sector_count = choices.into_iter().take_while(|choice| choose(*choice)).count();
-            let prefix = bytes.slice(..bytes.len().min(sector_count * SECTOR_BYTES));
-            let _ = self.write_inode(inode, file_length, &prefix, None);
+            let sector_count = count_leading_chosen(choices, choose);
+            self.write_prefix(inode, offset, bytes, sector_count * SECTOR);
+        }
+    }
+
+    /// Interrupts an operation that writes no data. It has at most one choice: whether it takes effect.
+    fn interrupt_atomic(&mut self, request: &Request, choices: Vec<Choice>, choose: Choose<'_>) {
+        let takes_effect = choices.into_iter().any(choose);
+        if takes_effect {
+            // `execute` advances `latest_operation` itself.
+            let _ = self.execute(request, NO_FAULT);
+        } else {
+            self.latest_operation += 1;
+        }
+    }
+
+    /// Writes at most the first `max_length` of `bytes`.
+    fn write_prefix(&mut self, inode: InodeId, offset: u64, bytes: &Bytes, max_length: u64) {
+        let length = max_length.min(bytes.len() as u64) as usize;
+        let _ = self.write_inode(inode, offset, &bytes.slice(..length), NO_FAULT);
+    }
+
+    /// Writes the sectors that `choose` selects. `choices` has one choice for each sector of the write.
+    fn write_chosen_sectors(
+        &mut self,
+        inode: InodeId,
+        mut offset: u64,
+        bytes: &Bytes,
+        choices: Vec<Choice>,
+        choose: Choose<'_>,
+    ) {
+        let mut remaining = bytes.clone();
+        for choice in choices {
+            let bytes_to_sector_end = (SECTOR - offset % SECTOR) as usize;
+            let chunk = remaining.split_to(remaining.len().min(bytes_to_sector_end));
+            if choose(choice) {
+                let _ = self.write_inode(inode, offset, &chunk, NO_FAULT);
+            }
+            offset = offset.saturating_add(chunk.len() as u64);
         }
     }
 
@@ -97,6 +117,11 @@ impl Disk {
             })
             .collect()
     }
+}
+
+/// The number of choices that `choose` accepts before it first refuses one.
+fn count_leading_chosen(choices: Vec<Choice>, choose: Choose<'_>) -> u64 {
+    choices.into_iter().take_while(|choice| choose(*choice)).count() as u64
 }
 
 /// The explicit offset of a write. `None` for an append or any other request.

@@ -88,28 +88,43 @@ impl Disk {
         let result = fail_power(self);
         self.history.false_promises.clear();
         let crash_origin = self.history.origin;
-        // Record an effect for each path that has changed.
-        for (path, state) in &before {
-            let remaining = self.version_at(path.as_str());
-            if remaining == state.version {
-                continue;
-            }
-            // If several changes were undone, blame one with a false promise, because the program could rely
-            // on it. Otherwise blame the last one.
-            let undone = self.undone_changes(path, &before, &unflushed);
-            let promised = undone.iter().find(|change| change.promise.is_some());
-            let change = promised.or(undone.last());
-            let (cause, fault) = cause_of_loss(change, state, &remaining, crash_origin.fault);
-            let kind = change.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
-            // The history gives each new effect its current `origin` and `undone_operation`. Set them for
-            // this path, so that its effect names the fault to blame and the latest operation that was lost.
-            self.history.origin = EffectOrigin { fault, ..crash_origin };
-            self.history.undone_operation = undone.iter().map(|change| change.operation).max();
-            self.record_loss(path, state, cause, kind);
-            self.history.undone_operation = None;
+        for path in before.keys() {
+            self.record_undone_path(path, &before, &unflushed, crash_origin);
         }
-        // A pending write over damaged bytes repairs them only if it survives. If the file differs from what
-        // the page cache held, the damage counts again.
+        self.resolve_overwrites(&unflushed);
+        result
+    }
+
+    /// Records an effect for `path` if the power failure has changed it.
+    fn record_undone_path(
+        &mut self,
+        path: &DiskPath,
+        before: &PathStates,
+        unflushed: &UnflushedFiles,
+        crash_origin: EffectOrigin,
+    ) {
+        let state = &before[path];
+        let remaining = self.version_at(path.as_str());
+        if remaining == state.version {
+            return;
+        }
+        // If several changes were undone, blame one with a false promise, because the program could rely on
+        // it. Otherwise blame the last one.
+        let undone = self.undone_changes(path, before, unflushed);
+        let promised = undone.iter().find(|change| change.promise.is_some());
+        let blamed = promised.or(undone.last());
+        let (cause, fault) = cause_of_loss(blamed, state, &remaining, crash_origin.fault);
+        let kind = blamed.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
+        // The history copies these two fields into the effect that `record_loss` creates.
+        self.history.origin = EffectOrigin { fault, ..crash_origin };
+        self.history.undone_operation = undone.iter().map(|change| change.operation).max();
+        self.record_loss(path, state, cause, kind);
+        self.history.undone_operation = None;
+    }
+
+    /// Decides whether the writes that were pending at a power failure have repaired the damage that they
+    /// overwrote. They have only if the file still equals what the page cache held.
+    fn resolve_overwrites(&mut self, unflushed: &UnflushedFiles) {
         for inode in self.inodes.iter().map(|(_, inode)| inode) {
             if let (Some(file), Some(content)) = (unflushed.get(&inode.number), &inode.file) {
                 if file.cached == content.version() {
@@ -119,7 +134,6 @@ impl Disk {
                 }
             }
         }
-        result
     }
 
     /// Runs `tamper`, which changes files as an operator would, and records the changes.
@@ -147,8 +161,20 @@ impl Disk {
         self.history.last_effect_number =
             self.history.last_effect_number.max(replaced.history.last_effect_number);
         let before = replaced.path_states(|_| true);
-        // A backup does not repair a path that it leaves as it was. So carry over the effects on files that
-        // are still missing, and then those on damaged files whose content is unchanged.
+        self.keep_unrepaired_effects(&replaced, &before);
+        for path in self.changed_paths(&before) {
+            let state = before.get(&path).unwrap_or(&ABSENT_PATH);
+            self.record_loss(&path, state, EffectCause::Backup, EffectKind::RolledBack);
+        }
+        // The backup can hold pending changes, and the program is not to blame if they are lost later.
+        // It may have flushed them after the backup was taken.
+        self.history.add_false_promise(self.pending_operations(), EffectCause::Backup);
+    }
+
+    /// Carries over the effects on the paths that a restore has left as they were: files that are still
+    /// missing, and damaged files whose content is unchanged. `before` holds the paths of the `replaced`
+    /// disk.
+    fn keep_unrepaired_effects(&mut self, replaced: &Self, before: &PathStates) {
         for (path, effect) in &replaced.history.missing_paths {
             if replaced.inode_at(path).is_none() && self.inode_at(path).is_none() {
                 self.history.missing_paths.insert(path.clone(), effect.clone());
@@ -159,16 +185,13 @@ impl Disk {
                 state.damage.iter().for_each(|effect| self.make_effect_lasting(path, effect.clone()));
             }
         }
-        for path in self.changed_paths(&before) {
-            let state = before.get(&path).unwrap_or(&ABSENT_PATH);
-            self.record_loss(&path, state, EffectCause::Backup, EffectKind::RolledBack);
-        }
-        // The backup can hold pending changes, and the program is not to blame if they are lost later.
-        // It may have flushed them after the backup was taken.
+    }
+
+    /// The numbers of the operations whose name changes or writes are pending.
+    fn pending_operations(&self) -> Vec<u64> {
         let files = self.inodes.iter().filter_map(|(_, inode)| inode.file.as_ref());
         let writes = files.flat_map(|content| &content.changes).map(|change| change.operation);
-        let pending: Vec<u64> = self.name_changes.keys().copied().chain(writes).collect();
-        self.history.add_false_promise(pending, EffectCause::Backup);
+        self.name_changes.keys().copied().chain(writes).collect()
     }
 
     /// Records that a path no longer holds what it held `before`.

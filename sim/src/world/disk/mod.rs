@@ -19,6 +19,7 @@
 //! - A rename between two directories is one change, and flushing either makes it durable.
 //! - A file has one size, so a flush that writes any part of it also writes its size.
 
+mod boot_scope;
 mod change;
 mod choice;
 mod content;
@@ -26,6 +27,7 @@ mod crash;
 mod crash_images;
 mod fault_effects;
 mod file_io;
+mod handles;
 mod hard_links;
 mod history;
 mod ignore_case;
@@ -34,8 +36,12 @@ mod interrupted;
 mod loss_effects;
 mod lost_operations;
 mod media_damage;
+mod name_settling;
 mod names;
 mod operations;
+mod path_operations;
+mod pending_encoder;
+mod removed_directories;
 mod request;
 mod sampled_images;
 mod state_digest;
@@ -65,10 +71,10 @@ use crate::sorted::SortedMap;
 use bytes::Bytes;
 use content::FileContent;
 use groundhog_engine::host::disk::{DiskPath, EntryKind, FileHandle};
+use handles::{Access, OpenFile};
 use history::History;
 use indexmap::IndexMap;
 use names::{Entry, NameChange};
-use operations::{Access, OpenFile};
 use rustc_hash::FxBuildHasher;
 use stored_file::StoredFile;
 

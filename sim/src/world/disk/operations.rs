@@ -1,17 +1,15 @@
 //! Executes disk operations. Each takes effect in the page cache at once and stays pending until a flush.
 //!
-//! A failed operation changes nothing, except for a write that runs out of space and a failed flush. A fault
-//! affects exactly one operation. A listing is complete and sorted by name. A directory has one lock. Handles
-//! are never reused, so a closed or stale one cannot refer to another file.
-//!
-//! Operations on names and handles are implemented here. Reads, writes and file flushes are in `file_io`.
+//! This file numbers each operation and dispatches it: to `file_io` if it acts on an open file, and to
+//! `path_operations` if it acts on a path. A fault affects exactly one operation. A failed operation changes
+//! nothing, except for a write that runs out of space and a failed flush.
 
 use super::file_io::FlushScope;
-use super::{Disk, INODE_BYTES, InodeId, Request};
+use super::handles::Access;
+use super::{Disk, Request};
 use crate::plan::{DiskFault, DiskOperation};
 use groundhog_engine::host::disk::{
-    DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
-    FileRequest, OpenOptions,
+    DiskAnswer, DiskError, DiskErrorKind, DiskRequest, FileRequest, OpenOptions,
 };
 
 /// Whether an operation can change what the next boot finds.
@@ -45,36 +43,6 @@ pub struct OpFault {
 impl From<DiskFault> for OpFault {
     fn from(kind: DiskFault) -> Self {
         Self { kind, sector: 0, place: 0 }
-    }
-}
-
-/// The maximum number of open handles.
-const OPEN_HANDLES_MAX: usize = 65_536;
-
-/// What a handle may be used for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Access {
-    Writing,
-    Reading,
-    ReadingAndWriting,
-    Lock,
-}
-
-/// The state of one handle: an open file, or a directory lock.
-#[derive(Clone, Debug)]
-pub(super) struct OpenFile {
-    pub(super) inode: InodeId,
-    pub(super) path: DiskPath,
-    pub(super) access: Access,
-    /// Opened with `O_DSYNC`.
-    pub(super) dsync: bool,
-    /// Whether this handle has yet to report a flush that failed through another handle.
-    pub(super) has_unreported_error: bool,
-}
-
-impl OpenFile {
-    fn new(inode: InodeId, path: &DiskPath, access: Access) -> Self {
-        Self { inode, path: path.clone(), access, dsync: false, has_unreported_error: false }
     }
 }
 
@@ -181,12 +149,12 @@ impl Disk {
             DiskRequest::Create { path } => {
                 self.open_with(path, OpenOptions::new().create(true).truncate(true), Access::Writing)
             }
-            DiskRequest::Open { path } => self.open(path),
+            DiskRequest::Open { path } => self.open_for_reading(path),
             DiskRequest::Write { file, offset, bytes } => self.write_at(*file, *offset, bytes, fault),
             DiskRequest::Flush { file } => self.flush_file(*file, FlushScope::All, fault_kind),
             DiskRequest::Read { file } => self.read_at(*file, 0, usize::MAX),
             DiskRequest::Length { file } => self.length(*file).map(DiskAnswer::Length),
-            DiskRequest::Rename { from, to } => self.rename(from, to),
+            DiskRequest::Rename { from, to } => self.rename_file(from, to),
             DiskRequest::Remove { path } => self.remove(path),
             DiskRequest::CreateDirectory { path } => self.create_directory(path),
             DiskRequest::List { path } => self.list(path),
@@ -196,201 +164,7 @@ impl Disk {
         }
     }
 
-    /// Creates a file or directory at an unused path in `directory`, if there is space for its inode.
-    fn create_inode_at(
-        &mut self,
-        path: &DiskPath,
-        directory: InodeId,
-        kind: EntryKind,
-    ) -> Result<InodeId, DiskErrorKind> {
-        if self.used_bytes + INODE_BYTES > self.capacity_bytes {
-            return Err(DiskErrorKind::NoSpace);
-        }
-        let inode = self.new_inode(kind);
-        let entry = self.get_or_create_entry(path, directory);
-        // A creation moves the inode from no entry to one. A removal does the reverse.
-        self.change_names(inode, None, Some(entry));
-        Ok(inode)
-    }
-
-    fn open_with(&mut self, path: &DiskPath, options: OpenOptions, access: Access) -> Outcome {
-        let directory = self.directory_of(path)?;
-        let existing = match self.inode_at(path) {
-            Some(_) if options.create_new => return Err(DiskErrorKind::AlreadyExists),
-            Some(inode) if self.is_directory(inode) => return Err(DiskErrorKind::WrongKind),
-            None if !options.may_create() => return Err(DiskErrorKind::NotFound),
-            existing => existing,
-        };
-        self.ensure_not_read_only()?;
-        self.ensure_handle_available()?;
-        let inode = match existing {
-            Some(inode) => inode,
-            None => self.create_inode_at(path, directory, EntryKind::File)?,
-        };
-        if options.truncate {
-            let operation = self.latest_operation;
-            self.content_mut(inode).set_len(operation, 0);
-            // The truncation also removes any damage that a fault had done to the file.
-            self.record_truncation(inode, 0);
-            self.update_used_bytes(inode);
-        }
-        Ok(self.new_handle(OpenFile { dsync: options.dsync, ..OpenFile::new(inode, path, access) }))
-    }
-
-    fn open(&mut self, path: &DiskPath) -> Outcome {
-        let inode = self.file_at(path)?;
-        self.ensure_handle_available()?;
-        Ok(self.new_handle(OpenFile::new(inode, path, Access::Reading)))
-    }
-
-    /// The inode of the file at a path.
-    pub(super) fn file_at(&self, path: &DiskPath) -> Result<InodeId, DiskErrorKind> {
-        match self.inode_at(path) {
-            Some(inode) if self.is_directory(inode) => Err(DiskErrorKind::WrongKind),
-            Some(inode) => Ok(inode),
-            // An error about an ancestor takes precedence.
-            None => self.directory_of(path).and(Err(DiskErrorKind::NotFound)),
-        }
-    }
-
-    /// The inode of an open file, if both the handle and the file system allow writing.
-    pub(super) fn writable_inode(&self, file: FileHandle) -> Result<InodeId, DiskErrorKind> {
-        let inode = self.inode_with_access(file, Access::Writing)?;
-        self.ensure_not_read_only().map(|()| inode)
-    }
-
-    fn ensure_handle_available(&self) -> Result<(), DiskErrorKind> {
-        if self.handles.len() < OPEN_HANDLES_MAX { Ok(()) } else { Err(DiskErrorKind::Io) }
-    }
-
-    fn new_handle(&mut self, open: OpenFile) -> DiskAnswer {
-        self.add_reference(open.inode);
-        self.last_handle += 1;
-        let file = FileHandle(self.last_handle);
-        self.handles.insert(file, open);
-        DiskAnswer::File(file)
-    }
-
-    /// Closes a handle. Does nothing if it is not open.
-    pub fn close(&mut self, file: FileHandle) {
-        if let Some(open) = self.handles.remove(&file) {
-            self.release(open.inode);
-        }
-    }
-
-    /// The inode of an open file. A directory lock is not a valid handle here.
-    pub(super) fn inode_of_handle(&self, file: FileHandle) -> Result<InodeId, DiskErrorKind> {
-        let open = self.handles.get(&file).filter(|open| open.access != Access::Lock);
-        open.map(|open| open.inode).ok_or(DiskErrorKind::BadHandle)
-    }
-
-    /// The visible length of an open file.
-    pub(crate) fn length(&self, file: FileHandle) -> Result<u64, DiskErrorKind> {
-        Ok(self.content(self.inode_of_handle(file)?).visible.len() as u64)
-    }
-
-    /// The inode of an open file, if the handle allows this access.
-    pub(super) fn inode_with_access(
-        &self,
-        file: FileHandle,
-        access: Access,
-    ) -> Result<InodeId, DiskErrorKind> {
-        let open = self.handles.get(&file).ok_or(DiskErrorKind::BadHandle)?;
-        let is_allowed = open.access == access || open.access == Access::ReadingAndWriting;
-        if is_allowed { Ok(open.inode) } else { Err(DiskErrorKind::Io) }
-    }
-
     pub(super) fn ensure_not_read_only(&self) -> Result<(), DiskErrorKind> {
         if self.read_only { Err(DiskErrorKind::ReadOnly) } else { Ok(()) }
-    }
-
-    fn rename(&mut self, from: &DiskPath, to: &DiskPath) -> Outcome {
-        // Errors about either directory take precedence over a missing source file.
-        self.directory_of(from)?;
-        let directory = self.directory_of(to)?;
-        let inode = self.file_at(from)?;
-        let target = self.inode_at(to);
-        if target.is_some_and(|target| self.is_directory(target)) {
-            return Err(DiskErrorKind::WrongKind);
-        }
-        self.ensure_not_read_only()?;
-        if from == to {
-            return Ok(DiskAnswer::Done);
-        }
-        let from_entry = self.entry_id(from.as_str());
-        let to_entry = self.get_or_create_entry(to, directory);
-        self.change_names(inode, from_entry, Some(to_entry));
-        Ok(DiskAnswer::Done)
-    }
-
-    fn remove(&mut self, path: &DiskPath) -> Outcome {
-        let inode = self.file_at(path)?;
-        self.ensure_not_read_only()?;
-        self.change_names(inode, self.entry_id(path.as_str()), None);
-        Ok(DiskAnswer::Done)
-    }
-
-    fn create_directory(&mut self, path: &DiskPath) -> Outcome {
-        let directory = self.directory_of(path)?;
-        if self.inode_at(path).is_some() {
-            return Err(DiskErrorKind::AlreadyExists);
-        }
-        self.ensure_not_read_only()?;
-        self.create_inode_at(path, directory, EntryKind::Directory).map(|_| DiskAnswer::Done)
-    }
-
-    /// Removes an empty directory. Its durable and pending entries are hidden, and reappear with it if a
-    /// power failure undoes the removal.
-    fn remove_directory(&mut self, path: &DiskPath) -> Outcome {
-        let inode = self.directory_at(path.as_str())?;
-        let is_root = path.as_str().is_empty();
-        if is_root || self.names_in(path).next().is_some() {
-            return Err(DiskErrorKind::WrongKind);
-        }
-        self.ensure_not_read_only()?;
-        self.hide_entries(inode);
-        self.change_names(inode, self.entry_id(path.as_str()), None);
-        Ok(DiskAnswer::Done)
-    }
-
-    fn list(&self, path: &DiskPath) -> Outcome {
-        self.directory_at(path.as_str())?;
-        let entry = |(path, inode): (&DiskPath, InodeId)| {
-            let length = self.inodes[inode].file.as_ref().map(|content| content.visible.len() as u64);
-            let kind = if length.is_some() { EntryKind::File } else { EntryKind::Directory };
-            DirectoryEntry { name: self.listed_name(path), kind, length }
-        };
-        let mut entries: Vec<_> = self.names_in(path).map(entry).collect();
-        entries.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-        Ok(DiskAnswer::Entries(entries))
-    }
-
-    fn execute_directory_flush(&mut self, path: &DiskPath, fault: Option<DiskFault>) -> Outcome {
-        let directory = self.directory_at(path.as_str())?;
-        self.ensure_not_read_only()?;
-        match fault {
-            Some(DiskFault::FailedDirectoryFlush { read_only }) => {
-                self.fail_directory_flush(directory);
-                self.read_only = read_only;
-                Err(DiskErrorKind::Io)
-            }
-            Some(DiskFault::LyingFlush) => {
-                self.record_lying_directory_flush(directory);
-                Ok(DiskAnswer::Done)
-            }
-            _ => {
-                self.flush_names(directory);
-                Ok(DiskAnswer::Done)
-            }
-        }
-    }
-
-    fn lock_directory(&mut self, path: &DiskPath) -> Outcome {
-        let directory = self.directory_at(path.as_str())?;
-        self.ensure_handle_available()?;
-        if self.handles.values().any(|open| open.inode == directory && open.access == Access::Lock) {
-            return Err(DiskErrorKind::Locked);
-        }
-        Ok(self.new_handle(OpenFile::new(directory, path, Access::Lock)))
     }
 }
