@@ -10,275 +10,29 @@
 //! `Disk::state` is a digest of what the next boot would find. Unlike an image, it can ignore the content of
 //! temporary files.
 
-use super::reference_model::{Image, Reference, format_runs, mask_contains, parent};
-use super::*;
-use crate::plan::Survivors;
-use crate::world::disk::{INODE_BYTES, IsDeletedUnread};
+mod actions;
+mod disk_pair;
+
+use super::reference_model::{Image, format_runs, mask_contains};
+use super::{
+    DiskExt, MAX_IMAGES, THREE_SECTOR_LEN, is_name_change, keep_all, only_generation, path,
+    possible_contents, record,
+};
+use crate::plan::{DiskProfile, Survivors};
+use crate::world::disk::{
+    Choice, Disk, INODE_BYTES, Images, IsDeletedUnread, RecordContent, SECTOR_BYTES, State,
+};
+use actions::{
+    Action, DIRECTORIES, FLUSHED_GEN, NAMES, UNTOUCHED_GEN, any_action, deterministic_action, plain_action,
+};
+use bytes::Bytes;
+use disk_pair::{CHOICES_MAX, DiskPair, Renames, coin};
+use groundhog_engine::host::disk::{DiskPath, DiskRequest};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
-const NAMES: [&str; 6] = ["d/a", "d/b", "d/t", "d/e/x", "d/e/y", "d/e/f/z"];
-
-/// Directories that are created and removed, the second below the first.
-const DIRECTORIES: [&str; 2] = ["d/e", "d/e/f"];
-
-/// The tests stop adding operations once more choices than this are pending, to keep enumeration feasible.
-const CHOICES_MAX: usize = 10;
-
-/// The number of distinct indices into the open files that actions use.
-const FILE_INDICES: usize = 4;
-
-/// Generations for records that are written outside [`Action::Record`], which uses 1 to 3. Each use has its
-/// own, so that the records cannot be confused.
-const UNTOUCHED_GEN: u8 = 5;
-const FLUSHED_GEN: u8 = 7;
-const FAULTY_GEN: u8 = 8;
-const INTERRUPTED_GEN: u8 = 9;
-
-/// The length of an interrupted write. It ends within the third sector.
-const INTERRUPTED_LEN: usize = 1_100;
-
-/// One step of a test. `name`, `from` and `to` index [`NAMES`], `directory` indexes [`DIRECTORIES`], and
-/// `file` selects an open file. `bits` seeds [`coin`].
-#[derive(Clone, Debug)]
-enum Action {
-    Create { name: usize },
-    CreateDirectory { directory: usize },
-    RemoveDirectory { directory: usize },
-    Write { file: usize, offset: usize, length: usize, fill: u8 },
-    Record { file: usize, generation: u8, length: usize },
-    Flush { file: usize },
-    Rename { from: usize, to: usize },
-    Remove { name: usize },
-    // Flushes `d` at depth 0, and otherwise one of the directories below it.
-    FlushDirectory { depth: usize },
-    // The reference model does not support the following variants.
-    Fault { fault: OpFault, file: usize },
-    WriteBack { bits: u64 },
-    InterruptedWrite { bits: u64, file: usize },
-    ProcessCrash,
-}
-
-/// Actions that the reference model supports.
-fn plain_action() -> impl Strategy<Value = Action> {
-    let name = 0..NAMES.len();
-    let file = 0..FILE_INDICES;
-    // Writes start and end both on and off sector boundaries.
-    let write_offset = prop_oneof![Just(0_usize), Just(100), Just(512), Just(700)];
-    let write_length = prop_oneof![Just(1_usize), Just(300), Just(512), Just(800)];
-    let record_length = prop_oneof![Just(5_usize), Just(TWO_SECTOR_LEN)];
-    prop_oneof![
-        4 => name.clone().prop_map(|name| Action::Create { name }),
-        2 => (0..DIRECTORIES.len()).prop_map(|directory| Action::CreateDirectory { directory }),
-        2 => (0..DIRECTORIES.len()).prop_map(|directory| Action::RemoveDirectory { directory }),
-        2 => (file.clone(), write_offset, write_length, 1_u8..4)
-            .prop_map(|(file, offset, length, fill)| Action::Write { file, offset, length, fill }),
-        3 => (file.clone(), 1_u8..4, record_length)
-            .prop_map(|(file, generation, length)| Action::Record { file, generation, length }),
-        3 => file.prop_map(|file| Action::Flush { file }),
-        3 => (name.clone(), name.clone()).prop_map(|(from, to)| Action::Rename { from, to }),
-        2 => name.prop_map(|name| Action::Remove { name }),
-        2 => (0_usize..3).prop_map(|depth| Action::FlushDirectory { depth }),
-    ]
-}
-
-fn any_action() -> impl Strategy<Value = Action> {
-    let fault = prop_oneof![
-        Just(DiskFault::Error.into()),
-        Just(DiskFault::NoSpace.into()),
-        Just(DiskFault::FailedFlush.into()),
-        Just(DiskFault::FailedDirectoryFlush { read_only: false }.into()),
-        Just(DiskFault::LyingFlush.into()),
-        // `sector` and `place` select the damaged sector and the flipped bit. The values are arbitrary.
-        Just(OpFault { sector: 1, ..DiskFault::BadSector.into() }),
-        Just(OpFault { place: 9, ..DiskFault::FlippedBit.into() }),
-    ];
-    prop_oneof![
-        8 => plain_action(),
-        2 => (fault, 0..FILE_INDICES).prop_map(|(fault, file)| Action::Fault { fault, file }),
-        1 => any::<u64>().prop_map(|bits| Action::WriteBack { bits }),
-        1 => (any::<u64>(), 0..FILE_INDICES).prop_map(|(bits, file)| Action::InterruptedWrite { bits, file }),
-        1 => Just(Action::ProcessCrash),
-    ]
-}
-
-/// Actions that do not use `coin`. A disk numbers its operations and `coin` depends on those numbers, so it
-/// would treat two disks differently if one of them had performed extra operations.
-fn deterministic_action() -> impl Strategy<Value = Action> {
-    any_action().prop_map(|action| {
-        if let Action::WriteBack { .. } | Action::InterruptedWrite { .. } = action {
-            Action::ProcessCrash
-        } else {
-            action
-        }
-    })
-}
-
 fn profile() -> impl Strategy<Value = DiskProfile> {
     prop_oneof![Just(DiskProfile::Strict), Just(DiskProfile::Ordered)]
-}
-
-/// A pseudo-random decision that depends only on `bits` and the choice's identity.
-fn coin(bits: u64, choice: Choice) -> bool {
-    // The arbitrary offsets make the choices of one operation use different bits.
-    let index = match choice {
-        Choice::Name { operation } | Choice::Effect { operation } => operation,
-        Choice::Size { operation, .. } => operation + 7,
-        Choice::Sector { operation, sector, .. } => operation + 13 + u64::from(sector),
-    };
-    bits.rotate_left((index % 64) as u32) & 1 == 1
-}
-
-/// The disk under test and the reference model, which follows only the fault-free actions.
-struct DiskPair {
-    disk: Disk,
-    reference: Reference,
-    /// Each open file's handle, and its inode number in the reference model.
-    files: Vec<(FileHandle, u64)>,
-    renames: Renames,
-}
-
-/// Which renames a [`DiskPair`] performs. It skips the others.
-#[derive(Clone, Copy, PartialEq)]
-enum Renames {
-    /// Only those that the reference model supports.
-    WithinDirectory,
-    Anywhere,
-}
-
-impl DiskPair {
-    fn new(profile: DiskProfile, renames: Renames) -> Self {
-        Self { disk: new_disk(profile), reference: Reference::new(profile), files: Vec::new(), renames }
-    }
-
-    /// The open file at `index`, modulo their number.
-    fn file(&self, index: usize) -> Option<(FileHandle, u64)> {
-        (!self.files.is_empty()).then(|| self.files[index % self.files.len()])
-    }
-
-    /// Applies an action to both, if it is possible in the current state.
-    fn apply(&mut self, action: &Action) {
-        let parent_exists = |name: &str| self.reference.exists(parent(name));
-        match *action {
-            Action::Create { name } if parent_exists(NAMES[name]) => {
-                self.files.push((self.disk.create(NAMES[name]), self.reference.create(NAMES[name])));
-            }
-            Action::CreateDirectory { directory: index } => {
-                let name = DIRECTORIES[index];
-                if parent_exists(name) && !self.reference.exists(name) {
-                    self.disk.must_succeed(DiskRequest::CreateDirectory { path: path(name) });
-                    self.reference.create_directory(name);
-                }
-            }
-            Action::RemoveDirectory { directory: index } => {
-                let name = DIRECTORIES[index];
-                let removed =
-                    self.disk.try_request(DiskRequest::RemoveDirectory { path: path(name) }, NO_FAULT);
-                if !self.reference.exists(name) {
-                    assert_eq!(removed, Err(DiskErrorKind::NotFound));
-                } else if !self.reference.is_empty(name) {
-                    assert_eq!(removed, Err(DiskErrorKind::WrongKind));
-                } else {
-                    assert_eq!(removed, Ok(DiskAnswer::Done));
-                    self.reference.remove(name);
-                    return;
-                }
-                // The disk numbers failed operations too.
-                self.reference.skip_operation();
-            }
-            Action::Write { file, offset, length, fill } => {
-                self.write(file, offset, vec![fill; length].into());
-            }
-            Action::Record { file, generation, length } => self.write(file, 0, record(generation, length)),
-            Action::Flush { file } => {
-                if let Some((handle, inode)) = self.file(file) {
-                    let _ = self.disk.flush(handle);
-                    self.reference.flush(inode);
-                }
-            }
-            Action::Rename { from, to } => self.rename(NAMES[from], NAMES[to]),
-            Action::Remove { name } if self.reference.exists(NAMES[name]) => {
-                self.disk.must_succeed(DiskRequest::Remove { path: path(NAMES[name]) });
-                self.reference.remove(NAMES[name]);
-            }
-            Action::FlushDirectory { depth } => {
-                let directory = ["d", DIRECTORIES[0], DIRECTORIES[1]][depth];
-                let directory = if self.reference.exists(directory) { directory } else { "d" };
-                self.disk.flush_directory(directory);
-                self.reference.flush_directory(directory);
-            }
-            _ => {}
-        }
-    }
-
-    fn write(&mut self, file: usize, offset: usize, bytes: Bytes) {
-        if let Some((handle, inode)) = self.file(file) {
-            self.reference.write(inode, offset, &bytes);
-            self.disk.must_succeed(DiskRequest::Write { file: handle, offset: offset as u64, bytes });
-        }
-    }
-
-    fn rename(&mut self, from: &str, to: &str) {
-        let is_allowed = parent(from) == parent(to) || self.renames == Renames::Anywhere;
-        let target_directory_exists = self.reference.exists(parent(to));
-        if self.reference.exists(from) && target_directory_exists && from != to && is_allowed {
-            self.disk.rename(from, to);
-            self.reference.rename(from, to);
-        }
-    }
-
-    /// Like `apply`, but also supports the actions that apply only to the disk under test.
-    fn apply_any(&mut self, action: &Action) {
-        match *action {
-            Action::Fault { fault, file } => self.inject_fault(fault, file),
-            Action::WriteBack { bits } => self.disk.write_back(&mut |choice| coin(bits, choice)),
-            Action::InterruptedWrite { bits, file } => {
-                if let Some((file, _)) = self.file(file) {
-                    let write = DiskRequest::Write {
-                        file,
-                        offset: 0,
-                        bytes: record(INTERRUPTED_GEN, INTERRUPTED_LEN),
-                    };
-                    self.disk.apply_partly(&write, &mut |choice| coin(bits, choice));
-                }
-            }
-            Action::ProcessCrash => {
-                self.disk.process_crash();
-                self.disk.start_life();
-                self.files.clear();
-            }
-            ref plain => self.apply(plain),
-        }
-    }
-
-    /// Injects a fault into each of several requests that it can affect.
-    fn inject_fault(&mut self, fault: OpFault, file: usize) {
-        let Some((file, _)) = self.file(file) else { return };
-        let requests = [
-            DiskRequest::Flush { file },
-            DiskRequest::FlushDirectory { path: path("d") },
-            DiskRequest::Write { file, offset: 0, bytes: record(FAULTY_GEN, TWO_SECTOR_LEN) },
-            DiskRequest::Rename { from: path("d/t"), to: path("d/a") },
-            DiskRequest::RemoveDirectory { path: path("d/e") },
-        ];
-        for request in requests.into_iter().filter(|request| fault.kind.strikes(request.into())) {
-            let _ = self.disk.try_request(request, Some(fault));
-        }
-    }
-
-    /// Applies actions until too many choices are pending.
-    fn apply_until_limit(&mut self, actions: &[Action]) {
-        for action in actions {
-            self.apply_any(action);
-            if self.has_too_many_choices() {
-                break;
-            }
-        }
-    }
-
-    fn has_too_many_choices(&self) -> bool {
-        self.disk.pending_choices().len() > CHOICES_MAX
-    }
 }
 
 /// What a reader sees on the disk now.
