@@ -24,16 +24,50 @@ pub struct Commits {
     durable_records: Vec<u64>,
     // Peaks over all nodes, which `rise` raises. Their limits come from the plan, and are filled in at the
     // end.
-    batches_in_flight: LimitUse,
+    unfinished_batches: LimitUse,
     store_bytes: LimitUse,
     store_records: LimitUse,
 }
 
 impl Commits {
+    fn note_report(&mut self, node: NodeId, report: &Report<'_>, now: &Now<'_>) {
+        match report {
+            Report::Commit(CommitEvent::BatchClosed { records, .. }) => {
+                let records = u32::try_from(records.len()).unwrap_or(u32::MAX);
+                *self.batches_by_size.entry(records).or_default() += 1;
+                self.sample_unfinished_batches(node, now);
+            }
+            // A call has added a change to the gathering batch, and may have started that batch.
+            Report::Own(EngineEvent::Transition { staged: Some(_), .. }) => {
+                self.sample_unfinished_batches(node, now);
+            }
+            Report::Commit(CommitEvent::BatchDurable { .. }) => {
+                self.count_durable_batch(node, now);
+                self.sample_store_once_per_slice(node, now);
+            }
+            _ => {}
+        }
+    }
+
+    /// Adds the node's latest closed batch, and its records, to the counts of the current time slice.
+    fn count_durable_batch(&mut self, node: NodeId, now: &Now<'_>) {
+        let records = now.batches.records(node).len() as u64;
+        *self.slices.entry(&mut self.durable_batches, now.at) += 1;
+        *self.slices.entry(&mut self.durable_records, now.at) += records;
+    }
+
+    fn sample_store_once_per_slice(&mut self, node: NodeId, now: &Now<'_>) {
+        let slice = self.slices.index(now.at);
+        let previous_slice = self.last_sampled_slice.at(node).replace(slice);
+        if previous_slice != Some(slice) {
+            self.sample_store(node, now);
+        }
+    }
+
     fn sample_unfinished_batches(&mut self, node: NodeId, now: &Now<'_>) {
         // Counts the batch that is being written and the one that is gathering.
         let unfinished = now.batches.in_hand(node);
-        self.batches_in_flight.rise(unfinished.into());
+        self.unfinished_batches.rise(unfinished.into());
     }
 
     fn sample_store(&mut self, node: NodeId, now: &Now<'_>) {
@@ -44,7 +78,6 @@ impl Commits {
 }
 
 impl Monitor for Commits {
-    // The kinds of event that it receives, grouped by their source.
     reads!(World { Died } Engine { Transition } Commit { BatchClosed BatchDurable });
 
     /// Returns `true`, which asks for the events of this run.
@@ -56,30 +89,7 @@ impl Monitor for Commits {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
             Event::World(World::Died { node, .. }) => self.sample_store(node, now),
-            Event::Engine { node, ref event, .. } => match event {
-                Report::Commit(CommitEvent::BatchClosed { records, .. }) => {
-                    let records = u32::try_from(records.len()).unwrap_or(u32::MAX);
-                    *self.batches_by_size.entry(records).or_default() += 1;
-                    self.sample_unfinished_batches(node, now);
-                }
-                // A call has added a change to the gathering batch, and may have started that batch.
-                Report::Own(EngineEvent::Transition { staged: Some(_), .. }) => {
-                    self.sample_unfinished_batches(node, now);
-                }
-                Report::Commit(CommitEvent::BatchDurable { .. }) => {
-                    // `entry` returns the element of the vector for the current time slice.
-                    *self.slices.entry(&mut self.durable_batches, now.at) += 1;
-                    // `now.batches.records` lists the records of the batch that has become durable.
-                    *self.slices.entry(&mut self.durable_records, now.at) +=
-                        now.batches.records(node).len() as u64;
-                    let slice = Some(self.slices.index(now.at));
-                    let previous_slice = std::mem::replace(self.last_sampled_slice.at(node), slice);
-                    if previous_slice != slice {
-                        self.sample_store(node, now);
-                    }
-                }
-                _ => {}
-            },
+            Event::Engine { node, ref event, .. } => self.note_report(node, event, now),
             _ => {}
         }
     }
@@ -101,7 +111,7 @@ impl Monitor for Commits {
         vec![
             ("largest-store", limit_figure("largest store", "bytes", self.store_bytes, budget)),
             ("fullest-store", limit_figure("fullest store", "records", self.store_records, max_records)),
-            ("busiest-store", limit_figure("busiest store", "batches", self.batches_in_flight, MAX_BATCHES)),
+            ("busiest-store", limit_figure("busiest store", "batches", self.unfinished_batches, MAX_BATCHES)),
             ("batches", Figure::new("Batches, by their size in records", "records", batches_by_size)),
             ("durable", Figure::new("Records and batches made durable", "records", durable)),
         ]

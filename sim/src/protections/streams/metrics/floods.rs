@@ -7,8 +7,10 @@
 //! `now` is the model of the run at the current event. Its slot model knows only a lower and an upper bound
 //! on the number of streams that are charged to each introducer.
 
-use super::*;
-use crate::figures::{Cell, add_row};
+use super::Figures;
+use crate::figures::{Cell, Figure, LimitUse, Shape, add_row};
+use crate::protections::streams::invariants::prelude::*;
+use crate::protections::streams::model::reference_slots::RefusedNew;
 use crate::sorted::{SortedMap, SortedSet};
 use std::collections::BTreeMap;
 
@@ -83,22 +85,11 @@ impl Monitor for Floods {
 
     fn figures(&mut self, now: &Now<'_>) -> Figures {
         // The table is limited both by the sum of all shares and by its configured capacity.
-        let limit = now.limits.max_streams().min(now.plan.config.stream_capacity.into());
+        let table_limit = now.limits.max_streams().min(now.plan.config.stream_capacity.into());
         let mut rows = BTreeMap::new();
         for victim in self.victims.values() {
-            let still_refused = victim.refused_since.len() as u64;
-            let table = LimitUse { most: victim.peak_streams, limit };
-            let row = vec![
-                Cell::Count(victim.flood_streams_opened),
-                Cell::Count(victim.flood_streams_refused),
-                Cell::Count(victim.honest_refused_below_floor),
-                Cell::Count(victim.honest_refused_above_floor),
-                Cell::Longest { ns: victim.longest_refusal_ns },
-                Cell::Count(still_refused),
-                Cell::Limit(table),
-            ];
             // Victims with the same number of attackers share a row.
-            add_row(&mut rows, victim.attackers.len() as u64, row);
+            add_row(&mut rows, victim.attackers.len() as u64, victim.row(table_limit));
         }
         let shape = Shape::Table { columns: COLUMNS, rows };
         let note = "Attackers open streams from new accounts. Honest streams below their connection's floor are never \
@@ -113,26 +104,49 @@ impl Victim {
     fn count_answer(&mut self, is_honest: bool, answer: Answer, node: NodeId, now: &Now<'_>) {
         let introducer = self.unanswered.remove(&now.transaction());
         // `told` is what the slot model has concluded from this answer.
-        if let Some(SlotFinding::Refused(refused)) = now.told {
-            // `most` is an upper bound on the streams charged to the introducer.
-            let is_below_floor = refused.most < now.limits.floor.into();
-            if !is_honest {
-                self.flood_streams_refused += 1;
-            } else if is_below_floor {
-                self.honest_refused_below_floor += 1;
-            } else {
-                self.honest_refused_above_floor += 1;
-            }
-            self.refused_since.entry(refused.introducer).or_insert(now.at);
+        if let Some(SlotFinding::Refused(refused)) = &now.told {
+            self.count_refusal(is_honest, refused, now);
         } else if answer == Answer::Verdict(VerdictKind::First) {
             self.flood_streams_opened += u64::from(!is_honest);
-            // `surely` gives a lower bound on the streams charged to each introducer.
             let certainly_charged = now.slots.get(node).map_or(0, |slots| slots.surely().values().sum());
             self.peak_streams = self.peak_streams.max(certainly_charged);
-            if let Some(since) = introducer.and_then(|introducer| self.refused_since.remove(&introducer)) {
-                // The introducer can open streams again, so its period of refusals ends.
-                self.longest_refusal_ns = self.longest_refusal_ns.max(now.at.0 - since.0);
+            if let Some(introducer) = introducer {
+                self.end_refusals(introducer, now.at);
             }
         }
+    }
+
+    /// Counts the refusal of a new stream, and starts its introducer's period of refusals if none is running.
+    fn count_refusal(&mut self, is_honest: bool, refused: &RefusedNew, now: &Now<'_>) {
+        let RefusedNew { introducer, most: max_charged, .. } = *refused;
+        if !is_honest {
+            self.flood_streams_refused += 1;
+        } else if max_charged < u64::from(now.limits.floor) {
+            self.honest_refused_below_floor += 1;
+        } else {
+            self.honest_refused_above_floor += 1;
+        }
+        self.refused_since.entry(introducer).or_insert(now.at);
+    }
+
+    /// Ends the introducer's period of refusals, if one is running.
+    fn end_refusals(&mut self, introducer: Introducer, at: SimTime) {
+        if let Some(since) = self.refused_since.remove(&introducer) {
+            self.longest_refusal_ns = self.longest_refusal_ns.max(at.0 - since.0);
+        }
+    }
+
+    /// The victim's counts, in the order of `COLUMNS`.
+    fn row(&self, table_limit: u64) -> Vec<Cell> {
+        let still_refused = self.refused_since.len() as u64;
+        vec![
+            Cell::Count(self.flood_streams_opened),
+            Cell::Count(self.flood_streams_refused),
+            Cell::Count(self.honest_refused_below_floor),
+            Cell::Count(self.honest_refused_above_floor),
+            Cell::Longest { ns: self.longest_refusal_ns },
+            Cell::Count(still_refused),
+            Cell::Limit(LimitUse { most: self.peak_streams, limit: table_limit }),
+        ]
     }
 }

@@ -11,18 +11,15 @@ use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::token_bucket::TokenBucket;
 use crate::metrics::{Gauge, Instrument, Metrics};
 use crate::protections::streams::Config;
-use crate::protections::streams::config::{CONFIG, LANES};
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::link::LinkEvent;
 use crate::protections::streams::event::transaction::{Answer, MailStep};
-use crate::protections::streams::workload::link_features::PEERS;
-use crate::protections::streams::workload::mail::MAIL;
 use crate::sorted::SortedMap;
 use crate::units::NodeId;
+use groundhog_engine::streams::Tuning;
 use groundhog_engine::streams::events::{Decision, EngineEvent};
 use groundhog_engine::streams::key::{Class, StreamKey};
-use groundhog_engine::streams::quota::LaneQuota;
-use groundhog_engine::streams::{RELAY_INBOX_MAX_MS, Tuning};
+use groundhog_engine::streams::quota::QuotaCharge;
 use std::any::Any;
 
 const SENDER_TABLE: Gauge = Gauge::new("sender-table", "sender table", "streams");
@@ -65,54 +62,6 @@ impl StreamsInstrument {
             sender_streams: SortedMap::new(),
             quotas: SortedMap::new(),
             mail_latency: Latency::default(),
-        }
-    }
-
-    /// Declares each configured limit, so that reports can name those that differ from production.
-    ///
-    /// For most keys, the default is the production value, and `limit` assumes that. The other keys use
-    /// `limit_against`, whose last argument is the production value.
-    fn declare_limits(&self, metrics: &mut Metrics) {
-        let config = &self.config;
-        let slots = config.slot_limits();
-        metrics.limit(&CONFIG.stream_capacity, config.stream_capacity.into());
-        metrics.limit(&CONFIG.store_budget_bytes, config.store_budget_bytes);
-        metrics.limit(&CONFIG.delegation_lifetime_ms, config.delegation_lifetime_ms);
-        metrics.limit(&CONFIG.transaction_lifetime_ms, config.transaction_lifetime_ms);
-        metrics.limit(&CONFIG.clock_tolerance_ms, config.clock_tolerance_ms);
-        metrics.limit_against(
-            &CONFIG.slots,
-            slots.slots.into(),
-            Config::default().slot_limits().slots.into(),
-        );
-        metrics.limit(&CONFIG.slot_floor, slots.floor.into());
-        metrics.limit(&CONFIG.slot_pool, slots.pool.into());
-        metrics.limit(&CONFIG.inbox_share, slots.inbox.into());
-        metrics.limit(&CONFIG.self_share, slots.self_share.into());
-        metrics.limit(&LANES.lane_window, self.tuning.lane_window.get());
-        metrics.limit(&CONFIG.lease_length, self.tuning.lease_length.get());
-        metrics.limit(&CONFIG.custody_entries, self.tuning.custody_entries.get() as u64);
-        let rate = config.quota.map_or(0, |quota| quota.messages_per_s);
-        metrics.limit_against(&CONFIG.quota_messages_per_s, rate, LaneQuota::DEFAULT.messages_per_s);
-        if let Some(quota) = config.quota {
-            metrics.limit(&CONFIG.quota_message_burst, quota.message_burst);
-            metrics.limit(&CONFIG.quota_bytes_per_s, quota.bytes_per_s);
-            metrics.limit(&CONFIG.quota_byte_burst, quota.byte_burst);
-            metrics.limit(&CONFIG.quota_records, quota.records.into());
-        }
-        if let Some(references) = config.links.references {
-            metrics.limit(&PEERS.references_received, references.received.into());
-        }
-        if let Some(chunks) = config.links.chunks {
-            metrics.limit(&PEERS.pending_messages, chunks.pending_messages.into());
-            metrics.limit(&PEERS.reassembly_bytes, chunks.cost_bytes);
-            metrics.limit(&PEERS.peer_reassembly_bytes, chunks.peer_cost_bytes);
-            metrics.limit(&PEERS.tombstones, chunks.tombstones.into());
-        }
-        metrics.limit(&PEERS.mailbox_messages, config.links.mailbox_messages.into());
-        if let Some(mail) = config.mail {
-            metrics.limit_against(&MAIL.lifetime_ms, mail.lifetime_ms, RELAY_INBOX_MAX_MS);
-            metrics.limit(&MAIL.carrier_bytes, mail.carrier_bytes);
         }
     }
 
@@ -170,26 +119,27 @@ impl StreamsInstrument {
                 *streams = (*streams + u64::from(is_new_stream)).min(self.config.stream_capacity.into());
                 metrics.set(SENDER_TABLE, node, *streams);
             }
-            EngineEvent::Quota { stream, charge, .. } => {
-                let Some(quota) = self.config.quota else { return };
-                let QuotaBuckets { messages, bytes } =
-                    self.quotas.entry(node).or_default().entry(stream).or_default();
-                // `take` and `take_many` return how much of the burst is in use, and take nothing if too few
-                // tokens are left. The message gauge counts every attempt, and the byte gauge counts only the
-                // messages that the quota allowed.
-                let used = messages.take(metrics.now(), quota.messages_per_s, quota.message_burst);
-                metrics.sample(QUOTA_BURST, used);
-                if charge.refused.is_none() {
-                    let used = bytes.take_many(
-                        charge.data_bytes,
-                        metrics.now(),
-                        quota.bytes_per_s,
-                        quota.byte_burst,
-                    );
-                    metrics.sample(QUOTA_BYTES, used);
-                }
-            }
+            EngineEvent::Quota { stream, charge, .. } => self.sample_quota(node, stream, &charge, metrics),
             _ => {}
+        }
+    }
+
+    /// Samples how much of the stream's two bursts is in use. The message gauge counts every attempt, and the
+    /// byte gauge counts only the messages that the quota allowed.
+    fn sample_quota(&mut self, node: NodeId, stream: StreamKey, charge: &QuotaCharge, metrics: &mut Metrics) {
+        let Some(quota) = self.config.quota else { return };
+        let buckets = self.quotas.entry(node).or_default().entry(stream).or_default();
+        // A bucket takes nothing if too few tokens are left.
+        let messages_in_use = buckets.messages.take(metrics.now(), quota.messages_per_s, quota.message_burst);
+        metrics.sample(QUOTA_BURST, messages_in_use);
+        if charge.refused.is_none() {
+            let bytes_in_use = buckets.bytes.take_many(
+                charge.data_bytes,
+                metrics.now(),
+                quota.bytes_per_s,
+                quota.byte_burst,
+            );
+            metrics.sample(QUOTA_BYTES, bytes_in_use);
         }
     }
 }
@@ -206,7 +156,7 @@ impl Instrument for StreamsInstrument {
         }
         metrics.measure_store(MEMORY_PER_STREAM);
         super::buffer_gauges::declare(&self.config, metrics);
-        self.declare_limits(metrics);
+        super::limits::declare(&self.config, &self.tuning, metrics);
     }
 
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {

@@ -7,6 +7,7 @@ mod floods;
 pub(super) mod instrument;
 pub mod lanes;
 mod latencies;
+mod limits;
 mod mail;
 mod usage;
 

@@ -112,27 +112,12 @@ impl Deliveries {
             Event::World(World::FrameDelivered { message, to, .. }) => {
                 self.advance(message, Stage::Receiver, to, self.life(to));
             }
-            Event::Seen(Observed::Relayed { message, node, .. }) => {
-                // The relay has forwarded its copy, which is in flight again.
-                if let Some(state) = self.state_mut(message)
-                    && state.stage == Stage::Receiver
-                    && state.holder == node
-                {
-                    state.stage = Stage::Network;
-                }
-            }
+            Event::Seen(Observed::Relayed { message, node, .. }) => self.note_relayed(message, node),
             Event::Seen(Observed::Unverified { message, .. }) => self.discard(message, LossCause::UNVERIFIED),
             Event::Seen(Observed::Arrived { message, node, life, .. }) => {
                 self.advance(message, Stage::Receiver, node, Some(life));
             }
-            Event::Seen(Observed::Answered { message, answer, .. }) => match answer {
-                Answer::Verdict(verdict) if verdict.dispatches() => {}
-                Answer::Verdict(_) => self.discard(message, LossCause::VERDICT),
-                Answer::Refused(_) => self.discard(message, LossCause::REFUSED),
-                Answer::FailedBatch => self.discard(message, LossCause::FAILED_BATCH),
-                // The engine was shutting down.
-                Answer::Unscheduled => self.discard(message, LossCause::RECEIVER_CRASH),
-            },
+            Event::Seen(Observed::Answered { message, answer, .. }) => self.note_answer(message, answer),
             Event::Seen(Observed::AdmissionAbandoned { message, .. }) => {
                 self.discard(message, LossCause::CALLER_GONE)
             }
@@ -247,6 +232,31 @@ impl Deliveries {
                 ..*state
             };
         }
+    }
+
+    /// Records that a relay has forwarded its copy, which is in flight again.
+    #[inline]
+    fn note_relayed(&mut self, message: Option<MessageId>, relay: NodeId) {
+        if let Some(state) = self.state_mut(message)
+            && state.stage == Stage::Receiver
+            && state.holder == relay
+        {
+            state.stage = Stage::Network;
+        }
+    }
+
+    /// Discards the receiver's copy, unless the answer to its admission leads to a dispatch.
+    #[inline]
+    fn note_answer(&mut self, message: Option<MessageId>, answer: Answer) {
+        let cause = match answer {
+            Answer::Verdict(verdict) if verdict.dispatches() => return,
+            Answer::Verdict(_) => LossCause::VERDICT,
+            Answer::Refused(_) => LossCause::REFUSED,
+            Answer::FailedBatch => LossCause::FAILED_BATCH,
+            // The engine was shutting down.
+            Answer::Unscheduled => LossCause::RECEIVER_CRASH,
+        };
+        self.discard(message, cause);
     }
 
     /// Records the outcome of one of the message's own chunks. If an attacker's copy of a chunk completes the

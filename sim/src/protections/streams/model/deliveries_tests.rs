@@ -123,47 +123,44 @@ fn a_dispatch_of_any_copy_is_final() {
     assert_eq!(final_status(&losses_after_dispatch), DeliveryStatus::Dispatched);
 }
 
+/// Asserts that message 0 counts as lost to `cause`, if it is intended and then `events` occur.
+#[track_caller]
+fn assert_lost_to(cause: LossCause, events: &[Event<'_>]) {
+    assert_eq!(final_status(&[&[intended()], events].concat()), DeliveryStatus::Lost(cause));
+}
+
 #[test]
-fn the_root_cause_of_a_loss_takes_precedence() {
-    let cases: [(&[Event<'_>], LossCause); 7] = [
-        (&[sent(0), lost(LossCause::LINK_LOSS)], LossCause::LINK_LOSS),
-        // Of two losses in the network, the first counts.
-        (&[sent(0), lost(LossCause::LINK_LOSS), sent(1), lost(LossCause::PARTITION)], LossCause::LINK_LOSS),
-        // A refusal outranks the loss of an earlier copy.
-        (
-            &[
-                sent(0),
-                lost(LossCause::LINK_LOSS),
-                sent(1),
-                delivered(RECEIVER),
-                answered(Answer::Refused("full")),
-            ],
-            LossCause::REFUSED,
-        ),
-        // A replay verdict only follows from the earlier loss, in this case and the next.
-        (&[delivered(RECEIVER), answered(Answer::FailedBatch), answered(REPLAY)], LossCause::FAILED_BATCH),
-        (
-            &[delivered(RECEIVER), answered(FIRST), lost(LossCause::DROP_AFTER_ADMISSION), answered(REPLAY)],
-            LossCause::DROP_AFTER_ADMISSION,
-        ),
-        // `Unscheduled` means that the engine was shutting down.
-        (&[answered(Answer::Unscheduled)], LossCause::RECEIVER_CRASH),
-        (
-            &[Event::World(World::NotSent {
-                message: message(0),
-                node: SENDER,
-                cause: LossCause::LANE_FULL,
-            })],
-            LossCause::LANE_FULL,
-        ),
-    ];
-    for (events, cause) in cases {
-        assert_eq!(
-            final_status(&[&[intended()], events].concat()),
-            DeliveryStatus::Lost(cause),
-            "{events:?}"
-        );
-    }
+fn the_first_loss_in_the_network_counts() {
+    assert_lost_to(LossCause::LINK_LOSS, &[sent(0), lost(LossCause::LINK_LOSS)]);
+    let lost_twice = [sent(0), lost(LossCause::LINK_LOSS), sent(1), lost(LossCause::PARTITION)];
+    assert_lost_to(LossCause::LINK_LOSS, &lost_twice);
+}
+
+#[test]
+fn a_refusal_outranks_the_loss_of_an_earlier_copy() {
+    let refused = answered(Answer::Refused("full"));
+    let events = [sent(0), lost(LossCause::LINK_LOSS), sent(1), delivered(RECEIVER), refused];
+    assert_lost_to(LossCause::REFUSED, &events);
+}
+
+#[test]
+fn an_earlier_loss_at_the_receiver_outranks_a_replay_verdict() {
+    let batch_failed = [delivered(RECEIVER), answered(Answer::FailedBatch), answered(REPLAY)];
+    assert_lost_to(LossCause::FAILED_BATCH, &batch_failed);
+    let dropped =
+        [delivered(RECEIVER), answered(FIRST), lost(LossCause::DROP_AFTER_ADMISSION), answered(REPLAY)];
+    assert_lost_to(LossCause::DROP_AFTER_ADMISSION, &dropped);
+}
+
+#[test]
+fn an_admission_during_shutdown_counts_as_a_receiver_crash() {
+    assert_lost_to(LossCause::RECEIVER_CRASH, &[answered(Answer::Unscheduled)]);
+}
+
+#[test]
+fn an_unsent_message_is_lost_to_the_reported_cause() {
+    let not_sent = World::NotSent { message: message(0), node: SENDER, cause: LossCause::LANE_FULL };
+    assert_lost_to(LossCause::LANE_FULL, &[Event::World(not_sent)]);
 }
 
 #[test]

@@ -5,9 +5,6 @@
 //! misreports is still caught. Everything else comes from what the simulator observes, and from what each
 //! node read when it opened its store.
 //!
-//! A link-local transaction is checked only in memory and has no record. It is therefore charged to no slot,
-//! and is left out of the count of arrivals.
-//!
 //! For each event, `SharedModel::before_monitors` runs first, then the monitors, then
 //! `SharedModel::after_monitors`. A *store act* is a fault that edits a node's store, and a *bad record* is
 //! one that its node could not restore.
@@ -31,14 +28,14 @@ pub mod store_acts;
 pub(super) mod store_budget;
 pub mod stored_records;
 pub(super) mod stores;
+mod updates;
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::model::*;
 
 use super::{Burst, Route};
 use crate::plan::Fault;
-use crate::sorted::SortedSet;
-use batches::{Batches, NodeBatches};
+use batches::Batches;
 use deliveries::Deliveries;
 use interning::Interner;
 use lifespan::Lifespans;
@@ -133,142 +130,6 @@ impl SharedModel {
             arrivals: FxHashMap::default(),
             plan,
             names,
-        }
-    }
-
-    /// Applies the updates that monitors must see together with the event.
-    #[inline]
-    pub(super) fn before_monitors(&mut self, event: &Event<'_>, view: &dyn View) {
-        // Each model's `event` method updates it. `at` returns a node's entry, and creates it if necessary.
-        self.numbers.event(event);
-        self.budget.event(event);
-        self.signers.event(event, &self.numbers);
-        self.is_first_dispatch = self.fates.event(event);
-        self.told = None;
-        self.link = None;
-        match event {
-            Event::Engine { node, event, .. } => {
-                if let Report::Commit(CommitEvent::Opened { .. }) = event {
-                    self.load_store(*node, view);
-                }
-                self.batches.event(*node, event);
-                if let Some(limits) = &self.plan.config.quota {
-                    self.quota_answer = self.quotas.at(*node).event(event, limits);
-                }
-            }
-            Event::World(World::Booted { node, life, .. }) => {
-                // The previous incarnation's memory is gone.
-                *self.batches.at(*node) = NodeBatches::default();
-                self.stores.at(*node).booted(*life);
-                self.update_slots(*node, event);
-            }
-            Event::World(World::Ready { node, .. }) => self.load_store(*node, view),
-            Event::World(World::FaultBegan { fault }) => {
-                if let Some(change) = self.acts.get_mut(fault) {
-                    change.has_begun = true;
-                }
-                let stall = self.fault(*fault).and_then(|fault| Stall::of(&self.plan, fault));
-                if let Some(stall) = stall {
-                    self.stalls.push((*fault, stall));
-                }
-            }
-            Event::World(World::FaultEnded { fault }) => self.stalls.retain(|(id, _)| id != fault),
-            // `passage` describes how the transaction reached admission.
-            Event::Seen(Observed::Arrived { node, passage, .. }) => {
-                self.link = passage.link;
-                self.update_slots(*node, event);
-            }
-            Event::Seen(Observed::Answered { node, passage, .. }) => {
-                self.link = passage.link;
-                *self.last_answer_link.at(*node) = passage.link;
-                self.update_slots(*node, event);
-            }
-            Event::Seen(Observed::Dispatched { node, .. }) => self.link = *self.last_answer_link.at(*node),
-            Event::Seen(Observed::ConnectionAdmitted { node, .. })
-            | Event::Seen(Observed::ConnectionRetired { node, .. }) => self.update_slots(*node, event),
-            _ => {}
-        }
-    }
-
-    /// Updates the models from the records that the node read when it opened its store.
-    ///
-    /// A record that a fault has touched may contradict the node's earlier answers. For each such receiver
-    /// record, the lifespan, slot and custody models are reset to what the node read. The other records must
-    /// be as the node left them, so their models are kept.
-    ///
-    /// This is called both when the engine reports the open and when the node becomes ready. Only the first
-    /// call in each boot has an effect.
-    fn load_store(&mut self, node: NodeId, view: &dyn View) {
-        let store = self.stores.at(node);
-        let touched_records = store.load(node, view);
-        if touched_records.is_empty() {
-            return;
-        }
-        // A restored record may belong to a stream that no event has named at this node.
-        for restored in touched_records.iter().filter_map(|name| store.open.restored.get(name)) {
-            self.numbers.intern_record(node, restored.stored.table(), restored.stored.key());
-        }
-        let mut touched_streams = SortedSet::new();
-        let mut mail_in_custody = SortedSet::new();
-        for name in touched_records {
-            let Some(record) = self.numbers.of_name(node, name) else { continue };
-            let (Table::Receiver, stream) = self.numbers.identity(record) else { continue };
-            // The introducer and spent time of the restored record. A missing or bad record has neither.
-            let mut charge = None;
-            if let Some(Stored::Receiver { introducer, spent, custody, .. }) =
-                store.open.restored.get(&name).map(|restored| &restored.stored)
-            {
-                charge = Some((*introducer, *spent));
-                for mail in custody {
-                    if let Some(transaction) = self.numbers.transaction_with_digest(node, &mail.digest) {
-                        mail_in_custody.insert(transaction);
-                    }
-                }
-            }
-            touched_streams.insert(stream);
-            self.lifespans.restore(record, charge.map(|(_, spent)| spent));
-            self.slots.at(node).restore(record, charge);
-        }
-        for (transaction, delivery) in self.custody.deliveries_mut(node) {
-            if touched_streams.contains(&delivery.stream) {
-                delivery.restore(mail_in_custody.contains(transaction));
-            }
-        }
-    }
-
-    /// Passes an event to the slot model, unless it is link-local and therefore charged to no slot.
-    fn update_slots(&mut self, node: NodeId, event: &Event<'_>) {
-        if self.link.is_none() {
-            self.told = self.slots.at(node).event(event, &self.limits, &self.numbers);
-        }
-    }
-
-    /// Applies the updates that must wait until the monitors have read the event.
-    #[inline]
-    pub(super) fn after_monitors(&mut self, at: SimTime, event: &Event<'_>) {
-        self.custody.observe(event, &self.numbers);
-        match event {
-            Event::World(World::Ready { node, .. }) => {
-                self.ready.insert(*node);
-                self.stores.at(*node).became_ready(at);
-            }
-            Event::World(World::Died { node, .. }) => _ = self.ready.remove(node),
-            Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
-                // Every admission retires spent streams, even one that a link-local window judges.
-                self.lifespans.arrived(*node, *wall);
-                self.slots.at(*node).saw_clock(*wall);
-                if self.link.is_none() {
-                    self.lifespans.note_arrival(self.numbers.transaction(), self.numbers.record());
-                    *self.arrivals.entry(DigestKey::word(&transaction.digest)).or_default() += 1;
-                }
-            }
-            Event::World(World::Booted { node, .. }) => self.lifespans.booted(*node),
-            Event::Seen(Observed::Answered { transaction, answer, .. })
-                if self.link.is_none() && answer.dispatches() =>
-            {
-                self.lifespans.accepted(self.numbers.record(), transaction);
-            }
-            _ => {}
         }
     }
 

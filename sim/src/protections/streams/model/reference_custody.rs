@@ -146,21 +146,11 @@ impl ReferenceCustody {
     pub(crate) fn observe(&mut self, event: &Event<'_>, numbers: &Interner) {
         match event {
             Event::Seen(Observed::Arrived { node, wall, transaction, passage, .. }) => {
-                // `passage` describes how the transaction arrived. `at` creates an entry if it is missing.
-                if !passage.is_from_inbox() {
+                if passage.is_from_inbox() {
+                    self.note_inbox_arrival(*node, *wall, transaction, numbers);
+                } else {
                     *self.other_way.at(numbers.transaction()) = true;
-                    return;
                 }
-                let delivery = self.nodes.at(*node).entry(numbers.transaction()).or_insert_with(|| {
-                    let stream = numbers.stream();
-                    let spent = spent(transaction);
-                    let first_wall = *wall;
-                    Delivery { stream, spent, first_wall, ..Delivery::default() }
-                });
-                // If the previous arrival is still pending, it counts as never answered.
-                delivery.unanswered |= delivery.pending;
-                delivery.wall = *wall;
-                delivery.pending = true;
             }
             Event::Seen(Observed::Answered { node, life, passage, answer, .. })
                 if passage.is_from_inbox() =>
@@ -177,6 +167,19 @@ impl ReferenceCustody {
             }
             _ => {}
         }
+    }
+
+    fn note_inbox_arrival(&mut self, node: NodeId, wall: WallMs, mail: &Transaction, numbers: &Interner) {
+        let delivery = self.nodes.at(node).entry(numbers.transaction()).or_insert_with(|| Delivery {
+            stream: numbers.stream(),
+            spent: spent(mail),
+            first_wall: wall,
+            ..Delivery::default()
+        });
+        // If the previous arrival is still pending, it counts as never answered.
+        delivery.unanswered |= delivery.pending;
+        delivery.wall = wall;
+        delivery.pending = true;
     }
 
     /// The node's deliveries, in no particular order.

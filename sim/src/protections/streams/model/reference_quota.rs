@@ -137,51 +137,34 @@ impl ReferenceQuota {
     ) -> (RefusalIfAny, UndoLog) {
         let now_ns = charge.at.0;
         let previous = self.records.get(stream).copied();
-        let unless_clock_regressed = match previous {
+        let available = match previous {
             Some(buckets) => refilled(buckets, now_ns, limits),
             None => Some(full_buckets(now_ns, limits)),
         };
-        let Some(available) = unless_clock_regressed else {
-            return (Some("quota-clock-regressed"), UndoLog::new());
-        };
-        let (message_cost, charged_bytes) = match charge.limit {
-            MessageLimit::Enforced => (PARTS_PER_TOKEN, charge.data_bytes),
-            MessageLimit::Delegated => (0, charge.data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
-        };
-        let byte_cost = u128::from(charged_bytes) * PARTS_PER_TOKEN;
-        let refusal = if available.messages < message_cost {
-            Some("message-rate-exhausted")
-        } else if available.bytes < byte_cost {
-            Some("byte-rate-exhausted")
-        } else {
-            None
-        };
         let mut undo = UndoLog::new();
-        match (previous, refusal) {
+        let Some(available) = available else { return (Some("quota-clock-regressed"), undo) };
+        let (remaining, refusal) = match after_charge(available, charge) {
+            Ok(remaining) => (remaining, None),
             // A refused stream gets no new record.
-            (None, Some(_)) => return (refusal, undo),
-            // A new record needs room in its class's table.
-            (None, None) if self.records_of_class(stream.class).count() >= limits.records as usize => {
-                let Some(evicted) = self.evictable_stream(stream.class, now_ns, limits) else {
-                    return (Some("quota-table-capacity-exhausted"), undo);
-                };
-                undo.push((evicted, self.records.remove(&evicted)));
-            }
-            _ => {}
+            Err(reason) if previous.is_none() => return (Some(reason), undo),
+            // An existing record still stores the refill.
+            Err(reason) => (available, Some(reason)),
+        };
+        if previous.is_none() && self.is_table_full(stream.class, limits) {
+            let Some(evicted) = self.evictable_stream(stream.class, now_ns, limits) else {
+                return (Some("quota-table-capacity-exhausted"), undo);
+            };
+            undo.push((evicted, self.records.remove(&evicted)));
         }
         // The log lists the newest change first, and this record is written after any eviction.
         undo.insert(0, (*stream, previous));
-        // A refused charge still stores the refill.
-        let remaining = match refusal {
-            Some(_) => available,
-            None => Buckets {
-                messages: available.messages - message_cost,
-                bytes: available.bytes - byte_cost,
-                ..available
-            },
-        };
         self.records.insert(*stream, remaining);
         (refusal, undo)
+    }
+
+    /// Whether the class has no room for another record.
+    fn is_table_full(&self, class: Class, limits: &Quota) -> bool {
+        self.records_of_class(class).count() >= limits.records as usize
     }
 
     fn records_of_class(&self, class: Class) -> impl Iterator<Item = (&StreamKey, &Buckets)> {
@@ -207,6 +190,18 @@ fn digest_input(stream: &StreamKey, buckets: &Buckets) -> Vec<u8> {
     append_leb128(buckets.last_refill, &mut input);
     input.extend([buckets.messages, buckets.bytes].map(u128::to_le_bytes).as_flattened());
     input
+}
+
+/// The buckets after they have paid for the charge, or the reason why they cannot.
+fn after_charge(available: Buckets, charge: &QuotaCharge) -> Result<Buckets, &'static str> {
+    let (message_cost, charged_bytes) = match charge.limit {
+        MessageLimit::Enforced => (PARTS_PER_TOKEN, charge.data_bytes),
+        MessageLimit::Delegated => (0, charge.data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
+    };
+    let byte_cost = u128::from(charged_bytes) * PARTS_PER_TOKEN;
+    let messages = available.messages.checked_sub(message_cost).ok_or("message-rate-exhausted")?;
+    let bytes = available.bytes.checked_sub(byte_cost).ok_or("byte-rate-exhausted")?;
+    Ok(Buckets { messages, bytes, ..available })
 }
 
 fn full_buckets(now_ns: u64, limits: &Quota) -> Buckets {

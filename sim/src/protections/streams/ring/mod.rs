@@ -162,25 +162,29 @@ impl View {
         self.successors.clear();
         self.successors.extend(order.after(own).filter(|node| reachable(*node)).take(successor_count));
         self.fingers.clear();
-        if let Some(first_successor) = self.successors.first().copied() {
-            let own_position = order.position(own);
-            let successor_distance = own_position.to(order.position(first_successor));
-            for exponent in (0..BITS).rev() {
-                let distance = Distance::power(exponent);
-                if distance <= successor_distance {
-                    // This finger and every nearer one would be the first successor.
-                    break;
-                }
-                let target = own_position.plus(distance);
-                let finger = order.from(target).take_while(|node| *node != own).find(|node| reachable(*node));
-                if let Some(finger) = finger
-                    && self.fingers.last() != Some(&finger)
-                {
-                    self.fingers.push(finger);
-                }
+        self.add_fingers(order, own, reachable);
+        self.rebuild_peers();
+    }
+
+    /// Adds the reachable member at or after each power-of-two distance, farthest first. The successors must
+    /// be up to date.
+    fn add_fingers(&mut self, order: &Order, own: NodeId, reachable: impl Fn(NodeId) -> bool) {
+        let Some(&first_successor) = self.successors.first() else { return };
+        let own_position = order.position(own);
+        let successor_distance = own_position.to(order.position(first_successor));
+        for distance in (0..BITS).rev().map(Distance::power) {
+            if distance <= successor_distance {
+                // This finger and every nearer one would be the first successor.
+                break;
+            }
+            let target = own_position.plus(distance);
+            let finger = order.from(target).take_while(|node| *node != own).find(|node| reachable(*node));
+            if let Some(finger) = finger
+                && self.fingers.last() != Some(&finger)
+            {
+                self.fingers.push(finger);
             }
         }
-        self.rebuild_peers();
     }
 
     /// Removes a member whose connection failed or that announced its departure.

@@ -72,51 +72,74 @@ fn a_member_owns_the_positions_after_its_predecessor_up_to_its_own() {
     }
 }
 
-/// The ring of the next two tests.
+/// The ring of the tests of views and of `next_hop`.
 fn seven_nodes() -> Order {
     // Node:  0  1   2   3   4    5    6
     ring_of(&[0, 16, 32, 64, 128, 200, 250])
 }
 
+/// The view of node 0 in `seven_nodes` while it reaches every node.
+fn full_view() -> View {
+    let mut view = View::default();
+    view.refresh(&seven_nodes(), NodeId(0), SUCCESSORS, |_| true);
+    view
+}
+
+/// `full_view`, refreshed after nodes 1, 3 and 6 have become unreachable. Node 0 still knows 2, 4 and 5.
+fn partial_view() -> View {
+    let unreachable = [1, 3, 6].map(NodeId);
+    let mut view = full_view();
+    view.refresh(&seven_nodes(), NodeId(0), SUCCESSORS, |node| !unreachable.contains(&node));
+    view
+}
+
 #[test]
 fn a_view_has_the_nearest_on_either_side_and_a_finger_for_each_power_of_two() {
-    let order = seven_nodes();
-    let mut view = View::default();
-    // The closure returns whether a node is reachable, and node 0 reaches everyone. Its fingers are at the
-    // positions 128, 64 and 32. The node at 16 is left out, because it is the first successor.
-    view.refresh(&order, NodeId(0), SUCCESSORS, |_| true);
+    let view = full_view();
     assert_eq!(view.predecessor, Some(NodeId(6)));
     assert_eq!(view.successors(), [1, 2, 3].map(NodeId));
-    assert_eq!(view.fingers, [4, 3, 2].map(NodeId), "fingers are at halving distances, farthest first");
+    // The fingers are at the positions 128, 64 and 32. The node at 16 is left out, because it is the first
+    // successor.
+    assert_eq!(view.fingers, [4, 3, 2].map(NodeId));
     assert_eq!(view.peers(), [1, 2, 3, 4, 6].map(NodeId));
+}
 
-    // Nodes 1, 3 and 6 become unreachable. The fingers at 128 and 64 are now both node 4, which is listed
-    // once. Node 2, at 32, has become the first successor, so it is no longer a finger.
-    view.refresh(&order, NodeId(0), SUCCESSORS, |node| ![1, 3, 6].map(NodeId).contains(&node));
+#[test]
+fn a_view_skips_unreachable_nodes() {
+    let view = partial_view();
     assert_eq!(view.predecessor, Some(NodeId(5)));
     assert_eq!(view.successors(), [2, 4, 5].map(NodeId));
+    // The fingers at 128 and 64 are both node 4, which is listed once. Node 2, at 32, has become the first
+    // successor, so it is no longer a finger.
     assert_eq!(view.fingers, [NodeId(4)]);
+}
 
-    // Data for an absent node's position is held by the known members that follow it. Node 0 knows itself
-    // and nodes 2, 4 and 5.
-    let holders = view.holders_of(&order, NodeId(0), order.position(NodeId(3))).take(3);
-    assert_eq!(holders.collect::<Vec<_>>(), [4, 5, 0].map(NodeId), "node 3 is absent");
-    let holders = view.holders_of(&order, NodeId(0), order.position(NodeId(6))).take(3);
-    assert_eq!(holders.collect::<Vec<_>>(), [0, 2, 4].map(NodeId));
+#[test]
+fn data_for_an_absent_node_is_held_by_the_known_members_that_follow_it() {
+    let order = seven_nodes();
+    let view = partial_view();
+    for (absent, expected_holders) in [(3, [4, 5, 0]), (6, [0, 2, 4])] {
+        let holders = view.holders_of(&order, NodeId(0), order.position(NodeId(absent))).take(3);
+        assert_eq!(holders.collect::<Vec<_>>(), expected_holders.map(NodeId));
+    }
+}
 
-    // A dropped member is removed everywhere, and nobody takes its place.
+#[test]
+fn a_dropped_member_is_removed_everywhere_and_not_replaced() {
+    let mut view = partial_view();
     view.drop_member(NodeId(4));
     assert_eq!(view.successors(), [2, 5].map(NodeId));
     assert!(view.fingers.is_empty());
     assert!(!view.holds(NodeId(4)));
+}
 
-    // Finally, node 0 is cut off from everyone.
+#[test]
+fn a_member_that_reaches_nobody_owns_every_position() {
+    let order = seven_nodes();
+    let mut view = partial_view();
     view.refresh(&order, NodeId(0), SUCCESSORS, |_| false);
-    assert_eq!(view, View::default(), "no member is reachable");
-    assert!(
-        view.answers_for(&order, NodeId(0), order.position(NodeId(3))),
-        "a lone member owns every position"
-    );
+    assert_eq!(view, View::default());
+    assert!(view.answers_for(&order, NodeId(0), order.position(NodeId(3))));
 }
 
 #[test]

@@ -21,8 +21,13 @@ use groundhog_engine::streams::TableUse;
 use groundhog_engine::streams::events::Decision;
 use groundhog_engine::streams::slots::CapacityLimit;
 
-/// The `full_share` argument of [`decide`] for a stream that is admitted.
-const ADMITTED: Option<u32> = None;
+/// What the engine decides about a new stream.
+#[derive(Clone, Copy)]
+enum NewStream {
+    Admitted,
+    /// Refused because the node's own share, of this size, is full.
+    RefusedAtShare(u32),
+}
 
 /// The correct `reported_streams` for [`with_one_stream`].
 const CORRECT_USAGE: Option<u32> = Some(1);
@@ -68,13 +73,12 @@ fn arrive(ledger: &mut Ledger, sent: &Transaction, wall_ms: u64) {
     ledger.arrived_through(RECEIVER, WallMs(wall_ms), sent, HONEST, Introducer::Own);
 }
 
-/// Reports that the engine starts the transaction's stream, or that it refuses the stream because a share of
-/// size `full_share` is full.
-fn decide(ledger: &mut Ledger, sent: &Transaction, full_share: Option<u32>) {
+/// Reports the engine's decision about the transaction's stream, which is new.
+fn decide(ledger: &mut Ledger, sent: &Transaction, outcome: NewStream) {
     let Transaction { stream, sequence, digest, .. } = *sent;
     let transition = TransitionNumber(0);
     let mut decision = Decision::Verdict { verdict: VerdictKind::First, sequence, digest };
-    if let Some(share) = full_share {
+    if let NewStream::RefusedAtShare(share) = outcome {
         let limit = CapacityLimit::SelfShare { share };
         ledger.engine_reported(
             RECEIVER,
@@ -99,7 +103,7 @@ fn decide(ledger: &mut Ledger, sent: &Transaction, full_share: Option<u32>) {
 fn with_one_stream(self_share: u32, reported_streams: Option<u32>) -> Ledger {
     let mut ledger = opened(self_share);
     arrive(&mut ledger, &short_lived(SENDER, RECEIVER, 1), 0);
-    decide(&mut ledger, &short_lived(SENDER, RECEIVER, 1), ADMITTED);
+    decide(&mut ledger, &short_lived(SENDER, RECEIVER, 1), NewStream::Admitted);
     if let Some(streams) = reported_streams {
         let used = TableUse { streams, own: streams, ..TableUse::default() };
         ledger.engine_reported(RECEIVER, Report::Own(EngineEvent::TableUse { used }));
@@ -108,24 +112,24 @@ fn with_one_stream(self_share: u32, reported_streams: Option<u32>) -> Ledger {
 }
 
 /// The number of violations after a stream of another sender is admitted or refused, as in [`decide`].
-fn violations_after_second_stream(mut ledger: Ledger, full_share: Option<u32>) -> usize {
+fn violations_after_second_stream(mut ledger: Ledger, outcome: NewStream) -> usize {
     arrive(&mut ledger, &short_lived(OTHER_SENDER, RECEIVER, 1), 0);
-    decide(&mut ledger, &short_lived(OTHER_SENDER, RECEIVER, 1), full_share);
+    decide(&mut ledger, &short_lived(OTHER_SENDER, RECEIVER, 1), outcome);
     ledger.finish().len()
 }
 
 #[test]
 fn a_share_is_neither_exceeded_nor_enforced_early() {
-    for (share, refused_at_share, expected_violations) in [
+    for (share, outcome, expected_violations) in [
         // The first stream fills the share, so the second must be refused.
-        (SHARE_OF_ONE, Some(SHARE_OF_ONE), 0),
-        (SHARE_OF_ONE, ADMITTED, 1),
+        (SHARE_OF_ONE, NewStream::RefusedAtShare(SHARE_OF_ONE), 0),
+        (SHARE_OF_ONE, NewStream::Admitted, 1),
         // The share has room, so the second stream must be admitted.
-        (SHARE_OF_TWO, Some(SHARE_OF_TWO), 1),
-        (SHARE_OF_TWO, ADMITTED, 0),
+        (SHARE_OF_TWO, NewStream::RefusedAtShare(SHARE_OF_TWO), 1),
+        (SHARE_OF_TWO, NewStream::Admitted, 0),
     ] {
         assert_eq!(
-            violations_after_second_stream(with_one_stream(share, CORRECT_USAGE), refused_at_share),
+            violations_after_second_stream(with_one_stream(share, CORRECT_USAGE), outcome),
             expected_violations
         );
     }
@@ -135,11 +139,11 @@ fn a_share_is_neither_exceeded_nor_enforced_early() {
 fn a_failed_batch_frees_its_share() {
     // The only stream of the share is rolled back, so a second one must be admitted.
     let share = 1;
-    for (refused_at_share, expected_violations) in [(ADMITTED, 0), (Some(share), 1)] {
+    for (outcome, expected_violations) in [(NewStream::Admitted, 0), (NewStream::RefusedAtShare(share), 1)] {
         let mut ledger = with_one_stream(share, CORRECT_USAGE);
         let undone_transitions = 1;
         ledger.batch_failed(RECEIVER, BatchNumber(1), undone_transitions);
-        assert_eq!(violations_after_second_stream(ledger, refused_at_share), expected_violations);
+        assert_eq!(violations_after_second_stream(ledger, outcome), expected_violations);
     }
 }
 
@@ -148,7 +152,10 @@ fn wrong_or_unreported_usage_is_a_violation() {
     // The node has one stream, but reports two or nothing.
     for reported_streams in [Some(2), None] {
         assert_eq!(
-            violations_after_second_stream(with_one_stream(SHARE_OF_TWO, reported_streams), ADMITTED),
+            violations_after_second_stream(
+                with_one_stream(SHARE_OF_TWO, reported_streams),
+                NewStream::Admitted
+            ),
             1
         );
     }
@@ -166,7 +173,7 @@ fn a_stream_is_retired_in_the_first_millisecond_after_it_is_spent() {
         if retires {
             ledger.stream_retired(RECEIVER, &short_lived(SENDER, RECEIVER, 1), BatchNumber(2));
         }
-        decide(&mut ledger, &other, ADMITTED);
+        decide(&mut ledger, &other, NewStream::Admitted);
         assert_eq!(ledger.finish().len(), expected_violations, "{late_ms} {retires}");
     }
 }

@@ -1,0 +1,185 @@
+//! Predicts the decisions of the receiver table: admissions, retirements, and takes of mail from custody.
+//!
+//! Each call is applied to the model's own tables, which yields the expected `Ruling`. The model also notes
+//! the records that the ruling *depends on*, which must be durable before the engine releases its result.
+
+use super::ruling::Ruling;
+use super::{Call, Model, UNREQUESTED};
+use crate::protections::streams::invariants::available::{SPENT, UNAVAILABLE};
+use crate::protections::streams::invariants::counters::NOT_IN_CUSTODY;
+use crate::protections::streams::invariants::prelude::*;
+use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
+use crate::protections::streams::invariants::tables::contents::{HeldMail, Receiver, Write};
+use crate::protections::streams::invariants::tables::shares;
+use crate::protections::streams::model::record_format::MAX_CUSTODY_ENTRIES;
+use groundhog_engine::streams::events::Decision;
+use groundhog_engine::streams::slots::CapacityLimit;
+
+/// The most streams that one admission retires.
+const MAX_RETIREMENTS: u32 = 64;
+
+impl Model {
+    pub(super) fn check_retirement(&mut self, record: RecordName) -> Result<(), String> {
+        let call = self.current_call()?;
+        call.retirements += 1;
+        if call.retirements > MAX_RETIREMENTS {
+            return Err(format!("retired more than {MAX_RETIREMENTS} streams in one admission"));
+        }
+        let wall = call.wall;
+        let stream =
+            self.contents.receivers.get(&record).ok_or("retired a stream that it should not have had")?;
+        if wall <= stream.spent {
+            return Err(format!("retired a stream at {wall} that is needed until {}", stream.spent));
+        }
+        self.write(Write::Receiver(record, None));
+        self.dependencies.note_retirement(self.transition);
+        Ok(())
+    }
+
+    /// Checks an admission or a take. `record` is `None` if a link-local window decided.
+    pub(super) fn check_call(
+        &mut self,
+        record: Option<RecordName>,
+        decision: Decision,
+        now: &Now<'_>,
+    ) -> Result<(), String> {
+        // Usage is reported after a transition, so an omitted report shows only at the next one.
+        self.check_usage()?;
+        let call = self.call.take().ok_or(UNREQUESTED)?;
+        let expired = self.expire_custody(call.wall);
+        if call.expired_mails != expired {
+            return Err(format!("expired {} mails in custody instead of {expired}", call.expired_mails));
+        }
+        self.check_no_spent_stream_remains(&call)?;
+        if let Some(record) = record {
+            let expected = match call.introducer {
+                Some(introducer) => self.admit(&call, record, introducer, decision, now),
+                None => self.take(call.mail(record)),
+            };
+            Ruling::from_decision(decision, call.limit_met).check_equals(expected)?;
+        }
+        if self.usage_version != self.contents.usage_version {
+            self.usage_version = self.contents.usage_version;
+            self.expected_usage = shares::usage(&self.contents, &now.limits);
+        }
+        self.transition += 1;
+        Ok(())
+    }
+
+    /// An admission must retire every spent stream, up to its limit.
+    fn check_no_spent_stream_remains(&self, call: &Call) -> Result<(), String> {
+        let is_admission = call.introducer.is_some();
+        if is_admission
+            && call.retirements < MAX_RETIREMENTS
+            && let Some(stream) = self.contents.spent_streams(call.wall).next()
+        {
+            return Err(format!("did not retire a stream at {} that expired at {}", call.wall, stream.spent));
+        }
+        Ok(())
+    }
+
+    /// Returns the number of mails that expired.
+    fn expire_custody(&mut self, wall: WallMs) -> u32 {
+        let mut expired = 0;
+        while let Some(&mail) = self.contents.custody.first()
+            && mail.spent < wall
+        {
+            self.write(Write::Custody { mail, is_held: false });
+            expired += 1;
+        }
+        expired
+    }
+
+    /// Applies a take of mail from custody, and returns the expected ruling.
+    fn take(&mut self, mail: HeldMail) -> Ruling {
+        self.depend_on(mail.record);
+        if !self.contents.custody.contains(&mail) {
+            return Ruling::Refused(NOT_IN_CUSTODY);
+        }
+        self.write(Write::Custody { mail, is_held: false });
+        Ruling::Taken
+    }
+
+    /// Applies an admission to the model and returns the expected ruling. The checks are in their specified
+    /// order.
+    fn admit(
+        &mut self,
+        call: &Call,
+        record: RecordName,
+        introducer: Introducer,
+        decision: Decision,
+        now: &Now<'_>,
+    ) -> Ruling {
+        if call.wall > call.spent {
+            return Ruling::Refused(SPENT);
+        }
+        if self.bad_records.contains(&record) {
+            return Ruling::Refused(UNAVAILABLE);
+        }
+        // If the transaction's own stream is spent, the engine retires it first, however many others are
+        // spent. Such a stream therefore counts as absent.
+        let existing =
+            self.contents.receivers.get(&record).copied().filter(|stream| call.wall <= stream.spent);
+        if existing.is_some() {
+            self.dependencies.require(self.transition, record);
+        } else if let Some(limit) = self.exceeded_limit(introducer, call.wall, now) {
+            self.depend_on_size(Table::Receiver);
+            return Ruling::OverLimit(limit);
+        }
+        let is_mail = introducer == Introducer::Inbox;
+        if is_mail && let Some(ruling) = self.custody_ruling(call.mail(record), now) {
+            return ruling;
+        }
+        if let Some(reason) = call.quota_refusal {
+            return Ruling::Refused(reason);
+        }
+        // The window has its own model, so the engine's verdict decides whether the transaction is admitted.
+        if matches!(decision, Decision::Verdict { verdict, .. } if verdict.admits()) {
+            self.start_or_extend_stream(record, existing, Receiver { introducer, spent: call.spent });
+            if is_mail {
+                self.write(Write::Custody { mail: call.mail(record), is_held: true });
+            }
+        }
+        if existing.is_some() {
+            return Ruling::KnownStream;
+        }
+        self.newest_records[Table::Receiver as usize] = Some(record);
+        Ruling::NewStream
+    }
+
+    /// Starts the stream as `admitted`, or extends its spent time. An existing stream keeps its introducer.
+    fn start_or_extend_stream(&mut self, record: RecordName, existing: Option<Receiver>, admitted: Receiver) {
+        let stream = match existing {
+            None => admitted,
+            Some(stream) if stream.spent < admitted.spent => Receiver { spent: admitted.spent, ..stream },
+            Some(_) => return,
+        };
+        self.write(Write::Receiver(record, Some(stream)));
+    }
+
+    fn exceeded_limit(&self, introducer: Introducer, wall: WallMs, now: &Now<'_>) -> Option<CapacityLimit> {
+        if self.is_full(self.contents.receivers.len(), now) {
+            return Some(CapacityLimit::Table { capacity: now.plan.config.stream_capacity as usize });
+        }
+        shares::exceeded(&self.contents, introducer, wall, &now.limits)
+    }
+
+    /// The ruling if custody decides the admission of this mail. Returns `None` if the mail is new and fits
+    /// into custody.
+    fn custody_ruling(&mut self, mail: HeldMail, now: &Now<'_>) -> Option<Ruling> {
+        let custody = &self.contents.custody;
+        if custody.contains(&mail) {
+            return Some(Ruling::Redelivered);
+        }
+        // Custody has two limits: one for the whole node, and one for each stream's record.
+        let in_record = custody.iter().filter(|other| other.record == mail.record).count();
+        if custody.len() < now.plan.tuning.custody_entries.get() && in_record < MAX_CUSTODY_ENTRIES {
+            return None;
+        }
+        // The refusal holds only if all the mail that fills custody is durable.
+        for other in custody {
+            self.dependencies.require(self.transition, other.record);
+        }
+        Some(Ruling::Refused(CUSTODY_FULL))
+    }
+}

@@ -1,0 +1,223 @@
+//! Shorthands that feed one event of a message, an admission or a batch to the fake ledger.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
+
+use super::Ledger;
+use super::values::{RECEIVER, RETRANSMITTED, SENDER, message, record_of, transaction};
+use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
+use crate::protections::streams::event::{Event, Observed, Report, World};
+use crate::protections::streams::model::stored_records::record_name_of;
+use crate::units::{FrameNumber, MessageId, NodeId};
+use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName, TransitionNumber};
+use groundhog_engine::streams::events::EngineEvent;
+use groundhog_engine::streams::key::{Class, Table};
+use groundhog_engine::streams::record::Introducer;
+use groundhog_engine::streams::window::VerdictKind;
+use groundhog_engine::units::WallMs;
+
+impl Ledger {
+    /// Records a dispatch with the verdict `Advance`.
+    pub fn dispatched(&mut self, node: u16, transaction: &Transaction) {
+        let life = self.life(node);
+        let verdict = VerdictKind::Advance;
+        let node = NodeId(node);
+        self.event(&Event::Seen(Observed::Dispatched {
+            message: None,
+            node,
+            life,
+            transaction: *transaction,
+            verdict,
+            intended_ns: 0,
+            sent_ns: 0,
+        }));
+    }
+
+    /// Records that [`RECEIVER`] dispatches a message of the workload, with the verdict `First`.
+    pub fn message_dispatched(&mut self, message: MessageId, transaction: &Transaction) {
+        let life = self.life(RECEIVER);
+        self.event(&Event::Seen(Observed::Dispatched {
+            message: Some(message),
+            node: NodeId(RECEIVER),
+            life,
+            transaction: *transaction,
+            verdict: VerdictKind::First,
+            intended_ns: 0,
+            sent_ns: 0,
+        }));
+    }
+
+    /// Records that [`SENDER`] sends a small frame to [`RECEIVER`]. `copy` is 0 for the original.
+    pub fn frame_sent(&mut self, frame: FrameNumber, message: Option<MessageId>, copy: u32, class: Class) {
+        self.event(&Event::World(World::FrameSent {
+            frame,
+            message,
+            copy,
+            from: NodeId(SENDER),
+            to: NodeId(RECEIVER),
+            lane: class.into(),
+            channel: 0,
+            bytes: 64,
+        }));
+    }
+
+    /// Records a step in the handling of mail for [`RECEIVER`].
+    pub fn mail_step(&mut self, mail: &Transaction, step: MailStep) {
+        let life = self.life(RECEIVER);
+        self.event(&Event::Seen(Observed::Mail {
+            message: None,
+            node: NodeId(RECEIVER),
+            life,
+            transaction: *mail,
+            step,
+        }));
+    }
+
+    /// Records that the node refuses to reserve a sequence for message 0.
+    pub fn reservation_refused(&mut self, node: u16, reason: &'static str) {
+        let life = self.life(node);
+        self.event(&Event::Seen(Observed::ReserveAnswered {
+            message: message(0),
+            node: NodeId(node),
+            life,
+            answer: None,
+            refusal: Some(reason),
+        }));
+    }
+
+    /// Records that a signed transaction has left its sender.
+    pub fn exposed(&mut self, node: u16, transaction: &Transaction) {
+        let life = self.life(node);
+        let message = message(u32::try_from(transaction.sequence.0).unwrap());
+        self.event(&Event::Seen(Observed::Exposed {
+            message,
+            node: NodeId(node),
+            life,
+            transaction: *transaction,
+        }));
+    }
+
+    /// Records an arrival at wall time 0.
+    pub fn arrived(&mut self, node: u16, transaction: &Transaction, passage: Passage) {
+        self.arrived_at(node, WallMs(0), transaction, passage);
+    }
+
+    /// Records an arrival at the given wall time, charged to the inbox's share.
+    pub fn arrived_at(&mut self, node: u16, wall: WallMs, transaction: &Transaction, passage: Passage) {
+        self.arrived_through(node, wall, transaction, passage, Introducer::Inbox);
+    }
+
+    /// Records an arrival that is charged to the given introducer.
+    pub fn arrived_through(
+        &mut self,
+        node: u16,
+        wall: WallMs,
+        transaction: &Transaction,
+        passage: Passage,
+        introducer: Introducer,
+    ) {
+        let life = self.life(node);
+        let node = NodeId(node);
+        self.event(&Event::Seen(Observed::Arrived {
+            message: None,
+            node,
+            life,
+            wall,
+            transaction: *transaction,
+            passage,
+            introducer,
+        }));
+    }
+
+    /// Makes [`RECEIVER`] read `wall_ms` from its clock, by an arrival in an unrelated stream.
+    pub fn receiver_reads_clock_ms(&mut self, wall_ms: u64) {
+        let unrelated_origin = 7;
+        let unrelated_tag = 77;
+        let unrelated = transaction(unrelated_origin, RECEIVER, 0, unrelated_tag);
+        self.arrived_at(RECEIVER, WallMs(wall_ms), &unrelated, RETRANSMITTED);
+    }
+
+    /// Records the answer to an admission.
+    pub fn answered(&mut self, node: u16, transaction: &Transaction, passage: Passage, answer: Answer) {
+        let life = self.life(node);
+        let record = record_name_of(Table::Receiver, &transaction.stream);
+        let node = NodeId(node);
+        self.event(&Event::Seen(Observed::Answered {
+            message: None,
+            node,
+            life,
+            transaction: *transaction,
+            record,
+            passage,
+            answer,
+        }));
+    }
+
+    /// Records an arrival and its verdict.
+    pub fn arrived_and_judged(
+        &mut self,
+        node: u16,
+        transaction: &Transaction,
+        passage: Passage,
+        verdict: VerdictKind,
+    ) {
+        self.arrived(node, transaction, passage);
+        self.answered(node, transaction, passage, Answer::Verdict(verdict));
+    }
+
+    /// Records a report of the node's engine.
+    pub fn engine_reported(&mut self, node: u16, event: Report<'_>) {
+        let life = self.life(node);
+        self.event(&Event::Engine { node: NodeId(node), life, event });
+    }
+
+    /// An engine retires the stream of a transaction. `removed_by` is the batch that removes its record.
+    pub fn stream_retired(&mut self, node: u16, transaction: &Transaction, removed_by: BatchNumber) {
+        let record = record_of(transaction);
+        self.engine_reported(
+            node,
+            Report::Own(EngineEvent::Retired {
+                transition: TransitionNumber(0),
+                stream: transaction.stream,
+                record,
+                introducer: Introducer::Inbox,
+                spent: WallMs(0),
+                staged: removed_by,
+            }),
+        );
+    }
+
+    /// An engine returns the result of a transition. `depends` has each record that the result depends on,
+    /// with the batch that wrote it.
+    pub fn result_released(&mut self, node: u16, transition: u64, depends: &[(RecordName, u64)]) {
+        let depends: Vec<_> = depends.iter().map(|(record, batch)| (*record, BatchNumber(*batch))).collect();
+        self.engine_reported(
+            node,
+            Report::Commit(CommitEvent::Released {
+                transition: TransitionNumber(transition),
+                depends: &depends,
+            }),
+        );
+    }
+
+    /// A batch stops gathering changes and begins to be written.
+    pub fn batch_closed(&mut self, node: u16, batch: BatchNumber) {
+        self.engine_reported(
+            node,
+            Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 0 }),
+        );
+    }
+
+    /// A batch is durable.
+    pub fn batch_durable(&mut self, node: u16, batch: BatchNumber) {
+        self.engine_reported(node, Report::Commit(CommitEvent::BatchDurable { batch }));
+    }
+
+    /// A batch fails, and the latest `undone` transitions are rolled back.
+    pub fn batch_failed(&mut self, node: u16, batch: BatchNumber, undone: u32) {
+        self.engine_reported(
+            node,
+            Report::Commit(CommitEvent::BatchFailed { batch, undone, state_digest: [0; 32] }),
+        );
+    }
+}

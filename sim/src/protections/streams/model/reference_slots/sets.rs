@@ -1,0 +1,134 @@
+//! Maintains the sets of certainly and possibly charged streams, whose sizes are the lower and upper bounds.
+//!
+//! The sets are ordered by *key*: a stream's spent time when it was inserted. A later admission can extend
+//! the real spent time, so an entry whose key has passed is first corrected, and dropped only if it is still
+//! spent. The parent module defines main and extra entries.
+
+use super::ReferenceSlots;
+use crate::protections::streams::model::prelude::*;
+use std::collections::BTreeMap;
+
+/// How long a spent stream may remain in the table. Each admission retires only a few, and clocks can be set
+/// back.
+const MAY_LINGER_MS: u64 = 600_000;
+
+impl ReferenceSlots {
+    /// The number of streams certainly charged to each introducer. It can include streams that have become
+    /// spent since the last call of `drop_spent_from_certain`.
+    pub const fn surely(&self) -> &BTreeMap<Introducer, u64> {
+        &self.certain_counts
+    }
+
+    /// An upper bound on the streams charged to each introducer seen so far, in no particular order.
+    pub(crate) fn upper_bounds(&self) -> impl Iterator<Item = (Introducer, u64)> {
+        let pending_of = |introducer| self.pending_counts.get(introducer).copied().unwrap_or(0);
+        let with_streams = self
+            .possible
+            .iter()
+            .map(move |(introducer, possible)| (*introducer, possible.len() as u64 + pending_of(introducer)));
+        let only_pending =
+            self.pending_counts.iter().filter(|(introducer, _)| !self.possible.contains_key(introducer));
+        with_streams.chain(only_pending.map(|(introducer, pending)| (*introducer, *pending)))
+    }
+
+    /// Lists the stream as both possibly and certainly charged.
+    pub(super) fn list_as_certain(&mut self, stream: usize) {
+        self.list_as_possible(stream);
+        let state = &mut self.streams[stream];
+        if let (None, Some((introducer, spent))) = (state.certain_key, state.charge) {
+            self.certain.insert((spent, stream));
+            state.certain_key = Some(spent);
+            *self.certain_counts.entry(introducer).or_default() += 1;
+        }
+    }
+
+    /// Removes the record's stream from the certain charges.
+    pub(crate) fn mark_record_uncertain(&mut self, record: RecordNumber) {
+        if let Some(stream) = self.streams.get_index_of(&record) {
+            self.mark_uncertain(stream);
+        }
+    }
+
+    /// Removes the stream from the certain charges.
+    pub(super) fn mark_uncertain(&mut self, stream: usize) {
+        let state = &mut self.streams[stream];
+        if let (Some(key), Some((introducer, _))) = (state.certain_key.take(), state.charge) {
+            self.certain.remove(&(key, stream));
+            *self.certain_counts.entry(introducer).or_default() -= 1;
+        }
+    }
+
+    /// Removes the streams that are now spent from the certain charges.
+    pub(crate) fn drop_spent_from_certain(&mut self) {
+        while let Some((key, stream)) = self.certain.first().copied()
+            && key < self.highest_clock
+        {
+            self.certain.pop_first();
+            let state = &mut self.streams[stream];
+            let (introducer, spent) = state.charge.expect("a certainly charged stream has an introducer");
+            if spent < self.highest_clock {
+                state.certain_key = None;
+                *self.certain_counts.entry(introducer).or_default() -= 1;
+            } else {
+                state.certain_key = Some(spent);
+                self.certain.insert((spent, stream));
+            }
+        }
+    }
+
+    /// Gives the stream a main entry, unless it already has one or has no known introducer.
+    pub(super) fn list_as_possible(&mut self, stream: usize) {
+        let state = &mut self.streams[stream];
+        if let (None, Some((introducer, spent))) = (state.possible_key, state.charge) {
+            self.possible.entry(introducer).or_default().insert((spent, stream));
+            state.possible_key = Some(spent);
+        }
+    }
+
+    /// Adds an extra entry for the stream to the introducer's possible charges.
+    ///
+    /// The main entry's key is updated first. If an outdated key were equal to `spent`, the set would merge
+    /// the two entries, and the next update of the main entry would remove both.
+    pub(super) fn add_possible_charge(&mut self, stream: usize, introducer: Introducer, spent: WallMs) {
+        self.refresh_key(stream);
+        self.possible.entry(introducer).or_default().insert((spent, stream));
+    }
+
+    /// Updates the stream's key among the possible charges to its real spent time.
+    fn refresh_key(&mut self, stream: usize) {
+        let state = &mut self.streams[stream];
+        if let (Some((introducer, spent)), Some(key)) = (state.charge, state.possible_key)
+            && key != spent
+        {
+            let possible = self.possible.entry(introducer).or_default();
+            possible.remove(&(key, stream));
+            possible.insert((spent, stream));
+            state.possible_key = Some(spent);
+        }
+    }
+
+    /// Corrects the introducer's keys that have passed, and drops the entries that were spent more than
+    /// `MAY_LINGER_MS` ago.
+    pub(super) fn refresh_and_prune(&mut self, introducer: Introducer) {
+        let highest_clock = self.highest_clock;
+        let possible = self.possible.entry(introducer).or_default();
+        let passed_keys: Vec<_> = possible.range(..(highest_clock, usize::MIN)).copied().collect();
+        for (key, stream) in passed_keys {
+            if self.streams[stream].possible_key == Some(key) {
+                self.refresh_key(stream);
+            }
+        }
+        let possible = self.possible.entry(introducer).or_default();
+        while let Some((spent, stream)) = possible.first().copied()
+            && spent.plus_ms(MAY_LINGER_MS) < highest_clock
+        {
+            possible.pop_first();
+            let state = &mut self.streams[stream];
+            // The entry may instead be an extra one from `add_possible_charge`.
+            let is_main_introducer = state.charge.is_some_and(|(charged, _)| charged == introducer);
+            if is_main_introducer && state.possible_key == Some(spent) {
+                state.possible_key = None;
+            }
+        }
+    }
+}
