@@ -159,10 +159,7 @@ impl<S: State> Core<S> {
         for key in keys {
             if let Some(generation) = self.generations.get(key) {
                 let name = self.state.name(*key);
-                let is_being_removed = self.in_flight.as_ref().is_some_and(|pending| {
-                    pending.batch.number == *generation && pending.removed.contains(&name)
-                });
-                if !is_being_removed {
+                if !self.is_being_removed(name, *generation) {
                     dependencies.push((name, *generation));
                 }
             }
@@ -170,9 +167,17 @@ impl<S: State> Core<S> {
         dependencies
     }
 
-    /// Adds a transition to the latest pending batch, since its result may depend on that batch, and returns
-    /// the batch to wait for. The transition's memory-only changes are undone with `memory_only_undo` if that
-    /// batch fails. If nothing is pending, they are final.
+    /// Whether the record's latest change, which the batch `generation` writes, is a removal in flight.
+    fn is_being_removed(&self, name: RecordName, generation: BatchNumber) -> bool {
+        let Some(in_flight) = &self.in_flight else { return false };
+        in_flight.batch.number == generation && in_flight.removed.contains(&name)
+    }
+
+    /// Adds a transition to the latest pending batch, because its result may depend on that batch. Returns
+    /// the batch to wait for.
+    ///
+    /// `memory_only_undo` reverts the changes that the transition made without writing a record. It is
+    /// applied if that batch fails. If no batch is pending, those changes are final.
     pub(super) fn join_pending(
         &mut self,
         memory_only_undo: impl Iterator<Item = (TransitionNumber, S::Undo)>,
@@ -226,9 +231,9 @@ impl<S: State> Core<S> {
         let durable = self.in_flight.take().expect("a batch is in flight");
         // A removed record has no generation, unless a later transition has recreated it.
         for DirtyRecord { key, .. } in &durable.dirty {
-            if self.generations.get(key) == Some(&durable.batch.number)
-                && durable.removed.contains(&self.state.name(*key))
-            {
+            let is_latest_change = self.generations.get(key) == Some(&durable.batch.number);
+            let is_gone = is_latest_change && durable.removed.contains(&self.state.name(*key));
+            if is_gone {
                 self.generations.remove(key);
             }
         }

@@ -35,7 +35,7 @@ use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step, Ta
 use crate::host::{Host, Unscheduled};
 use crate::locked;
 use crate::store::{BatchError, FileStore, Record};
-use core::{Core, Phase, WriteReason};
+use core::{Core, PendingBatch, Phase, WriteReason};
 use smallvec::SmallVec;
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -113,7 +113,20 @@ pub struct Staging<'a, S: State> {
     is_buffered: bool,
 }
 
-impl<S: State> Staging<'_, S> {
+impl<'a, S: State> Staging<'a, S> {
+    fn new(transition: TransitionNumber, gathering: &'a mut PendingBatch<S>) -> Self {
+        Self {
+            transition,
+            batch: gathering.batch.number,
+            staged: SmallVec::new(),
+            read_keys: SmallVec::new(),
+            undo: &mut gathering.undo,
+            memory_only_undo: SmallVec::new(),
+            releases_early: false,
+            is_buffered: false,
+        }
+    }
+
     /// Adds the record of `key`, which the caller has changed in memory, to the gathering batch. The result
     /// depends on it. Several effects on one record may be staged; each is undone if the batch fails, and the
     /// record is written once.
@@ -163,6 +176,12 @@ impl<S: State> Staging<'_, S> {
     pub const fn batch(&self) -> BatchNumber {
         self.batch
     }
+}
+
+/// Whether an injected bug returns the result of a transition that changed the records `staged` before it is
+/// durable. A transition that changed no record counts as a refusal.
+const fn bug_skips_wait<K>(bugs: Bugs, staged: &[K]) -> bool {
+    bugs.has(Bug::EarlyRelease) || (bugs.has(Bug::EarlyReleaseOfRefusals) && staged.is_empty())
 }
 
 /// State shared by the callers and the writer.
@@ -267,33 +286,21 @@ impl<S: State> GroupCommit<S> {
         // Run the transition.
         let transition = core.next_transition;
         core.next_transition.0 += 1;
-        let mut staging = Staging {
-            transition,
-            batch: core.gathering.batch.number,
-            staged: SmallVec::new(),
-            read_keys: SmallVec::new(),
-            undo: &mut core.gathering.undo,
-            memory_only_undo: SmallVec::new(),
-            releases_early: false,
-            is_buffered: false,
-        };
+        let mut staging = Staging::new(transition, &mut core.gathering);
         let value = run(&mut core.state, &mut staging);
         let Staging { staged, mut read_keys, memory_only_undo, releases_early, is_buffered, .. } = staging;
 
         // Add the changed records to the gathering batch.
         core.gathering.is_buffered |= is_buffered;
         staged.iter().for_each(|key| core.mark_dirty(*key, WriteReason::Changed));
-        // Events report two things about the transition: how many records it changed in each table (`Roles`),
-        // and the generation of every record that it read or changed.
+
+        // These two values only appear in events. `Roles` counts the changed records of each table.
         let record_counts = Roles::of(staged.iter().map(|key| core.state.table(*key)));
         read_keys.extend(staged.iter().copied());
         let dependencies = core.generations_of(&mut read_keys);
 
-        // Choose the batch that the result waits for. The transition or an injected bug can waive the wait.
-        let batch = if releases_early
-            || shared.bugs.has(Bug::EarlyRelease)
-            || (shared.bugs.has(Bug::EarlyReleaseOfRefusals) && staged.is_empty())
-        {
+        // Choose the batch that the result waits for.
+        let batch = if releases_early || bug_skips_wait(shared.bugs, staged.as_slice()) {
             Arc::clone(&core.already_durable)
         } else {
             // The result waits for the latest pending batch: the gathering one, or else the one in flight.

@@ -102,9 +102,7 @@ impl Conduct {
     /// replaces the peer with the best standing and score.
     pub fn violated(&mut self, peer: Did, violation: Violation, now: MonotonicNs) -> Standing {
         if self.scores.len() >= MAX_SCORED_PEERS && !self.scores.contains_key(&peer) {
-            let ranks =
-                self.scores.iter_mut().map(|(peer, score)| (score.advance_to(now), score.penalty, *peer));
-            let (_, _, least_penalised) = ranks.min().expect("the table is full");
+            let least_penalised = self.least_penalised(now).expect("the table is full");
             self.scores.remove(&least_penalised);
         }
         let score = self.scores.entry(peer).or_default();
@@ -112,6 +110,14 @@ impl Conduct {
         score.advance_to(now);
         score.penalty += violation.cost();
         score.advance_to(now)
+    }
+
+    /// Brings every score up to date, and returns the peer with the best standing. Among equals, the one with
+    /// the lowest penalty is chosen.
+    fn least_penalised(&mut self, now: MonotonicNs) -> Option<Did> {
+        let ranks = self.scores.iter_mut().map(|(peer, score)| (score.advance_to(now), score.penalty, *peer));
+        let (_standing, _penalty, peer) = ranks.min()?;
+        Some(peer)
     }
 }
 

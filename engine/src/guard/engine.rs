@@ -148,12 +148,14 @@ impl Guard {
         if !bugs.has(Bug::PeerAgeUnchecked) {
             limits.check()?;
         }
+
         let store_config = StoreConfig { bugs, ..StoreConfig::default() };
         let opened = FileStore::open(host, root.clone(), store_config).await;
         let (mut store, scan) =
             opened.inspect_err(|error| host.observe(CommitEvent::LoadFailed { reason: error.id() }))?;
         // Allow bad records to be overwritten: after its quarantine, a peer gets a fresh record.
         store.give_up_bad_records();
+
         let peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan, max_dormant);
         let restored = count(scan.records.len());
         let unrestorable = count(scan.bad.len());
@@ -163,6 +165,7 @@ impl Guard {
             tracing::error!(topic = "bad-lease", %record, "{}", IssueError::Unreadable);
         }
         let durable_lease_end = Arc::new(AtomicU64::new(peers.lease()));
+
         // A record's generation is the number of the batch that wrote it.
         let generations = scan.records.iter().map(|record| (record.name, record.generation));
         let commit = GroupCommit::open(host, store, peers, generations, bugs)?;
@@ -236,10 +239,9 @@ impl Guard {
             return Err(self.report_and_refuse(from, sequence, not_fresh.into()));
         }
         let arriving = Arriving { message, storage_key, now: self.host.monotonic_now() };
-        // `Unscheduled` means that the machine is shutting down.
         let committed = match self.commit.transact(|peers, staging| peers.receive(&arriving, staging)) {
             Ok(ticket) => ticket.await,
-            Err(_) => Err(CommitError::Unscheduled),
+            Err(_shutting_down) => Err(CommitError::Unscheduled),
         };
         let place = match committed {
             Ok(verdict) => verdict.map_err(|refusal| self.refuse(from, sequence, refusal))?,
@@ -267,13 +269,7 @@ impl Guard {
 
     /// Does the work of [`issue`](Self::issue), without updating the counters.
     async fn reserve(&self, count: NonZeroU64) -> Result<Issued, IssueError> {
-        let reread_lease = match &self.unread_lease_path {
-            // Boxed, so that this rare path does not enlarge every call.
-            Some(path) if !self.commit.read(Peers::has_lease) => {
-                Box::pin(lease::read(&self.host, path, self.config.semantics)).await
-            }
-            _ => None,
-        };
+        let reread_lease = self.reread_lease_if_unknown().await;
         let durable_lease_end = Sequence(self.durable_lease_end.load(Ordering::SeqCst));
         let ticket = self.commit.transact(|peers, staging| {
             if let Some(lease) = reread_lease {
@@ -286,6 +282,18 @@ impl Guard {
         let reserved = ticket.await??;
         self.durable_lease_end.fetch_max(reserved.lease, Ordering::SeqCst);
         Ok(Issued { first: Sequence(reserved.first), last: Sequence(reserved.last) })
+    }
+
+    /// Retries the read of a lease that the open could not read, and returns the lease's last sequence.
+    /// Returns `None` if no retry is needed, or if this one fails too.
+    async fn reread_lease_if_unknown(&self) -> Option<u64> {
+        match &self.unread_lease_path {
+            // Boxed, so that this rare path does not enlarge the future of every `issue` call.
+            Some(path) if !self.commit.read(Peers::has_lease) => {
+                Box::pin(lease::read(&self.host, path, self.config.semantics)).await
+            }
+            _ => None,
+        }
     }
 
     /// Removes inactive peers. Arriving messages also trigger this once a minute.

@@ -20,7 +20,7 @@ use super::{GuardConfig, IssueError, Message, Refusal};
 use crate::bugs::{Bug, Bugs};
 use crate::commit::{Staging, State};
 use crate::host::Host;
-use crate::host::observe::{BatchNumber, RecordName, Table};
+use crate::host::observe::{RecordName, Table};
 use crate::reserve::{Counter, Reserved};
 use crate::store::name::record_name;
 use crate::store::{BadReason, Record, Scan};
@@ -68,30 +68,11 @@ impl Peers {
         let now = host.monotonic_now();
         let mut peers = BTreeMap::new();
         for (name, records) in merge_records(&config, scan, lease_name) {
-            // `remembered` is what the peer's records state. It requires a quarantine if they are damaged, or
-            // if the peer is changing its regime.
-            let is_quarantined = records.remembered.must_wait(config.bugs);
-            let peer = Peer::restored(records, now, &config);
-            let hold = match (peer.is_unsupported, is_quarantined) {
-                (true, _) => Hold::Unsupported,
-                (false, true) => Hold::Quarantine,
-                (false, false) => Hold::None,
-            };
-            host.report(&GuardEvent::Restored {
-                record: name,
-                // The DID in the storage key, which a damaged record may not reveal.
-                peer: record::filed_for(&peer.storage_key),
-                floor: peer.window.floor(),
-                regime: peer.regime,
-                hold,
-            });
-            if let Some(wait_ms) = peer.quarantine_left_ms(now, &config) {
-                tracing::debug!("quarantines the peer of record {} for {wait_ms} ms", name.short());
-            }
+            let peer = restore_peer(host, &config, name, records, now);
             peers.insert(name, Box::new(peer));
         }
         let peers = PeerTable::restored(peers, max_dormant);
-        let own_counter = own_counter(&config, scan, lease_name);
+        let own_counter = restore_own_counter(&config, scan, lease_name);
         let barrier = config.bugs.has(Bug::WallClockBarrier).then(|| host.wall_now());
         Self { host: host.clone(), config, barrier, peers, own_counter, lease_name, cleaned_at: now }
     }
@@ -135,8 +116,14 @@ impl Peers {
         if is_cleanup_due && !self.config.bugs.has(Bug::NeverForgets) {
             self.remove_idle(arriving.now, staging);
         }
-        let mut staged_batch = None;
-        let result = self.admit(arriving, staging, &mut staged_batch);
+        let admission = self.admit(arriving, staging);
+        let writes_record = matches!(admission, Ok(Admission::Migrate | Admission::Accept(Place::Advance)));
+        let staged_batch = writes_record.then(|| staging.batch());
+        let result = admission.and_then(|admission| match admission {
+            Admission::Accept(place) => Ok(place),
+            // The message that starts a migration is the first that the quarantine refuses.
+            Admission::Migrate => Err(Refusal::Quarantined { left_ms: self.config.limits.wait_ms() }),
+        });
         let Message { from, sequence, .. } = arriving.message;
         let transition = staging.transition();
         let decision = match &result {
@@ -147,13 +134,8 @@ impl Peers {
         result
     }
 
-    /// Judges a message and stages its effects. Sets `staged_batch` to the batch if a record is written.
-    fn admit(
-        &mut self,
-        arriving: &Arriving,
-        staging: &mut Staging<'_, Self>,
-        staged_batch: &mut Option<BatchNumber>,
-    ) -> Result<Place, Refusal> {
+    /// Judges a message and stages its effects.
+    fn admit(&mut self, arriving: &Arriving, staging: &mut Staging<'_, Self>) -> Result<Admission, Refusal> {
         let Arriving { message: Message { from, sequence, stamped, .. }, now, .. } = *arriving;
         let config = self.config;
         let name = record_name(&arriving.storage_key);
@@ -173,44 +155,54 @@ impl Peers {
         }
         let new_peer = Peer::unknown(Arc::clone(&arriving.storage_key), now, &config);
         let peer = known_peer.unwrap_or(&new_peer);
-        match peer.judge(arriving, &config)? {
+        let admission = peer.judge(arriving, &config)?;
+        match admission {
             // The peer declares a durable counter for the first time: discard its window and quarantine it.
             Admission::Migrate => {
                 let highest = peer.window.highest();
                 let migrating = peer.migrating(Arc::clone(&arriving.storage_key), now, &config);
                 self.replace(name, Some(migrating), staging);
-                *staged_batch = Some(staging.batch());
                 let transition = staging.transition();
                 self.host.report(&GuardEvent::Migrates { transition, peer: from, highest });
-                Err(Refusal::Quarantined { left_ms: config.limits.wait_ms() })
             }
             // A dormant peer needs a free entry to become active again.
-            Admission::Accept(_) if peer.is_dormant && is_full => Err(full),
+            Admission::Accept(_) if peer.is_dormant && is_full => return Err(full),
             Admission::Accept(place) => {
                 if is_new {
                     self.replace(name, Some(new_peer), staging);
                 }
-                const EXISTS: &str = "the peer exists or was just inserted";
-                let peer_undo = self.peers.update(name, |peer| peer.accept(arriving, config.bugs));
-                let undo = Undo::Accepted { name, peer: peer_undo.expect(EXISTS) };
-                // A late message does not raise the highest sequence, so the record needs no write. The
-                // change in memory must still be undone if a pending batch fails.
-                if place == Place::Late {
-                    staging.stage_unwritten(undo);
-                    return Ok(place);
-                }
-                // Write the peer's canonical record, and delete its aliases in the same batch.
-                let aliases = self.peers.update(name, |peer| {
-                    peer.storage_key = Arc::clone(&arriving.storage_key);
-                    std::mem::take(&mut peer.aliases)
-                });
-                staging.stage(name, undo);
-                for alias in aliases.expect(EXISTS) {
-                    staging.stage(alias, Undo::Alias { name, alias });
-                }
-                *staged_batch = Some(staging.batch());
-                Ok(place)
+                self.record_acceptance(name, arriving, place, staging);
             }
+        }
+        Ok(admission)
+    }
+
+    /// Adds an accepted message to the window of the peer `name`, which must be in the table. A new highest
+    /// sequence also writes the peer's canonical record, and deletes its aliases in the same batch.
+    fn record_acceptance(
+        &mut self,
+        name: RecordName,
+        arriving: &Arriving,
+        place: Place,
+        staging: &mut Staging<'_, Self>,
+    ) {
+        const EXISTS: &str = "the peer is in the table";
+        let bugs = self.config.bugs;
+        let peer_undo = self.peers.update(name, |peer| peer.accept(arriving, bugs));
+        let undo = Undo::Accepted { name, peer: peer_undo.expect(EXISTS) };
+        // A late message does not raise the highest sequence, so the record needs no write. The change in
+        // memory must still be undone if a pending batch fails.
+        if place == Place::Late {
+            staging.stage_unwritten(undo);
+            return;
+        }
+        let aliases = self.peers.update(name, |peer| {
+            peer.storage_key = Arc::clone(&arriving.storage_key);
+            std::mem::take(&mut peer.aliases)
+        });
+        staging.stage(name, undo);
+        for alias in aliases.expect(EXISTS) {
+            staging.stage(alias, Undo::Alias { name, alias });
         }
     }
 
@@ -278,8 +270,8 @@ impl Peers {
         }
     }
 
-    /// Reserves this node's next `count` sequences. `covered` is the end of a lease known to be durable;
-    /// sequences up to it are released without waiting for a commit.
+    /// Reserves this node's next `count` sequences. `covered` is the last sequence of a lease that is known
+    /// to be durable. Sequences up to `covered` are released without waiting for a commit.
     pub(super) fn reserve(
         &mut self,
         count: NonZeroU64,
@@ -398,8 +390,37 @@ impl Hasher for Sha256Hasher {
     }
 }
 
+/// Restores the peer whose canonical record is `name`, and reports its state.
+fn restore_peer(
+    host: &Host,
+    config: &GuardConfig,
+    name: RecordName,
+    records: MergedRecords,
+    now: MonotonicNs,
+) -> Peer {
+    let is_quarantined = records.remembered.must_wait(config.bugs);
+    let peer = Peer::restored(records, now, config);
+    let hold = match (peer.is_unsupported, is_quarantined) {
+        (true, _) => Hold::Unsupported,
+        (false, true) => Hold::Quarantine,
+        (false, false) => Hold::None,
+    };
+    host.report(&GuardEvent::Restored {
+        record: name,
+        // The DID in the storage key, which a damaged record may not reveal.
+        peer: record::filed_for(&peer.storage_key),
+        floor: peer.window.floor(),
+        regime: peer.regime,
+        hold,
+    });
+    if let Some(wait_ms) = peer.quarantine_left_ms(now, config) {
+        tracing::debug!("quarantines the peer of record {} for {wait_ms} ms", name.short());
+    }
+    peer
+}
+
 /// Restores this node's sequence counter. Returns `None` if its record is unusable.
-fn own_counter(config: &GuardConfig, scan: &Scan, lease_name: RecordName) -> Option<Counter> {
+fn restore_own_counter(config: &GuardConfig, scan: &Scan, lease_name: RecordName) -> Option<Counter> {
     if !config.bugs.has(Bug::CounterInMemory) {
         if let Some(own) = scan.records.iter().find(|record| record.name == lease_name) {
             return record::decode_own(&own.record.value, config.semantics).map(Counter::resume);
