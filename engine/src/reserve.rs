@@ -95,22 +95,31 @@ mod tests {
         assert_eq!(reserve(&mut counter, 1), with_new_lease(64..=64, 127));
     }
 
-    #[test]
-    fn reservations_respect_the_ends_of_the_lease_and_of_the_number_range() {
-        const MAX: u64 = u64::MAX;
-        let counter_at = |last_used, lease| Counter { last_used: Some(last_used), lease: Some(lease) };
+    fn counter_at(last_used: u64, lease: u64) -> Counter {
+        Counter { last_used: Some(last_used), lease: Some(lease) }
+    }
 
-        // A reservation of a block or more gets a lease that ends at its last number.
+    #[test]
+    fn a_reservation_of_a_block_or_more_leases_exactly_its_numbers() {
         assert_reserves(Counter::default(), 100, with_new_lease(0..=99, 99));
         assert_reserves(Counter::default(), 64, with_new_lease(0..=63, 63));
+    }
 
-        // Reserving up to the lease writes nothing. One more leases a block from the first number: 11..=74.
+    #[test]
+    fn only_a_reservation_past_the_lease_writes_a_new_one() {
         assert_reserves(counter_at(10, 63), 53, within_lease(11..=63, 63));
+        // The new lease is one block from the first reserved number: 11..=74.
         assert_reserves(counter_at(10, 63), 54, with_new_lease(11..=64, 74));
+    }
 
-        // After a restart, the next number is past the lease.
+    #[test]
+    fn a_restart_skips_the_whole_lease() {
         assert_reserves(Counter::resume(63), 1, with_new_lease(64..=64, 127));
+    }
 
+    #[test]
+    fn every_number_up_to_the_maximum_can_be_reserved_and_none_beyond_it() {
+        const MAX: u64 = u64::MAX;
         // Near the end of the range, the lease saturates and the last number is still available.
         assert_reserves(Counter::resume(MAX - 10), 1, with_new_lease(MAX - 9..=MAX - 9, MAX));
         assert_reserves(counter_at(MAX - 1, MAX), 1, within_lease(MAX..=MAX, MAX));

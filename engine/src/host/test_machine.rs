@@ -6,9 +6,8 @@
 
 use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle};
 use super::memory::disk::{Disk, Failure};
-use super::observe::{BatchNumber, CommitEvent, Reported, Step, TransitionNumber};
+use super::observe::{BatchNumber, CommitEvent, RecordName, Reported, Step, TransitionNumber};
 use super::{Host, Machine, Unscheduled};
-use crate::host::observe::RecordName;
 use crate::units::{MonotonicNs, WallMs};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -39,6 +38,27 @@ pub(crate) enum RecordedCommitEvent {
     LoadFailed { reason: &'static str },
 }
 
+impl RecordedCommitEvent {
+    fn copy_of(event: CommitEvent<'_>) -> Self {
+        match event {
+            CommitEvent::Released { transition, depends } => {
+                Self::Released { transition, dependencies: depends.to_vec() }
+            }
+            CommitEvent::BatchClosed { batch, records, transitions } => {
+                Self::Closed { batch, records: records.to_vec(), transition_count: transitions }
+            }
+            CommitEvent::Step { step, batch, .. } => Self::Step { step, batch },
+            CommitEvent::BatchDurable { batch } => Self::Durable { batch },
+            CommitEvent::BatchFailed { batch, undone, state_digest } => {
+                Self::Failed { batch, undone, state_digest }
+            }
+            CommitEvent::CallerGone { transition } => Self::CallerGone { transition },
+            CommitEvent::Opened { restored, unrestorable, .. } => Self::Opened { restored, unrestorable },
+            CommitEvent::LoadFailed { reason } => Self::LoadFailed { reason },
+        }
+    }
+}
+
 /// The length of a written record's value, or `None` for a removed record.
 type ValueBytes = Option<u32>;
 
@@ -51,6 +71,12 @@ struct State {
     tasks: Vec<tokio::task::AbortHandle>,
     /// The number of disk operations left before the disk hangs, or `None` for no limit.
     operations_until_hang: Option<u32>,
+}
+
+impl State {
+    fn is_hung(&self) -> bool {
+        self.operations_until_hang == Some(0)
+    }
 }
 
 /// Whether an injected failure prevents its operation or follows it.
@@ -258,16 +284,17 @@ impl Machine for TestMachine {
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         let mut state = self.locked();
         let (operation, path) = state.disk.describe(&request);
-        if state.operations_until_hang == Some(0) {
+        if state.is_hung() {
             return Box::pin(std::future::pending());
         }
         state.operation_log.push(format!("{operation} {path}"));
         let answer = state.disk.perform(request);
         if let Some(remaining) = &mut state.operations_until_hang {
             *remaining -= 1;
-            if *remaining == 0 {
-                return Box::pin(std::future::pending());
-            }
+        }
+        // The last operation before a hang takes effect, but never completes.
+        if state.is_hung() {
+            return Box::pin(std::future::pending());
         }
         // The operation has taken effect, but its answer is withheld for as long as it is blocked.
         let mut blocked = self.blocked_operation.subscribe();
@@ -285,26 +312,7 @@ impl Machine for TestMachine {
     }
 
     fn observe(&self, event: CommitEvent<'_>) {
-        let owned_event = match event {
-            CommitEvent::Released { transition, depends } => {
-                RecordedCommitEvent::Released { transition, dependencies: depends.to_vec() }
-            }
-            CommitEvent::BatchClosed { batch, records, transitions } => RecordedCommitEvent::Closed {
-                batch,
-                records: records.to_vec(),
-                transition_count: transitions,
-            },
-            CommitEvent::Step { step, batch, .. } => RecordedCommitEvent::Step { step, batch },
-            CommitEvent::BatchDurable { batch } => RecordedCommitEvent::Durable { batch },
-            CommitEvent::BatchFailed { batch, undone, state_digest } => {
-                RecordedCommitEvent::Failed { batch, undone, state_digest }
-            }
-            CommitEvent::CallerGone { transition } => RecordedCommitEvent::CallerGone { transition },
-            CommitEvent::Opened { restored, unrestorable, .. } => {
-                RecordedCommitEvent::Opened { restored, unrestorable }
-            }
-            CommitEvent::LoadFailed { reason } => RecordedCommitEvent::LoadFailed { reason },
-        };
+        let owned_event = RecordedCommitEvent::copy_of(event);
         self.locked().events.push(owned_event);
     }
 

@@ -14,6 +14,15 @@
 
 use super::*;
 
+/// The error of the batch that failed a transition. Panics on any other result.
+#[track_caller]
+fn batch_error<T: Debug>(result: Result<T, CommitError>) -> Arc<BatchError> {
+    match result {
+        Err(CommitError::Failed(error)) => error,
+        other => panic!("expected a failed batch, got {other:?}"),
+    }
+}
+
 #[tokio::test]
 async fn a_failed_batch_undoes_itself_and_the_gathering_batch() {
     let node = Node::start().await;
@@ -37,10 +46,9 @@ async fn a_failed_batch_undoes_itself_and_the_gathering_batch() {
 
     // All five callers get the error of batch 2, and memory is back at its state after batch 1.
     for ticket in failing.into_iter().chain(gathering) {
-        let error = ticket.await.expect_err("undone");
-        let CommitError::Failed(source) = error else { panic!("{error}") };
-        assert_eq!(source.batch, BatchNumber(2));
-        assert!(source.landed, "its files were already renamed into place");
+        let error = batch_error(ticket.await);
+        assert_eq!(error.batch, BatchNumber(2));
+        assert!(error.landed, "its files were already renamed into place");
     }
     assert_eq!(node.values(), BTreeMap::from([(KEY_A, 10)]));
     let undo_log = node.commit.read(|numbers| numbers.undo_log.clone());
@@ -67,12 +75,12 @@ async fn a_failed_batch_undoes_itself_and_the_gathering_batch() {
     );
 }
 
-#[tokio::test]
-async fn uncertain_records_are_rewritten_before_a_result_depends_on_them() {
+/// A node whose batch 2 has failed after its renames, so the disk holds values that were undone in memory.
+/// Memory holds only `KEY_A`, with the value 10. The next transition has the number 3.
+async fn node_with_undone_values_on_disk() -> Node {
     let node = Node::start().await;
     node.set(KEY_A, 10).await.expect("durable");
 
-    // Batch 2 fails after its renames, so the disk holds values that were undone in memory.
     node.machine.fail("flush directory", STORE_DIRECTORY, DiskErrorKind::Io);
     let overwrite = node.set(KEY_A, 11);
     let insert = node.set(KEY_B, 20);
@@ -81,8 +89,13 @@ async fn uncertain_records_are_rewritten_before_a_result_depends_on_them() {
     assert_eq!(node.on_disk(KEY_A), Some((11, BatchNumber(2))), "the failed value is on disk");
     assert_eq!(node.on_disk(KEY_B), Some((20, BatchNumber(2))), "and the failed new record");
     node.machine.take_commit_events();
+    node
+}
 
-    // A mere read now waits for batch 3, which restores the first key and removes the second.
+#[tokio::test]
+async fn uncertain_records_are_rewritten_before_a_result_depends_on_them() {
+    let node = node_with_undone_values_on_disk().await;
+    // Even a read now waits for batch 3, which restores the first key and removes the second.
     assert_eq!(node.read_key(KEY_A).await, Ok(Some(10)));
     assert_eq!(node.on_disk(KEY_A), Some((10, BatchNumber(3))));
     let events = node.machine.take_commit_events();
@@ -97,7 +110,6 @@ async fn uncertain_records_are_rewritten_before_a_result_depends_on_them() {
         }),
         "{events:?}"
     );
-    // The read is transition 3, because three `set` calls came before it.
     let released = RecordedCommitEvent::Released {
         transition: TransitionNumber(3),
         dependencies: vec![(name_of_key(KEY_A), BatchNumber(3))],
@@ -118,9 +130,7 @@ async fn a_failure_before_the_renames_leaves_nothing_unknown() {
         node.machine.fail(operation, TEMPORARY_FILE, kind);
         let tickets: Vec<_> = (1..50).map(|key| node.set(key, 11)).collect();
         for ticket in tickets {
-            let error = ticket.await.expect_err("undone");
-            let CommitError::Failed(source) = error else { panic!("{error}") };
-            assert!(!source.landed, "no file was renamed into place");
+            assert!(!batch_error(ticket.await).landed, "no file was renamed into place");
         }
         run_until_idle().await;
         assert_eq!(node.on_disk(KEY_A), Some((10, BatchNumber(1))));
@@ -214,60 +224,9 @@ async fn a_vanished_directory_fails_every_batch_and_is_not_created_again() {
     run_until_idle().await;
     node.machine.delete_directory(&root());
     for _ in 0..2 {
-        let CommitError::Failed(error) = node.set(KEY_A, 11).await.expect_err("the directory is gone") else {
-            panic!("another error")
-        };
+        let error = batch_error(node.set(KEY_A, 11).await);
         assert_eq!(error.source, StoreError::StorageRootMissing { root: root() });
     }
     assert_eq!(node.machine.file_names(&root()), Vec::<String>::new());
     assert_eq!(node.commit.persistence_failures(), 2);
-}
-
-#[tokio::test]
-async fn memory_only_and_written_effects_are_undone_in_one_order() {
-    let node = Node::start().await;
-    node.set(KEY_A, 10).await.unwrap();
-    node.machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
-    // Interleave memory-only effects (`stage_unwritten`) on the keys 200 to 202 with two written effects.
-    let memory_only = |key| KeyUndo { key, previous: Some(0) };
-    let ticket = node.commit.transact(|numbers, staging| {
-        staging.stage_unwritten(memory_only(200));
-        let previous = numbers.values.insert(KEY_A, 11);
-        staging.stage(KEY_A, KeyUndo { key: KEY_A, previous });
-        staging.stage_unwritten(memory_only(201));
-        let previous = numbers.values.insert(KEY_B, 20);
-        staging.stage(KEY_B, KeyUndo { key: KEY_B, previous });
-        staging.stage_unwritten(memory_only(202));
-    });
-    assert!(matches!(ticket.unwrap().await, Err(CommitError::Failed(_))));
-    let undo_log = node.commit.read(|numbers| numbers.undo_log.clone());
-    assert_eq!(
-        undo_log,
-        [
-            memory_only(202),
-            KeyUndo { key: KEY_B, previous: None },
-            memory_only(201),
-            KeyUndo { key: KEY_A, previous: Some(10) },
-            memory_only(200)
-        ]
-    );
-}
-
-#[tokio::test]
-async fn memory_only_effects_are_final_if_no_batch_is_pending() {
-    let node = Node::start().await;
-    let key_x = 7;
-    let key_y = 8;
-    let unwritten = node.commit.transact(|numbers, staging| {
-        let previous = numbers.values.insert(key_x, 70);
-        staging.stage_unwritten(KeyUndo { key: key_x, previous });
-        let previous = numbers.values.insert(key_y, 80);
-        staging.stage_unwritten(KeyUndo { key: key_y, previous });
-    });
-    unwritten.unwrap().await.unwrap();
-
-    // The failure of a later batch does not undo them.
-    node.machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
-    assert!(node.set(KEY_A, 10).await.is_err());
-    assert_eq!(node.values(), BTreeMap::from([(key_x, 70), (key_y, 80)]));
 }

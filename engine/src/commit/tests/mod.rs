@@ -7,6 +7,7 @@
 mod failures;
 #[cfg(feature = "bugs")]
 mod injected_bugs;
+mod memory_only;
 mod property;
 mod release;
 

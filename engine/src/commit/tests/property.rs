@@ -4,6 +4,7 @@
 //! immediately, and returns a *ticket*: a future that yields the result once it is durable.
 
 use super::*;
+use futures_util::future::BoxFuture;
 use proptest::prelude::*;
 
 /// The generated actions use the keys below this one.
@@ -54,10 +55,8 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
     proptest::collection::vec(action, 1..60)
 }
 
-/// Runs the actions, then one batch without a failure. The disk must then match memory, both before and after
-/// a restart.
-async fn disk_follows_memory(actions: Vec<Action>) {
-    let node = Node::start().await;
+/// Performs the actions, and returns the tickets that they have not cancelled.
+async fn perform(node: &Node, actions: Vec<Action>) -> Vec<BoxFuture<'static, Result<(), CommitError>>> {
     let mut tickets = Vec::new();
     for action in actions {
         match action {
@@ -81,6 +80,14 @@ async fn disk_follows_memory(actions: Vec<Action>) {
             }
         }
     }
+    tickets
+}
+
+/// Runs the actions, then one batch without a failure. The disk must then match memory, both before and after
+/// a restart.
+async fn disk_follows_memory(actions: Vec<Action>) {
+    let node = Node::start().await;
+    let tickets = perform(&node, actions).await;
 
     // Write until a batch succeeds, and wait for all tickets, whether they succeed or fail.
     let arbitrary_value = 7;

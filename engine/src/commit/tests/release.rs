@@ -55,8 +55,10 @@ async fn a_read_only_result_waits_for_the_latest_pending_batch() {
     let _first = node.set(KEY_A, 10);
     run_until_idle().await;
 
-    // The read and the write above were transitions 0 and 1. Transition 2 reads while only batch 1 is
-    // pending, and transition 4 once batch 2 is gathering too.
+    // One read runs while only batch 1 is pending, and another once batch 2 is gathering too. Each `set` and
+    // `read_key` takes the next transition number.
+    let transition_behind_first = TransitionNumber(2);
+    let transition_behind_second = TransitionNumber(4);
     let mut read_behind_first = node.read_key(KEY_A);
     let _second = node.set(KEY_B, 20);
     let mut read_behind_second = node.read_key(KEY_A);
@@ -73,8 +75,8 @@ async fn a_read_only_result_waits_for_the_latest_pending_batch() {
         let dependencies = vec![(name_of_key(KEY_A), BatchNumber(1))];
         index_of(&events, &RecordedCommitEvent::Released { transition, dependencies })
     };
-    assert!(durable_at(BatchNumber(1)) < read_released_at(TransitionNumber(2)));
-    assert!(durable_at(BatchNumber(2)) < read_released_at(TransitionNumber(4)));
+    assert!(durable_at(BatchNumber(1)) < read_released_at(transition_behind_first));
+    assert!(durable_at(BatchNumber(2)) < read_released_at(transition_behind_second));
     assert_eq!(node.read_key(KEY_A).now_or_never(), Some(Ok(Some(10))), "nothing is pending any more");
 }
 
@@ -106,9 +108,8 @@ async fn at_most_one_batch_is_written_and_one_gathers() {
     let first = node.set(KEY_A, 10);
     run_until_idle().await;
     // All 99 transitions that arrive while batch 1 is in flight join batch 2.
-    let others: Vec<_> = (2..=100).map(|key| node.set(key, 20)).collect();
+    let others: Vec<_> = (KEY_B..KEY_B + 99).map(|key| node.set(key, 20)).collect();
     run_until_idle().await;
-    // `KEY_B` is 2, so it is one of those keys.
     assert_eq!(node.on_disk(KEY_B), None, "the second batch is not begun");
     node.machine.unblock();
     assert_eq!(first.await, Ok(BatchNumber(1)));
@@ -220,8 +221,12 @@ async fn a_removed_record_is_deleted_and_can_be_recreated() {
     run_until_idle().await;
     // The store keeps a marker file beside each record, to detect the record's loss.
     assert_eq!(node.machine.file_names(&root()).len(), 2, "the record and its marker");
+}
 
-    // A record that is set and removed in one batch never reaches the disk.
+#[tokio::test]
+async fn a_record_that_is_set_and_removed_in_one_batch_never_reaches_the_disk() {
+    let node = Node::start().await;
+    node.set(KEY_A, 11).await.expect("durable");
     let set = node.set(KEY_B, 20);
     let removed = node.remove(KEY_B);
     set.await.expect("durable");

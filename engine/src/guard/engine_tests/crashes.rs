@@ -76,7 +76,7 @@ async fn run_and_crash_after(crash_after: u32) -> CrashedRun {
     node.machine.hang_after(crash_after);
     let accepted = Mutex::new(Vec::new());
     let issued = Mutex::new(Vec::new());
-    let mut work = Box::pin(async {
+    let work = async {
         for sequence in [3, 7, 5, 9] {
             let verdict = node.receive(ALICE, sequence).await;
             assert!(["accept", "late"].contains(&verdict), "{verdict}");
@@ -84,17 +84,8 @@ async fn run_and_crash_after(crash_after: u32) -> CrashedRun {
         }
         let (first, _) = node.issue(1).await;
         issued.lock().unwrap().push(first);
-    });
-    let mut is_complete = false;
-    // Poll until the work completes, or for long enough that it must be stuck on the hung disk.
-    for _ in 0..400 {
-        is_complete = (&mut work).now_or_never().is_some();
-        if is_complete {
-            break;
-        }
-        tokio::task::yield_now().await;
-    }
-    drop(work);
+    };
+    let is_complete = completes(work).await;
     node.restart().await;
     for issued_before_crash in issued.into_inner().unwrap() {
         let (first, _) = node.issue(1).await;
@@ -121,33 +112,35 @@ async fn a_crash_at_any_disk_operation_admits_no_replay_and_refuses_no_new_messa
     }
 }
 
+/// Checks that a message is refused if its write fails, and that a retry is then accepted once.
+/// `inject_failure` makes the next write fail, and `case` names that failure.
+async fn assert_retry_is_accepted(case: &str, inject_failure: impl Fn(&TestMachine)) {
+    let mut node = Node::start().await;
+    assert_eq!(node.receive(ALICE, 1).await, "accept");
+    run_until_idle().await;
+    // Alice has a record to overwrite, and Bob needs a new one.
+    for (peer, sequence) in [(ALICE, 2), (BOB, 1)] {
+        inject_failure(&node.machine);
+        assert_eq!(node.receive(peer, sequence).await, "not-durable", "{case}");
+        run_until_idle().await;
+        assert_eq!(node.receive(peer, sequence).await, "accept", "{case}: the sender tries again");
+        assert_eq!(node.receive(peer, sequence).await, "replay", "{case}");
+    }
+    run_until_idle().await;
+    node.restart().await;
+    assert_eq!(node.receive(ALICE, 2).await, "floor", "{case}");
+    assert_eq!(node.receive(BOB, 1).await, "floor", "{case}");
+}
+
 #[tokio::test]
 async fn a_failed_disk_operation_accepts_nothing_and_allows_a_retry() {
+    let error = DiskErrorKind::Io;
     for operation in ["create", "write", "flush", "rename", "flush directory"] {
-        // The operation fails either without any effect, or after it has taken effect.
-        for after_effect in [false, true] {
-            let mut node = Node::start().await;
-            assert_eq!(node.receive(ALICE, 1).await, "accept");
-            run_until_idle().await;
-            // Alice has a record to overwrite, and Bob needs a new one.
-            for (peer, sequence) in [(ALICE, 2), (BOB, 1)] {
-                match after_effect {
-                    true => node.machine.fail_after_effect(operation, STORE_DIRECTORY, DiskErrorKind::Io),
-                    false => node.machine.fail(operation, STORE_DIRECTORY, DiskErrorKind::Io),
-                }
-                assert_eq!(node.receive(peer, sequence).await, "not-durable", "{operation}");
-                run_until_idle().await;
-                assert_eq!(
-                    node.receive(peer, sequence).await,
-                    "accept",
-                    "{operation}: the sender tries again"
-                );
-                assert_eq!(node.receive(peer, sequence).await, "replay", "{operation}");
-            }
-            run_until_idle().await;
-            node.restart().await;
-            assert_eq!((node.receive(ALICE, 2).await, node.receive(BOB, 1).await), ("floor", "floor"));
-        }
+        let without_effect = |machine: &TestMachine| machine.fail(operation, STORE_DIRECTORY, error);
+        assert_retry_is_accepted(operation, without_effect).await;
+        let after_effect =
+            |machine: &TestMachine| machine.fail_after_effect(operation, STORE_DIRECTORY, error);
+        assert_retry_is_accepted(&format!("{operation}, after its effect"), after_effect).await;
     }
 }
 

@@ -37,16 +37,9 @@ async fn a_crash_while_merging_records_never_lowers_the_floor() {
         let (mut node, _) = node_with_two_spellings().await;
         // The disk hangs at this operation and stays hung until the restart, which is the crash.
         node.machine.hang_after(crash_after);
-        let mut accepting = Box::pin(node.guard.judge(node.message(ALICE, 41)));
-        let mut accepted = false;
-        // Poll until the verdict arrives, or for long enough that it must be stuck on the hung disk.
-        for _ in 0..100 {
-            if !accepted {
-                accepted = (&mut accepting).now_or_never().is_some();
-            }
-            tokio::task::yield_now().await;
-        }
-        drop(accepting);
+        let accepted = completes(node.guard.judge(node.message(ALICE, 41))).await;
+        // The store goes on working after the verdict, so let it reach the operation at which it hangs.
+        run_until_idle().await;
         node.restart().await;
         assert_eq!(node.receive(ALICE, 40).await, "floor", "operation {crash_after}");
         // An acceptance that was not reported may or may not have reached the disk.

@@ -181,6 +181,19 @@ fn verdict(result: &Result<Place, Refused>) -> &'static str {
     }
 }
 
+/// Polls `work` until it completes, or for so long that it must be stuck on a hung disk. Returns whether it
+/// completed.
+async fn completes(work: impl Future) -> bool {
+    let mut work = Box::pin(work);
+    for _ in 0..400 {
+        if (&mut work).now_or_never().is_some() {
+            return true;
+        }
+        tokio::task::yield_now().await;
+    }
+    false
+}
+
 /// Yields often enough for every task to finish or block.
 async fn run_until_idle() {
     for _ in 0..400 {

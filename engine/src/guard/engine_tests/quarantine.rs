@@ -50,7 +50,7 @@ async fn a_missing_record_quarantines_its_peer_again_at_each_restart() {
 }
 
 #[tokio::test]
-async fn a_legacy_record_quarantines_its_peer_and_an_unknown_version_blocks_it() {
+async fn a_legacy_record_quarantines_its_peer_and_sets_no_floor() {
     let mut node = Node::start_with(GuardConfig { semantics: LEGACY_VERSION, ..config(Bugs::NONE) }).await;
     node.receive(ALICE, HIGH_SEQUENCE).await;
     run_until_idle().await;
@@ -59,7 +59,17 @@ async fn a_legacy_record_quarantines_its_peer_and_an_unknown_version_blocks_it()
     assert_eq!(node.receive(ALICE, HIGH_SEQUENCE + 1).await, "quarantined");
     node.advance_ms(HORIZON_MS + 1);
     assert_eq!(node.receive(ALICE, 1).await, "accept", "the old number does not count");
+    // The accepted message has replaced the legacy record.
+    run_until_idle().await;
+    node.restart().await;
+    assert_eq!(node.receive(ALICE, 1).await, "floor");
+    assert_eq!(node.receive(ALICE, 2).await, "accept");
+}
 
+#[tokio::test]
+async fn a_record_of_an_unknown_version_blocks_its_peer_and_is_kept() {
+    let mut node = Node::start().await;
+    assert_eq!(node.receive(ALICE, 1).await, "accept");
     run_until_idle().await;
     // To a release with another version, the record is unsupported, however much time passes.
     node.config.semantics = UNKNOWN_VERSION;

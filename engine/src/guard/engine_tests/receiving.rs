@@ -50,8 +50,9 @@ async fn only_an_invalid_signature_lowers_the_score() {
     node.restart().await;
     assert_eq!(node.receive(ALICE, 1).await, "floor");
     let message = node.message(ALICE, 2);
-    for (stamped, expected) in [(START_MS - MAX_AGE_MS - 1, "stale"), (START_MS + MAX_SKEW_MS + 1, "future")]
-    {
+    let too_old = START_MS - MAX_AGE_MS - 1;
+    let too_far_ahead = START_MS + MAX_SKEW_MS + 1;
+    for (stamped, expected) in [(too_old, "stale"), (too_far_ahead, "future")] {
         let result = node.guard.judge(Message { stamped: WallMs(stamped), ..message }).await;
         assert_eq!((verdict(&result), result.unwrap_err().violation), (expected, None));
     }
@@ -100,10 +101,9 @@ async fn a_node_has_no_window_and_no_score_for_itself() {
     let forged = Envelope { sequence: Sequence(2), ..echo.clone() };
     let other_spelling = upper_case(&account.to_string());
     let respelled = Envelope { from: other_spelling.into(), ..echo.clone() };
-    // The node's own messages come back over a connection to itself, or relayed by Alice.
-    for (envelope, connected_peer) in
-        [(&echo, account), (&forged, account), (&echo, ALICE), (&respelled, ALICE)]
-    {
+    let over_connection_to_itself = [(&echo, account), (&forged, account)];
+    let relayed_by_alice = [(&echo, ALICE), (&respelled, ALICE)];
+    for (envelope, connected_peer) in over_connection_to_itself.into_iter().chain(relayed_by_alice) {
         assert_eq!(verdict(&node.guard.receive(envelope, connection_from(connected_peer)).await), "own");
     }
     assert_eq!((node.guard.standing(&account), node.stored_record(account)), (Standing::Good, None));

@@ -112,12 +112,15 @@ async fn an_idle_peer_keeps_its_regime_and_loses_its_floor() {
 }
 
 #[tokio::test]
-async fn no_migration_starts_if_peers_are_not_asked_or_through_a_relay() {
+async fn no_migration_starts_if_peers_are_not_asked() {
     // This node does not ask for the kind of counter, so it ignores the declaration.
     let node = Node::start().await;
     assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "accept");
     assert_eq!(node.receive(ALICE, 2).await, "accept");
+}
 
+#[tokio::test]
+async fn no_migration_starts_through_a_relay() {
     let node = start_asking_for_counter().await;
     let alice = KeyPair::from_seed(&[1; 32]);
     let header = (Sequence(1), WallMs(START_MS));
@@ -158,20 +161,24 @@ async fn complete_migration(node: &mut Node, peer: Did) {
     assert_eq!(node.receive_declaring_durable(peer, 1).await, "accept");
 }
 
+/// Peers that have never sent a message.
+const NEW_KEYS: [Did; 3] = [Did([0; 20]), Did([1; 20]), Did([2; 20])];
+
 #[tokio::test]
 async fn fresh_keys_neither_lock_out_newcomers_nor_displace_a_proven_regime() {
     let mut node = start_with_small_table().await;
     complete_migration(&mut node, ALICE).await;
     // Each new key takes the active entry and declares a durable counter, but has nothing accepted.
-    for number in 0..3 {
+    let [.., last_new_key] = NEW_KEYS;
+    for new_key in NEW_KEYS {
         clean_up_after_max_peer_age(&mut node).await;
         // Records do not store which peers are dormant, so check that Alice's entry survives a restart too.
         reopen_with_small_table(&mut node).await;
-        assert_eq!(node.receive_declaring_durable(Did([number; 20]), 1).await, "quarantined");
+        assert_eq!(node.receive_declaring_durable(new_key, 1).await, "quarantined");
     }
     clean_up_after_max_peer_age(&mut node).await;
     // The last new key was evicted, and Alice keeps the only dormant entry.
-    assert_eq!(node.stored_record(Did([2; 20])), None);
+    assert_eq!(node.stored_record(last_new_key), None);
     assert_eq!(node.receive(ALICE, 2).await, "unproven");
     let counters = node.guard.counters();
     assert_eq!(counters.active_peers, 0);
