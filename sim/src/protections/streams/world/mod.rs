@@ -6,12 +6,14 @@
 //! the data, and most other modules add methods to [`StreamsWorld`]. `node` is the code that runs in a node's
 //! tasks.
 //!
-//! A message goes from `workload` to its origin's `node`, which signs it. It then passes through `sending`,
-//! the simulated network and `receiving` to the destination's `node`, which admits and dispatches it.
+//! A message goes from `workload` to its origin's `node`, which signs it. It then passes through `routing`,
+//! `sending`, the simulated network and `receiving` to the destination's `node`, which admits and dispatches
+//! it.
 
 mod adversary;
 mod faults;
 mod hostile;
+mod losses;
 mod mail;
 mod mail_expiry;
 mod node;
@@ -20,8 +22,11 @@ mod queue;
 mod receiving;
 mod references;
 mod ring;
+mod routing;
 mod scheduled;
 mod sending;
+mod set_up;
+mod signals;
 mod state;
 mod store_editor;
 mod tag;
@@ -40,7 +45,7 @@ mod prelude {
     pub(super) use super::StreamsWorld;
     pub(super) use super::receiving::Inbound;
     pub(super) use super::scheduled::ScheduledEvent;
-    pub(super) use super::sending::Notice;
+    pub(super) use super::signals::Notice;
     pub(super) use super::state::{NodeState, RunState};
     pub(super) use super::tag::FrameTag;
     pub(super) use super::workload::burst_of;

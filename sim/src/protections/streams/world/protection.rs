@@ -1,23 +1,18 @@
 //! Implements [`Protection`] for streams: the callbacks through which the simulator generates a plan, sets up
 //! a run and drives it. Most of them only forward to [`StreamsWorld`].
 //!
-//! The callbacks receive the general `plan::Plan`, which holds a protection's own parts as JSON.
-//! `StreamsPlan::of` parses those parts into the types of streams.
+//! The callbacks receive a `GeneralPlan`, which holds a protection's own parts as JSON. `StreamsPlan::of`
+//! parses those parts into the types of streams.
 
 use super::node;
 use super::prelude::*;
-use super::sending::{ChangeKind, ConnectionChange};
+use super::set_up::set_up_run;
 use crate::invariants::InvariantSelection;
-use crate::ledger::mask::EventMask;
-use crate::ledger::{self, Readers};
 use crate::metrics::Instrument;
-use crate::plan::{self, Draft, Entry, Fault, FaultDescription, LinkPlan, PlanError, Scenario};
+use crate::plan::{
+    Draft, Entry, Fault, FaultDescription, LinkPlan, Plan as GeneralPlan, PlanError, Scenario,
+};
 use crate::protection::{Protection, Setup, Vocabulary};
-use crate::protections::streams::checkers::StreamsMonitor;
-use crate::protections::streams::conformance::{Audit, defaults};
-use crate::protections::streams::event::subjects::Subjects;
-use crate::protections::streams::event::{LANES, kinds};
-use crate::protections::streams::invariants::{Names as NodesByAccount, catalogue};
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
 use crate::protections::streams::workload::hostile::{describe as describe_hostile, is_hostile};
 use crate::protections::streams::workload::rewrites::Rewrite;
@@ -27,30 +22,7 @@ use crate::protections::streams::{
 };
 use crate::words::time;
 use crate::world::Node;
-use crate::world::recently_accepted::RecentlyAccepted;
 use futures_util::future::BoxFuture;
-
-/// The events that can commit a node to something that it must still honour after a crash.
-///
-/// A crash sweep hashes these events up to each crash point. Two crashes that leave the same disk image are
-/// different cases if one of these events happened between them. The engine's reports of transitions and
-/// batches are included, so a decision counts even before its result has left the node.
-///
-/// The part before `::` is the event's source. `Seen` marks what the simulator observes of a node.
-const EXPOSING_EVENTS: EventMask = kinds![
-    Seen::ReserveAnswered,
-    Seen::Exposed,
-    World::FrameSent,
-    Seen::Relayed,
-    Seen::Arrived,
-    Seen::Answered,
-    Seen::Dispatched,
-    Seen::Handled,
-    Engine::Transition,
-    Commit::Released,
-    Commit::BatchClosed,
-    Commit::BatchDurable
-];
 
 impl Protection for Streams {
     fn id(&self) -> &str {
@@ -85,12 +57,12 @@ impl Protection for Streams {
     }
 
     /// An upper bound on the time at which the nodes finish their work.
-    fn at_rest_us(&self, plan: &plan::Plan) -> u64 {
+    fn at_rest_us(&self, plan: &GeneralPlan) -> u64 {
         StreamsPlan::of(&Arc::new(plan.clone()))
             .map_or(plan.end_us, |plan| settle_time::estimate_idle_us(&plan))
     }
 
-    fn check(&self, plan: &plan::Plan) -> Result<(), PlanError> {
+    fn check(&self, plan: &GeneralPlan) -> Result<(), PlanError> {
         StreamsPlan::of(&Arc::new(plan.clone()))?.check()
     }
 
@@ -103,7 +75,7 @@ impl Protection for Streams {
     }
 
     /// Describes a streams-specific fault, whose content is `own`, for reports.
-    fn told_fault(&self, plan: &plan::Plan, fault: &Fault, own: &Entry) -> FaultDescription {
+    fn told_fault(&self, plan: &GeneralPlan, fault: &Fault, own: &Entry) -> FaultDescription {
         let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
         let description = own.read::<OwnFault>().expect("the plan was checked").describe(&until);
         match Rewrite::read(&fault.kind) {
@@ -114,7 +86,7 @@ impl Protection for Streams {
     }
 
     /// The link that a ring creates on demand between two nodes.
-    fn link(&self, plan: &plan::Plan, node: NodeId, peer: NodeId) -> Option<LinkPlan> {
+    fn link(&self, plan: &GeneralPlan, node: NodeId, peer: NodeId) -> Option<LinkPlan> {
         let is_valid_pair = node != peer && node.max(peer).index() < plan.nodes.len();
         if !is_valid_pair {
             return None;
@@ -124,38 +96,8 @@ impl Protection for Streams {
         Some(ring?.links.link(plan.seed, node, peer))
     }
 
-    fn set_up(&self, plan: &Arc<plan::Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
-        // This keeps the packets that an attacker replays after a crash.
-        let accepted = RecentlyAccepted::new(plan);
-        let plan = Arc::new(StreamsPlan::of(plan)?);
-        let bugs = VOCABULARY.bugs(&plan.bugs).map_err(|what| PlanError::wrong("plan", what))?;
-        // The audit collects the differences between components of the engine and their reference models.
-        let audit = Audit::new(selection);
-        // Compare the engine's defaults with the documented ones. No node is involved, so node 0 reports.
-        defaults::check(&audit.auditor(Component::Defaults, NodeId(0)));
-        let state = RunState::new(Arc::clone(&plan), bugs, accepted, Arc::clone(&audit));
-        // Several nodes can share an account. Reports name it after its owner, the node that had it first.
-        let account_owner = plan.accounts();
-        let node_ids = plan.nodes.iter().map(|node| node.id);
-        let node_accounts = state.nodes.iter().map(|node| node.identity.did);
-        let owning_nodes = node_ids.zip(node_accounts).filter(|(node, _)| account_owner.of(*node) == *node);
-        let nodes_by_account = NodesByAccount::new(owning_nodes);
-        // The consumers of the run's events: the invariants, and the naming and filtering of timelines.
-        let readers = Readers {
-            monitor: Box::new(
-                StreamsMonitor::new(&plan, &nodes_by_account, catalogue::build_all(), selection)
-                    .with_audit(&audit),
-            ),
-            names: ledger::names::Names::new(Box::new(move |did| nodes_by_account.node(did)), LANES, &plan),
-            subjects: Box::new(Subjects::new(&plan)),
-        };
-        Ok(Setup {
-            // The world stores this, and `protection_state` returns it.
-            kept: Box::new(state),
-            store_root: node::store_root(),
-            gives_out: EXPOSING_EVENTS,
-            readers,
-        })
+    fn set_up(&self, plan: &Arc<GeneralPlan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
+        set_up_run(plan, selection)
     }
 
     /// Finds keys that are valid separately but not together.
@@ -163,7 +105,7 @@ impl Protection for Streams {
         lost_mail::conflict(scenario)
     }
 
-    fn instrument(&self, plan: &plan::Plan) -> Option<Box<dyn Instrument>> {
+    fn instrument(&self, plan: &GeneralPlan) -> Option<Box<dyn Instrument>> {
         let limits = plan.config.read().ok()?;
         let tuning = config::read_tuning(plan).ok()?;
         Some(Box::new(StreamsInstrument::new(limits, tuning)))
@@ -206,33 +148,9 @@ impl Protection for Streams {
         StreamsWorld(world).replay_recent(node);
     }
 
-    /// Records the loss of every frame and message that the crashed node held. Hash tables are sorted first,
-    /// so that the order of the events is deterministic.
+    /// Called when a node crashes.
     fn died(&self, world: &mut World, node: NodeId) {
-        let mut world = StreamsWorld(world);
-        // `volatile` is the simulator's state for the node that does not survive a crash.
-        let volatile = std::mem::take(world.volatile(node));
-        let mut unreleased_frames = Vec::from_iter(volatile.unreleased_frames);
-        unreleased_frames.sort_unstable();
-        let queued_frames = volatile
-            .lanes
-            .values()
-            .flat_map(|lane| &lane.waiting)
-            .filter(|inbound| !inbound.duplicate)
-            .map(|inbound| (inbound.frame, inbound.message));
-        let cause = LossCause::RECEIVER_CRASH;
-        for (frame, message) in queued_frames.chain(unreleased_frames) {
-            world.record(&Event::FrameLost { frame, message, cause });
-        }
-        world.remove_from_ring(node);
-        // After its restart, the node cannot resend a message that had not left it yet.
-        world.streams_mut().signed_messages.retain(|_, signed| signed.from != node || signed.exposed);
-        let mut unsent_messages = Vec::from_iter(volatile.unsent_messages);
-        unsent_messages.sort_unstable();
-        let queued_messages = volatile.jobs.iter().flat_map(|queue| &queue.waiting).map(|job| job.message);
-        for message in queued_messages.chain(unsent_messages) {
-            world.record(&Event::NotSent { message, node, cause: LossCause::SENDER_CRASH });
-        }
+        StreamsWorld(world).discard_volatile_state(node);
     }
 
     fn connected(&self, world: &mut World, node: NodeId, connection: Connection) {
@@ -248,27 +166,12 @@ impl Protection for Streams {
         connection: Connection,
         frames_in_flight: [u32; 2],
     ) {
-        let mut world = StreamsWorld(world);
-        let Connection { peer, generation, .. } = connection;
-        for ((from, to), in_flight) in [(node, peer), (peer, node)].into_iter().zip(frames_in_flight) {
-            let cause = world.network().disconnection_cause(from, to);
-            let in_lanes = world.close_lanes(Direction { from, to }, cause);
-            let kind = ChangeKind::Closed { lost: in_flight + in_lanes };
-            world.volatile(from).connection_changes.push(ConnectionChange { peer: to, generation, kind });
-        }
-        world.members_disconnected(node, peer);
+        StreamsWorld(world).tear_down_closed_connection(node, connection, frames_in_flight);
     }
 
     /// Called for each connection of the crashed `node`. The peer notices immediately.
     fn peer_died(&self, world: &mut World, node: NodeId, connection: Connection) {
-        let mut world = StreamsWorld(world);
-        let Connection { peer, generation, .. } = connection;
-        world.close_lanes(Direction { from: node, to: peer }, LossCause::SENDER_CRASH);
-        world.close_lanes(Direction { from: peer, to: node }, LossCause::RECEIVER_CRASH);
-        // `lost` feeds the coverage point `ring/retired-under-way`, which is about closing a working
-        // connection with frames in flight. A crash must not reach that point, so it reports no losses here.
-        let kind = ChangeKind::Closed { lost: 0 };
-        world.volatile(peer).connection_changes.push(ConnectionChange { peer: node, generation, kind });
+        StreamsWorld(world).tear_down_crashed_connection(node, connection);
     }
 
     /// Called when a frame reaches the receiver's transport. Notifies the sender, resolves the frame's
@@ -320,8 +223,7 @@ impl Protection for Streams {
     fn over(&self, world: &mut World) {
         let mut world = StreamsWorld(world);
         world.record_stored_mail();
-        // Freeing the tables is the check for leaks: their model reports any table that remains afterwards.
-        world.free_reference_tables();
+        world.check_for_leaked_reference_tables();
         world.check_idle_nodes();
     }
 }

@@ -10,7 +10,7 @@
 //! `generation` tells successive connections between the two apart.
 
 use super::prelude::*;
-use super::sending::Answers;
+use super::signals::Answers;
 use crate::protections::streams::conformance::references::ResolverModel;
 use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
 use smallvec::smallvec;
@@ -97,9 +97,9 @@ impl StreamsWorld<'_> {
         }))
     }
 
-    /// Checks for leaked tables at the end of the run. It disconnects every peer of each node, and the model
-    /// reports a mismatch if a table remains.
-    pub(super) fn free_reference_tables(&mut self) {
+    /// Disconnects every peer from each node's resolver, at the end of the run. The model reports a mismatch
+    /// if a table remains.
+    pub(super) fn check_for_leaked_reference_tables(&mut self) {
         for node in &mut self.streams_mut().nodes {
             if let Some(FrameResolver { mut tables, model }) = node.volatile.references.take() {
                 model.disconnect_all(&mut tables);

@@ -142,20 +142,24 @@ impl StreamsWorld<'_> {
         member.view = view;
         member.changes_seen = changes_seen;
         for peer in member.connected.clone() {
-            let this_end = self.member(node);
-            let peer_end = self.member(peer);
-            // A leaving peer keeps its connections until it stops, for the frames in flight.
-            let is_peer_leaving = !peer_end.present;
-            let is_wanted = is_peer_leaving || this_end.view.holds(peer) || peer_end.view.holds(node);
             if self.network().is_cut(node, peer) {
                 self.lose_peer(node, peer);
-            } else if !is_wanted {
+            } else if !self.is_connection_wanted(node, peer) {
                 self.retire_connection(node, peer);
             }
         }
         for peer in peers {
             self.connect_if_slots_are_free(node, peer);
         }
+    }
+
+    /// Whether `node` keeps its connection to `peer`. It does if either has the other in its view. A leaving
+    /// peer also keeps its connections until it stops, for the frames in flight.
+    fn is_connection_wanted(&self, node: NodeId, peer: NodeId) -> bool {
+        let this_end = self.member(node);
+        let peer_end = self.member(peer);
+        let is_peer_leaving = !peer_end.present;
+        is_peer_leaving || this_end.view.holds(peer) || peer_end.view.holds(node)
     }
 
     /// Makes the node a member and boots it, unless it is a member already.

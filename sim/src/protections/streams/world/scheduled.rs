@@ -7,6 +7,7 @@
 //! connections between two nodes.
 
 use super::prelude::*;
+use super::signals::LaneProgress;
 use crate::world::network::Signal;
 use groundhog_engine::streams::lanes::TransferId;
 
@@ -68,9 +69,11 @@ impl StreamsWorld<'_> {
                 if !self.is_alive(node, life) => {}
             ScheduledEvent::FrameGivenUp { direction, generation, transfer, ends_transfer } => {
                 // Unblock the lane as if the frame had been delivered and its credit returned.
-                let finished_transfer = ends_transfer.then_some(transfer);
-                let credit = Some(transfer.class);
-                self.advance_lane(direction, generation, finished_transfer, credit);
+                let progress = LaneProgress {
+                    finished_transfer: ends_transfer.then_some(transfer),
+                    credit: Some(transfer.class),
+                };
+                self.advance_lane(direction, generation, progress);
             }
             ScheduledEvent::Signal(signal, notice) => self.signal_arrives(signal, notice),
             ScheduledEvent::SendCopy { message, copy } => self.push_copy(message, copy),

@@ -49,23 +49,8 @@ impl StoreEditor<'_> {
                 let upper = self.root.join(&names[0].to_string().to_uppercase());
                 self.rename(&paths[0], &upper);
             }
-            StoreAct::Swap { .. } => {
-                if paths.iter().all(|path| self.disk.visible(path).is_some()) {
-                    let temporary = self.root.join("swapped");
-                    self.rename(&paths[0], &temporary);
-                    self.rename(&paths[1], &paths[0]);
-                    self.rename(&temporary, &paths[1]);
-                }
-            }
-            StoreAct::Truncate { to_bytes, .. } => {
-                if let Some(content) = self.disk.visible(&paths[0])
-                    && !content.is_empty()
-                {
-                    // At least one byte is cut off.
-                    let length = (*to_bytes as usize).min(content.len() - 1);
-                    self.write(&paths[0], content.slice(..length));
-                }
-            }
+            StoreAct::Swap { .. } => self.swap(&paths[0], &paths[1]),
+            StoreAct::Truncate { to_bytes, .. } => self.truncate(&paths[0], *to_bytes as usize),
             StoreAct::FlipBit { bit, .. } => drop(self.disk.flip_bit(&paths[0], u64::from(*bit))),
             StoreAct::Unreadable { sector, .. } => drop(self.disk.break_sector(&paths[0], *sector)),
             StoreAct::RemoveStore => self.remove_all(),
@@ -79,20 +64,44 @@ impl StoreEditor<'_> {
                 Some(rewrite) => rewrite.apply(value),
                 None => without_charge(value),
             }),
-            // An older build made its directory durable before it wrote anything there, and an open relies on
-            // that. So do nothing if a power failure could still remove the directory. `surviving` lists what
-            // a power failure could leave at a path, and `None` means nothing.
-            StoreAct::SharedSnapshot if self.disk.surviving(&self.root).contains(&None) => {}
-            StoreAct::SharedSnapshot => {
-                // Older builds kept all streams in one record.
-                let value = Bytes::from_static(b"all streams");
-                let record = Record { storage_key: SHARED_SNAPSHOT_KEY.into(), value };
-                let path = record_path(&self.root, record_name(SHARED_SNAPSHOT_KEY));
-                let written_by = BatchNumber(1);
-                let last_durable = BatchNumber(0);
-                self.write_within_budget(&path, frame::encode(written_by, last_durable, &record));
-            }
+            StoreAct::SharedSnapshot => self.write_shared_snapshot(),
         }
+    }
+
+    /// Exchanges two files, if both exist.
+    fn swap(&mut self, first: &DiskPath, second: &DiskPath) {
+        if self.disk.visible(first).is_some() && self.disk.visible(second).is_some() {
+            let temporary = self.root.join("swapped");
+            self.rename(first, &temporary);
+            self.rename(second, first);
+            self.rename(&temporary, second);
+        }
+    }
+
+    /// Shortens a file to `max_bytes`, and by at least one byte. Does nothing if it is missing or empty.
+    fn truncate(&mut self, path: &DiskPath, max_bytes: usize) {
+        if let Some(content) = self.disk.visible(path)
+            && !content.is_empty()
+        {
+            let length = max_bytes.min(content.len() - 1);
+            self.write(path, content.slice(..length));
+        }
+    }
+
+    /// Writes the single record in which older builds kept all streams.
+    fn write_shared_snapshot(&mut self) {
+        // An older build made its directory durable before it wrote anything there, and an open relies on
+        // that. `surviving` lists what a power failure could leave at a path, where `None` means nothing.
+        let could_lose_directory = self.disk.surviving(&self.root).contains(&None);
+        if could_lose_directory {
+            return;
+        }
+        let value = Bytes::from_static(b"all streams");
+        let record = Record { storage_key: SHARED_SNAPSHOT_KEY.into(), value };
+        let path = record_path(&self.root, record_name(SHARED_SNAPSHOT_KEY));
+        let written_by = BatchNumber(1);
+        let last_durable = BatchNumber(0);
+        self.write_within_budget(&path, frame::encode(written_by, last_durable, &record));
     }
 
     /// Performs a disk request. Ignores errors, because the target may not exist.

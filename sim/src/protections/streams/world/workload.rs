@@ -10,7 +10,7 @@
 use super::prelude::*;
 use crate::ledger::alias::{Alias, AliasKind};
 use crate::protections::streams::event::transaction::Transaction;
-use crate::protections::streams::{Act, Flood, MailAct, Replay};
+use crate::protections::streams::{Act, Flood, MailAct};
 use crate::sorted::SortedSet;
 use crate::world::nondeterminism::InjectedNondeterminism;
 use smallvec::SmallVec;
@@ -44,19 +44,33 @@ pub struct SignedMessage {
     pub(super) exposed: bool,
 }
 
+/// How often a periodic action runs. Each repetition schedules the next one.
+struct Repetitions {
+    count: u32,
+    every_us: u64,
+}
+
+impl Repetitions {
+    /// Returns `None` if the act is not periodic.
+    fn of_act(act: &Act) -> Option<Self> {
+        match *act {
+            Act::Send(Burst { count, every_us, .. })
+            | Act::Flood(Flood { count, every_us, .. })
+            | Act::Signalling { count, every_us, .. }
+            | Act::Mail(MailAct::Flood { mails: count, every_us }) => Some(Self { count, every_us }),
+            _ => None,
+        }
+    }
+}
+
 impl StreamsWorld<'_> {
     /// Runs repetition `ordinal` of the action at `index`.
     pub(super) fn run_action(&mut self, index: u32, ordinal: u32) {
         let plan = Arc::clone(&self.streams().plan);
         let action = &plan.actions[index as usize];
         let node = action.node;
-        // These actions repeat `count` times. Each repetition schedules the next.
-        if let Act::Send(Burst { count, every_us, .. })
-        | Act::Flood(Flood { count, every_us, .. })
-        | Act::Signalling { count, every_us, .. }
-        | Act::Mail(MailAct::Flood { mails: count, every_us }) = &action.act
-        {
-            self.schedule_repetition(index, ordinal, *count, *every_us);
+        if let Some(Repetitions { count, every_us }) = Repetitions::of_act(&action.act) {
+            self.schedule_repetition(index, ordinal, count, every_us);
         }
         match &action.act {
             Act::Send(burst) => self.queue_message(node, MessageId { action: action.id, ordinal }, burst),
@@ -64,15 +78,7 @@ impl StreamsWorld<'_> {
             Act::Mail(act) => self.run_mail_action(action, ordinal, act),
             Act::Join {} => self.join(node),
             Act::Leave { hand_off } => self.leave(node, *hand_off),
-            &Act::Replay(Replay { frame, to, lane, readdressed }) => {
-                // A replay sends the recorded bytes unchanged. `readdressed` changes only where they are
-                // routed.
-                let recorded = self.streams_mut().recorder.recorded(&frame).cloned();
-                let name =
-                    FrameName { destination: if readdressed { to } else { frame.destination }, ..frame };
-                let tag = FrameTag::new(name, self.now());
-                self.send_as_adversary(action, to, lane.unwrap_or(name.class), tag, recorded);
-            }
+            Act::Replay(replay) => self.run_replay_action(action, replay),
             // A flood with a hostility sends invalid input of that kind instead of ordinary transactions.
             Act::Flood(flood) => match plan.hostilities.get(&action.id) {
                 Some(hostility) => self.run_hostile_action(action, ordinal, flood, *hostility),

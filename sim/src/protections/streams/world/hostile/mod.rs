@@ -129,6 +129,12 @@ impl HostilePeer {
         self.sign(draft, &data)
     }
 
+    /// Adds a frame to the next batch, in a random lane.
+    fn add_to_batch(&mut self, bytes: Bytes, mut tag: FrameTag) {
+        tag.name.class = self.dice.weighted(BATCH_LANES);
+        self.batch.push(QueuedFrame { message: None, bytes, tag });
+    }
+
     /// Appends a zero byte to an encoding, or truncates it to at least `min_bytes`.
     fn truncate_or_pad(&mut self, encoded: &[u8], min_bytes: usize) -> Bytes {
         let truncated_length = self.dice.between(min_bytes as u64, encoded.len() as u64 - 1) as usize;
@@ -176,7 +182,7 @@ impl StreamsWorld<'_> {
             Hostility::Fields => Some(peer.frame_with_odd_field(now)),
             Hostility::Sequences => Some(peer.frame_with_odd_sequence(now)),
             Hostility::Envelopes => {
-                // It carries no label: the verdict depends on the chunks that came before it.
+                // This frame gets no `Form`, because its verdict depends on the chunks that came before it.
                 let bytes = peer.frame_with_odd_envelope(now);
                 return self.send_as_adversary(action, to, class, tag, Some(bytes));
             }
@@ -197,10 +203,8 @@ impl StreamsWorld<'_> {
         if hostility != Hostility::Batches {
             return self.send_as_adversary(action, to, class, tag, Some(bytes));
         }
-        // Collect the frames of a batch in random lanes, and queue them together.
-        tag.name.class = peer.dice.weighted(BATCH_LANES);
-        peer.batch.push(QueuedFrame { message: None, bytes, tag });
         let is_last_repetition = ordinal + 1 == flood.count;
+        peer.add_to_batch(bytes, tag);
         if peer.batch.len() == BATCH_FRAMES || is_last_repetition {
             let batch = std::mem::take(&mut peer.batch);
             self.push_batch(Direction { from: node, to }, batch);

@@ -38,33 +38,15 @@ impl Process {
     /// Records the start or the end of an admission.
     pub(super) fn record_admission(&self, admission: Admission, step: Step<'_>) {
         let Self { node, life, .. } = *self;
-        let Admission { message, transaction, passage, is_link_local } = admission;
+        let Admission { message, transaction, passage, .. } = admission;
         match step {
             Step::Admitting { message: verified, introducer, .. } => self.with_world(|world| {
-                // If the run checks fork evidence, remember the transaction for `check_refusal`.
                 if self.evidence_auditor.is_selected() {
-                    let submitted = SubmittedTransaction {
-                        sequence: transaction.sequence.0,
-                        digest_prefix: DigestKey::word(&transaction.digest),
-                    };
-                    world.streams_mut().submitted.insert(submitted);
+                    remember_submission(world, &transaction);
                 }
                 if self.plan.config.quota.is_some() {
-                    // Work out what this admission should cost, so that `streams/quota-charges` can compare
-                    // it with what the engine charges. `observe` passes it on without recording an event.
-                    let namespace = self.plan.config.links.namespace;
-                    let charge = DueCharge {
-                        // An origin has one quota per class at this node, whichever destination it signs for.
-                        // The quota is therefore keyed by this node's account.
-                        payer: StreamKey { destination: self.config.account, ..transaction.stream },
-                        // This length comes from the engine. It can be trusted here, because
-                        // `streams/verification` checks it against the bytes of the frame.
-                        data_bytes: verified.transaction().data().len() as u64,
-                        // A namespace can take over the quota on the number of messages.
-                        is_delegated: is_link_local
-                            && namespace.is_some_and(|namespace| namespace.delegates_message_limit),
-                    };
-                    world.observe(node, &charge);
+                    // `observe` passes the charge to the invariants without recording an event.
+                    world.observe(node, &self.due_charge(&admission, verified));
                 }
                 let wall = world.wall_now(node);
                 world.record_observed(&Observed::Arrived {
@@ -100,8 +82,24 @@ impl Process {
         }
     }
 
-    /// Checks that any evidence of a fork is true, and that the refusal is not for a misrouted message or a
-    /// chunk: the pipeline must not submit those for admission.
+    /// What an admission should cost. `streams/quota-charges` compares this with what the engine charges.
+    fn due_charge(&self, admission: &Admission, verified: &Verified) -> DueCharge {
+        let namespace = self.plan.config.links.namespace;
+        DueCharge {
+            // An origin has one quota per class at this node, whichever destination it signs for. The quota
+            // is therefore keyed by this node's account.
+            payer: StreamKey { destination: self.config.account, ..admission.transaction.stream },
+            // This length comes from the engine. It can be trusted here, because `streams/verification`
+            // checks it against the bytes of the frame.
+            data_bytes: verified.transaction().data().len() as u64,
+            // A namespace can take over the quota on the number of messages.
+            is_delegated: admission.is_link_local
+                && namespace.is_some_and(|namespace| namespace.delegates_message_limit),
+        }
+    }
+
+    /// Checks two things about a refused admission. It must not be of a chunk or of a message for another
+    /// node, because the pipeline must not submit those. If it reports a fork, the evidence must be true.
     fn check_refusal(&self, refused: &Verified, error: &AdmitError) {
         let is_misrouted =
             matches!(error, AdmitError::NotDestination { .. } | AdmitError::ChunkEnvelope { .. });
@@ -170,6 +168,15 @@ impl Process {
             }
         });
     }
+}
+
+/// Remembers that a transaction reached admission, so that `check_refusal` can check later fork evidence.
+fn remember_submission(world: &mut StreamsWorld<'_>, transaction: &Transaction) {
+    let submitted = SubmittedTransaction {
+        sequence: transaction.sequence.0,
+        digest_prefix: DigestKey::word(&transaction.digest),
+    };
+    world.streams_mut().submitted.insert(submitted);
 }
 
 /// Converts the engine's result of an admission to its form in events.

@@ -28,35 +28,41 @@ const PLACEHOLDER_DIGEST: [u8; 32] = [0; 32];
 
 /// Passes each mail to the engine and checks its verdict, until the node crashes.
 pub(super) async fn drain(process: Arc<Process>) {
-    let Process { node, life, .. } = *process;
+    let node = process.node;
     loop {
         let action = process.wait_for(|world, waker| world.volatile(node).hostile_mail.pop(waker)).await;
         if process.plan.hostilities[&action] == Hostility::MailFields {
             drain_mail_with_odd_fields(&process, action).await;
-            continue;
+        } else {
+            drain_invalid_mail(&process, action).await;
         }
-        let mail = process.with_world(|world| {
-            let now = world.wall_now(node);
-            let peer = world.streams_mut().hostile_peers.get_mut(&action).expect("the action has run");
-            process.framing_auditor.call(|| peer.invalid_mail(now))
-        });
-        // `call` returns `None` if the engine's encoder panicked, which it has reported.
-        let Some((bytes, expected)) = mail else { continue };
-        // The engine reports no step for a mail that it defers.
-        let mut verdict = MailVerdict::Deferred;
-        let mut is_discarded = false;
-        let inbox = vec![Mail::new(PLACEHOLDER_DIGEST, bytes, &mut verdict)];
-        // The closure is called if the engine deletes the mail, which it must do unless it defers it.
-        process.engine.drain_inbox(inbox, &VerdictRecorder, |_| is_discarded = true).await;
-        process.framing_auditor.compare("the verdict on an invalid mail", verdict, expected);
-        process.framing_auditor.compare(
-            "deletion of an invalid mail",
-            is_discarded,
-            expected != MailVerdict::Deferred,
-        );
-        if let MailVerdict::Rejected(reason) = verdict {
-            process.record(&Observed::Unverified { message: None, node, life, reason });
-        }
+    }
+}
+
+/// Runs a pass over one invalid mail, and checks that the engine reaches the verdict that the peer expects.
+async fn drain_invalid_mail(process: &Process, action: ActionId) {
+    let Process { node, life, .. } = *process;
+    let mail = process.with_world(|world| {
+        let now = world.wall_now(node);
+        let peer = world.streams_mut().hostile_peers.get_mut(&action).expect("the action has run");
+        process.framing_auditor.call(|| peer.invalid_mail(now))
+    });
+    // `call` returns `None` if the engine's encoder panicked, which it has reported.
+    let Some((bytes, expected)) = mail else { return };
+    // The engine reports no step for a mail that it defers.
+    let mut verdict = MailVerdict::Deferred;
+    let mut is_discarded = false;
+    let inbox = vec![Mail::new(PLACEHOLDER_DIGEST, bytes, &mut verdict)];
+    // The closure is called if the engine deletes the mail, which it must do unless it defers it.
+    process.engine.drain_inbox(inbox, &VerdictRecorder, |_| is_discarded = true).await;
+    process.framing_auditor.compare("the verdict on an invalid mail", verdict, expected);
+    process.framing_auditor.compare(
+        "deletion of an invalid mail",
+        is_discarded,
+        expected != MailVerdict::Deferred,
+    );
+    if let MailVerdict::Rejected(reason) = verdict {
+        process.record(&Observed::Unverified { message: None, node, life, reason });
     }
 }
 

@@ -55,6 +55,17 @@ struct MailApplication<'a> {
     undispatched: AtomicI32,
 }
 
+impl MailApplication<'_> {
+    /// Checks that a mail is not admitted again while it waits for the application to take it.
+    fn check_not_awaiting_take(&self, transaction: &Transaction) {
+        self.process.if_alive(|world| {
+            let untaken = &world.volatile(self.process.node).untaken.waiting;
+            let is_untaken = untaken.iter().any(|(_, other)| other.transaction.digest == transaction.digest);
+            self.auditor.compare("readmission of untaken mail", is_untaken, false);
+        });
+    }
+}
+
 impl Application<MailId> for MailApplication<'_> {
     async fn dispatch(&self, mail_id: &MailId, _: &Verified, verdict: VerdictKind) {
         self.undispatched.fetch_sub(1, Ordering::Relaxed);
@@ -85,20 +96,14 @@ impl Application<MailId> for MailApplication<'_> {
     fn observe(&self, mail_id: &mut MailId, step: Step<'_>) {
         let Process { node, life, .. } = *self.process;
         let MailId { message, transaction } = *mail_id;
-        // Mail must be charged to the inbox, and must not count as having arrived over an open connection.
-        // It must not be admitted again while it waits to be taken.
         if let Step::Admitting { introducer, connected, .. } = step {
+            // Mail must be charged to the inbox, and must not count as arriving over an open connection.
             self.process.pipeline_auditor.compare(
                 "the source of a mail",
                 (introducer, connected),
                 (Introducer::Inbox, false),
             );
-            self.process.if_alive(|world| {
-                let untaken = &world.volatile(node).untaken.waiting;
-                let is_untaken =
-                    untaken.iter().any(|(_, other)| other.transaction.digest == transaction.digest);
-                self.auditor.compare("readmission of untaken mail", is_untaken, false);
-            });
+            self.check_not_awaiting_take(&transaction);
         }
         if let Step::Answered { result: Ok(_), .. } = step {
             self.undispatched.fetch_add(1, Ordering::Relaxed);

@@ -172,26 +172,7 @@ pub async fn run_boot(machine: world::Node) {
         Ok(process) => Arc::new(process),
         Err(reason) => return machine.open_failed(reason),
     };
-    // Reports name a task by its `role` and the `traffic` that it handles. `traffic` is empty if the role
-    // alone identifies the task.
-    let start =
-        |role, traffic, task| machine.start(Task::Program { does: role, of: traffic, peer: None }, task);
-    for class in Class::ALL {
-        start("sender", class.id(), Box::pin(sender::run(Arc::clone(&process), class)));
-    }
-    if let Some(mail) = process.plan.config.mail {
-        // One task fetches mail from the relay inbox, and the other takes dispatched mail out of custody.
-        start("drain", "mail", Box::pin(mail::drain(Arc::clone(&process), mail.drain_every_us)));
-        start("taker", "mail", Box::pin(mail::take(Arc::clone(&process))));
-    }
-    let mut hostilities = process.plan.hostilities.values();
-    if hostilities.any(|hostility| matches!(hostility, Hostility::Mail | Hostility::MailFields)) {
-        // Hostile mail bypasses the relay inbox, so a separate task offers it to the engine.
-        start("drain", "hostile mail", Box::pin(hostile_mail::drain(Arc::clone(&process))));
-    }
-    if process.plan.ring.is_some() {
-        start("connections", "", Box::pin(connections::apply_changes_as_they_happen(Arc::clone(&process))));
-    }
+    start_tasks(&machine, &process);
     // Let the invariants read the engine's counters.
     let counters = process.engine.streams().watch_counters();
     let read_counters: StateProvider = Box::new(move || Some(Box::new(counters()?)));
@@ -202,5 +183,29 @@ pub async fn run_boot(machine: world::Node) {
             process.wait_for(|world, waker| world.volatile(process.node).new_lanes.pop(waker)).await;
         let reader = Task::Program { does: "reader", of: class.id(), peer: Some(peer) };
         machine.start(reader, Box::pin(lane::run(Arc::clone(&process), peer, class)));
+    }
+}
+
+/// Starts the tasks that run for the whole boot, except for the readers of the lanes.
+fn start_tasks(machine: &world::Node, process: &Arc<Process>) {
+    // Reports name a task by its `role` and the `traffic` that it handles. `traffic` is empty if the role
+    // alone identifies the task.
+    let start =
+        |role, traffic, task| machine.start(Task::Program { does: role, of: traffic, peer: None }, task);
+    for class in Class::ALL {
+        start("sender", class.id(), Box::pin(sender::run(Arc::clone(process), class)));
+    }
+    if let Some(mail) = process.plan.config.mail {
+        // One task fetches mail from the relay inbox, and the other takes dispatched mail out of custody.
+        start("drain", "mail", Box::pin(mail::drain(Arc::clone(process), mail.drain_every_us)));
+        start("taker", "mail", Box::pin(mail::take(Arc::clone(process))));
+    }
+    let mut hostilities = process.plan.hostilities.values();
+    if hostilities.any(|hostility| matches!(hostility, Hostility::Mail | Hostility::MailFields)) {
+        // Hostile mail bypasses the relay inbox, so a separate task offers it to the engine.
+        start("drain", "hostile mail", Box::pin(hostile_mail::drain(Arc::clone(process))));
+    }
+    if process.plan.ring.is_some() {
+        start("connections", "", Box::pin(connections::apply_changes_as_they_happen(Arc::clone(process))));
     }
 }

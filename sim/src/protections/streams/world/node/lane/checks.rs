@@ -1,0 +1,78 @@
+//! Checks how the engine's receive pipeline treats each frame of a lane.
+//!
+//! `auditor.compare(subject, actual, expected)` reports a violation if the two values differ. The *oracle* is
+//! an independent implementation of decoding and verification, which has predicted the fate of the frame.
+
+use super::{SimLane, TrackedFrame};
+use crate::protections::streams::conformance::verification::frames::Expected;
+use crate::protections::streams::world::prelude::*;
+use groundhog_engine::streams::node::{ReceiveError, Step};
+use groundhog_engine::streams::record::Introducer;
+use std::sync::atomic::Ordering;
+
+impl SimLane<'_> {
+    /// Checks one step that the engine reports for a frame.
+    pub(super) fn check_step(&self, frame: &mut TrackedFrame, step: &Step<'_>) {
+        let process = self.process;
+        // If the sender labelled the frame as valid or as defective, the step must agree with the label.
+        if let Some(form) = frame.inbound.tag.form {
+            form.check(step, &process.framing_auditor);
+        }
+        if let Some(expected) = &mut frame.expected {
+            process.oracle().check_step(expected, step, &process.verification_auditor);
+        }
+        self.check_pipeline(&frame.inbound, step);
+    }
+
+    /// Compares a released frame with the oracle's prediction. `forwarded` is what the engine relayed for it.
+    pub(super) fn check_release(&self, mut expected: Expected, forwarded: Option<&[Bytes]>) {
+        let auditor = &self.process.verification_auditor;
+        if let Some(forwarded) = forwarded {
+            let chunk_bytes = self.process.plan.config.links.chunks.map(|chunks| chunks.chunk_bytes as usize);
+            self.process.oracle().check_forwarded(&mut expected, forwarded, chunk_bytes, auditor);
+        }
+        expected.check_released(auditor);
+    }
+
+    /// Checks that an admission is charged to the right introducer, and that the engine asks for the next
+    /// frame without waiting for the verdict, so that admissions can share a batch.
+    fn check_pipeline(&self, inbound: &Inbound, step: &Step<'_>) {
+        let auditor = &self.process.pipeline_auditor;
+        match *step {
+            Step::Admitting { introducer, connected, .. } => {
+                self.must_receive_before_verdict.store(true, Ordering::Relaxed);
+                // The introducer, and whether the frame's connection is still open.
+                let expected = match inbound.path {
+                    None if inbound.is_mail => (Introducer::Slotless, false),
+                    Some(path) if !inbound.tag.out_of_band => {
+                        let (slot, is_open) = self.process.connection_state(self.peer, path.generation);
+                        (Introducer::Slot(slot), is_open)
+                    }
+                    _ => (Introducer::Own, false),
+                };
+                auditor.compare("the source of a frame", (introducer, connected), expected);
+            }
+            Step::Answered { .. } => {
+                let has_waited = self.must_receive_before_verdict.load(Ordering::Relaxed);
+                auditor.compare("waiting for a verdict before taking the next frame", has_waited, false);
+            }
+            _ => {}
+        }
+    }
+
+    /// Checks that the previous rejected frame was released, and that a frame is rejected as misaddressed
+    /// only if it was routed to this node.
+    pub(super) fn check_rejection(&self, inbound: &Inbound, error: &ReceiveError) {
+        let framing = &self.process.framing_auditor;
+        let owed_release = self.has_unreleased_rejection.swap(true, Ordering::Relaxed);
+        framing.compare("release of the previous rejected frame", !owed_release, true);
+        if matches!(error, ReceiveError::OtherDestination(_)) {
+            let routed_to = inbound.tag.name.destination;
+            framing.compare(
+                "the routing header of a frame rejected as misaddressed",
+                routed_to,
+                self.process.node,
+            );
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Chooses the connection on which a signed or relayed message leaves a node, and queues its frames there.
+//!
+//! A message travels over a link of the plan, over the ring, or over a connection that is opened for it. If
+//! there is no route, the message becomes mail or is recorded as not sent.
+
+use super::prelude::*;
+use super::sending::QueuedFrame;
+use crate::protections::streams::conformance::framing::Form;
+use smallvec::SmallVec;
+
+impl StreamsWorld<'_> {
+    /// Puts a signed message into the lane of its first hop. The workload may send a message several times,
+    /// and `copy` counts those transmissions from 0.
+    pub(super) fn push_copy(&mut self, message: MessageId, copy: u32) {
+        let now = self.now();
+        let RunState { signed_messages, plan, .. } = self.streams();
+        let Some(signed) = signed_messages.get(&message) else { return };
+        if !self.is_ready(signed.from) {
+            return;
+        }
+        let &Burst { to, via, route, class, .. } = burst_of(plan, message);
+        let from = signed.from;
+        let sequence = signed.transaction.sequence.0;
+        let tag = FrameTag {
+            intended_at: signed.intended_at,
+            in_order: copy == 0 && via.is_none() && route == Route::Links,
+            out_of_band: route == Route::OutOfBand,
+            form: Some(Form::WellFormed),
+            ..FrameTag::new(FrameName { origin: from, destination: to, class, sequence, copy }, now)
+        };
+        let is_chunked = signed.frames.len() > 1;
+        let frames = signed.frames.iter().zip(0_u32..).map(|(bytes, index)| {
+            let tag = FrameTag { chunk_index: is_chunked.then_some(index), ..tag };
+            QueuedFrame { message: Some(message), bytes: bytes.clone(), tag }
+        });
+        let frames = frames.collect();
+        match route {
+            Route::Ring | Route::Search => self.push_over_ring(from, frames),
+            // Out-of-band signalling opens its own connection, and is lost if it cannot.
+            Route::OutOfBand if !self.try_connect(from, to) => {
+                self.record_not_sent(Some(message), copy, from, LossCause::NO_ROUTE);
+            }
+            Route::Links | Route::OutOfBand => {
+                self.queue_and_send(Direction { from, to: via.unwrap_or(to) }, frames)
+            }
+        }
+    }
+
+    /// Queues a payload that a relay has verified and signed, or the chunks into which it has split one.
+    pub(super) fn push_relayed(&mut self, relay: NodeId, inbound: &Inbound, payloads: &[Bytes]) {
+        let tag = FrameTag { in_order: false, out_of_band: false, ..inbound.tag };
+        let frames = payloads.iter().zip(0_u32..).map(|(bytes, index)| {
+            let chunk_index = if payloads.len() > 1 { Some(index) } else { tag.chunk_index };
+            QueuedFrame {
+                message: inbound.message,
+                bytes: bytes.clone(),
+                tag: FrameTag { chunk_index, ..tag },
+            }
+        });
+        let frames = frames.collect();
+        let came_over_ring = tag.hops > 0;
+        if came_over_ring {
+            return self.push_over_ring(relay, frames);
+        }
+        self.queue_and_send(Direction { from: relay, to: tag.name.destination }, frames);
+    }
+
+    /// Queues a message for its next hop on the ring, if there is one within its hop budget.
+    fn push_over_ring(&mut self, node: NodeId, mut frames: SmallVec<[QueuedFrame; 1]>) {
+        let QueuedFrame { message, tag: FrameTag { name, hops, .. }, .. } = frames[0];
+        match self.next_hop(node, message, name.destination, hops) {
+            Ok(next) => {
+                frames.iter_mut().for_each(|queued| queued.tag.hops = hops + 1);
+                self.queue_and_send(Direction { from: node, to: next }, frames);
+            }
+            Err(cause) => self.handle_unroutable(node, &frames[0], cause),
+        }
+    }
+
+    /// Gives a message without a route to a holder of mail, or else records it as not sent. A message that is
+    /// chunked or has used up its hops never becomes mail.
+    pub(super) fn handle_unroutable(&mut self, node: NodeId, queued: &QueuedFrame, cause: LossCause) {
+        let QueuedFrame { message, tag: FrameTag { name, chunk_index, .. }, .. } = *queued;
+        let may_be_held = chunk_index.is_none() && cause != LossCause::HOP_BUDGET;
+        let mail = match message {
+            Some(message) if may_be_held && self.is_mail(message) => message,
+            _ => return self.record_not_sent(message, name.copy, node, cause),
+        };
+        if node == name.origin {
+            // Mail does not pass through `send_frame`, which normally records that a message has left.
+            self.mark_exposed(mail);
+        }
+        if !self.give_to_holder(node, queued) {
+            self.record_not_sent(message, name.copy, node, LossCause::HOLD_REFUSED);
+        }
+    }
+}

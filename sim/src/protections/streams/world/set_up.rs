@@ -1,0 +1,84 @@
+//! Builds what the world needs to start a run of streams: the run's state, and the consumers of its events.
+
+use super::node;
+use super::state::RunState;
+use crate::invariants::InvariantSelection;
+use crate::ledger::Readers;
+use crate::ledger::mask::EventMask;
+use crate::ledger::names::Names as TimelineNames;
+use crate::plan::{Plan as GeneralPlan, PlanError};
+use crate::protection::Setup;
+use crate::protections::streams::checkers::StreamsMonitor;
+use crate::protections::streams::conformance::{Audit, Component, defaults};
+use crate::protections::streams::event::subjects::Subjects;
+use crate::protections::streams::event::{LANES, kinds};
+use crate::protections::streams::invariants::{Names as NodesByAccount, catalogue};
+use crate::protections::streams::{Plan as StreamsPlan, VOCABULARY};
+use crate::units::NodeId;
+use crate::world::recently_accepted::RecentlyAccepted;
+use std::sync::Arc;
+
+/// The events that can commit a node to something that it must still honour after a crash.
+///
+/// A crash sweep hashes these events up to each crash point. Two crashes that leave the same disk image are
+/// different cases if one of these events happened between them. The engine's reports of transitions and
+/// batches are included, so a decision counts even before its result has left the node.
+///
+/// The part before `::` is the event's source. `Seen` marks what the simulator observes of a node.
+const EXPOSING_EVENTS: EventMask = kinds![
+    Seen::ReserveAnswered,
+    Seen::Exposed,
+    World::FrameSent,
+    Seen::Relayed,
+    Seen::Arrived,
+    Seen::Answered,
+    Seen::Dispatched,
+    Seen::Handled,
+    Engine::Transition,
+    Commit::Released,
+    Commit::BatchClosed,
+    Commit::BatchDurable
+];
+
+/// Parses the parts of `plan` that are specific to streams, and sets up a run of it.
+pub(super) fn set_up_run(
+    plan: &Arc<GeneralPlan>,
+    selection: &InvariantSelection,
+) -> Result<Setup, PlanError> {
+    // This keeps the packets that an attacker replays after a crash.
+    let accepted = RecentlyAccepted::new(plan);
+    let plan = Arc::new(StreamsPlan::of(plan)?);
+    let bugs = VOCABULARY.bugs(&plan.bugs).map_err(|what| PlanError::wrong("plan", what))?;
+    // The audit collects the differences between components of the engine and their reference models.
+    let audit = Audit::new(selection);
+    // Compare the engine's defaults with the documented ones. No node is involved, so node 0 reports.
+    defaults::check(&audit.auditor(Component::Defaults, NodeId(0)));
+    let state = RunState::new(Arc::clone(&plan), bugs, accepted, Arc::clone(&audit));
+    let nodes_by_account = index_nodes_by_account(&plan, &state);
+    // The consumers of the run's events: the invariants, and the naming and filtering of timelines.
+    let readers = Readers {
+        monitor: Box::new(
+            StreamsMonitor::new(&plan, &nodes_by_account, catalogue::build_all(), selection)
+                .with_audit(&audit),
+        ),
+        names: TimelineNames::new(Box::new(move |did| nodes_by_account.node(did)), LANES, &plan),
+        subjects: Box::new(Subjects::new(&plan)),
+    };
+    Ok(Setup {
+        // The world stores this, and `protection_state` returns it.
+        kept: Box::new(state),
+        store_root: node::store_root(),
+        gives_out: EXPOSING_EVENTS,
+        readers,
+    })
+}
+
+/// Maps each account to the node after which reports name it. A second runtime shares the account of another
+/// node, and is left out.
+fn index_nodes_by_account(plan: &StreamsPlan, state: &RunState) -> NodesByAccount {
+    let account_owner = plan.accounts();
+    let node_ids = plan.nodes.iter().map(|node| node.id);
+    let node_accounts = state.nodes.iter().map(|node| node.identity.did);
+    let owning_nodes = node_ids.zip(node_accounts).filter(|(node, _)| account_owner.of(*node) == *node);
+    NodesByAccount::new(owning_nodes)
+}
