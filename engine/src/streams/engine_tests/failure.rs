@@ -149,6 +149,65 @@ enum StartedCall {
     Reserve { origin: u8, count: u64, reserving: Reserving },
 }
 
+fn start_call(node: &TestNode, call: Call) -> StartedCall {
+    match call {
+        Call::Admit { origin, sequence, content } => {
+            let admitting = node.admit(transaction(&signer_of(origin), sequence, content));
+            StartedCall::Admit { origin, sequence, content, admitting }
+        }
+        Call::Reserve { origin, count } => {
+            let reserving = node.reserve_as(&signer_of(origin), Class::Application, count);
+            StartedCall::Reserve { origin, count, reserving }
+        }
+    }
+}
+
+/// Waits for a call. Unless its batch failed, applies it to the model and compares the results.
+async fn check_result(model: &mut Model, started: StartedCall) -> Result<(), TestCaseError> {
+    match started {
+        StartedCall::Admit { origin, sequence, content, admitting } => {
+            let actual = outcome_id(admitting.await);
+            if actual == "persistence" {
+                return Ok(());
+            }
+            let digest = transaction(&signer_of(origin), sequence, content).digest();
+            let window = model.windows.entry(origin).or_default();
+            // `observe` checks the transaction against the window, and records it if new.
+            let (expected, _) = observe(window, Sequence(sequence), &digest);
+            prop_assert_eq!(actual, expected.kind().id());
+        }
+        StartedCall::Reserve { origin, count, reserving } => {
+            let Ok(actual) = reserving.await else { return Ok(()) };
+            let counter = model.leases.entry(origin).or_default();
+            let count = NonZeroU64::new(count).unwrap();
+            let expected = counter.reserve(count, SEQUENCE_LEASE).unwrap();
+            prop_assert_eq!(actual.first.0..=actual.last.0, expected.first..=expected.last);
+        }
+    }
+    Ok(())
+}
+
+async fn run_round(node: &TestNode, model: &mut Model, round: Round) -> Result<(), TestCaseError> {
+    node.block_commits();
+    if let Some(operation) = round.failure {
+        node.fail_next_disk_operation(operation);
+    }
+    let mut waiting = Vec::new();
+    for call in round.calls {
+        waiting.push(start_call(node, call));
+        // Let the commit task start a batch, so that later calls gather behind it.
+        tokio::task::yield_now().await;
+    }
+    node.unblock_commits();
+    for started in waiting {
+        check_result(model, started).await?;
+    }
+    // A round that writes nothing leaves its failure unused. It must not strike the next round.
+    node.clear_disk_failures();
+    prop_assert_eq!(node.streams.state_digest(), model.digest());
+    Ok(())
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
@@ -157,54 +216,10 @@ proptest! {
         runtime.block_on(async {
             let node = TestNode::start().await;
             let mut model = Model::default();
-            for Round { calls, failure } in rounds {
-                node.block_commits();
-                if let Some(operation) = failure {
-                    node.fail_next_disk_operation(operation);
-                }
-                let mut waiting = Vec::new();
-                for call in calls {
-                    waiting.push(match call {
-                        Call::Admit { origin, sequence, content } => {
-                            let admitting = node.admit(transaction(&signer_of(origin), sequence, content));
-                            StartedCall::Admit { origin, sequence, content, admitting }
-                        }
-                        Call::Reserve { origin, count } => {
-                            let reserving = node.reserve_as(&signer_of(origin), Class::Application, count);
-                            StartedCall::Reserve { origin, count, reserving }
-                        }
-                    });
-                    tokio::task::yield_now().await;
-                }
-                node.unblock_commits();
-                // Apply each call that did not fail to the model, in call order, and compare the results.
-                for started in waiting {
-                    match started {
-                        StartedCall::Admit { origin, sequence, content, admitting } => {
-                            let actual = outcome_id(admitting.await);
-                            if actual == "persistence" {
-                                continue;
-                            }
-                            let digest = transaction(&signer_of(origin), sequence, content).digest();
-                            let window = model.windows.entry(origin).or_default();
-                            // `observe` checks the transaction against the window, and records it if new.
-                            let (expected, _) = observe(window, Sequence(sequence), &digest);
-                            prop_assert_eq!(actual, expected.kind().id());
-                        }
-                        StartedCall::Reserve { origin, count, reserving } => {
-                            let Ok(actual) = reserving.await else { continue };
-                            let counter = model.leases.entry(origin).or_default();
-                            let count = NonZeroU64::new(count).unwrap();
-                            let expected = counter.reserve(count, SEQUENCE_LEASE).unwrap();
-                            prop_assert_eq!(actual.first.0..=actual.last.0, expected.first..=expected.last);
-                        }
-                    }
-                }
-                // A round that writes nothing leaves its failure unused. It must not strike the next round.
-                node.clear_disk_failures();
-                prop_assert_eq!(node.streams.state_digest(), model.digest());
+            for round in rounds {
+                run_round(&node, &mut model, round).await?;
             }
-            Ok(())
+            Ok::<(), TestCaseError>(())
         })?;
     }
 }

@@ -5,8 +5,8 @@
 //! only by that connection's in-memory window. The limit on messages is *delegated* to the namespace, so the
 //! transaction is charged only for its bytes.
 //!
-//! `admit_on` admits over a connection. `TestNode::admit` admits without one, so it always uses the durable
-//! window. `outcome_id` gives the id of a verdict or error.
+//! `verdict_on` and `admit_on` admit over a connection. `TestNode::verdict` and `TestNode::admit` admit
+//! without one, so they always use the durable window.
 
 use super::*;
 use crate::streams::fixtures::{CRYPTO, NETWORK, NOW};
@@ -65,6 +65,17 @@ fn with_data(origin: &Signer, sequence: u64, data: &[u8]) -> Transaction {
     Transaction::sign(&draft, origin, NETWORK, CRYPTO).unwrap()
 }
 
+/// A transaction that carries the next payload of the namespace's `sender`.
+fn with_new_payload(origin: &Signer, sequence: u64, sender: &mut ReferenceSender) -> Transaction {
+    with_data(origin, sequence, &sender.payload(EPOCH, PAYLOAD_CONTENT))
+}
+
+/// Admits a transaction that arrives on `connection`, and returns the id of the result.
+async fn verdict_on(node: &TestNode, connection: &SlotLease, transaction: Transaction) -> &'static str {
+    outcome_id(admit_on(node, connection, transaction).await)
+}
+
+/// Like [`verdict_on`], but only starts the admission.
 fn admit_on(node: &TestNode, connection: &SlotLease, transaction: Transaction) -> Admitting {
     node.admit_over(Some(connection.link()), Introducer::Slot(connection.slot()), transaction)
 }
@@ -75,12 +86,12 @@ async fn a_link_local_transaction_uses_only_its_link_window_and_is_never_written
     let alice = signer_of(ALICE);
     let mut sender = namespace_sender();
     let connection = connect(&node, &alice);
-    let message = with_data(&alice, 7, &sender.payload(EPOCH, PAYLOAD_CONTENT));
+    let message = with_new_payload(&alice, 7, &mut sender);
     node.take_disk_log();
     let admitting = admit_on(&node, &connection, message.clone());
     assert_eq!(admitting.record(), None, "no record file is involved");
     assert_eq!(outcome_id(admitting.await), "first");
-    assert_eq!(outcome_id(admit_on(&node, &connection, message.clone()).await), "replay");
+    assert_eq!(verdict_on(&node, &connection, message.clone()).await, "replay");
     run_until_idle().await;
     assert!(node.take_disk_log().is_empty());
     assert_eq!(node.stream_count(Table::Receiver), 0);
@@ -92,9 +103,9 @@ async fn a_link_local_transaction_uses_only_its_link_window_and_is_never_written
     // A new connection has a new window.
     drop(connection);
     let reconnected = connect(&node, &alice);
-    assert_eq!(outcome_id(admit_on(&node, &reconnected, message.clone()).await), "first");
-    assert_eq!(outcome_id(node.admit(message.clone()).await), "first", "the durable window is separate");
-    assert_eq!(outcome_id(node.admit(message).await), "replay");
+    assert_eq!(verdict_on(&node, &reconnected, message.clone()).await, "first");
+    assert_eq!(node.verdict(message.clone()).await, "first", "the durable window is separate");
+    assert_eq!(node.verdict(message).await, "replay");
 }
 
 #[tokio::test]
@@ -106,17 +117,17 @@ async fn relayed_copies_other_namespaces_and_other_classes_keep_the_durable_wind
     let payload = namespace_sender().payload(EPOCH, PAYLOAD_CONTENT);
     let relay = connect(&node, &relay_peer);
     let direct = connect(&node, &alice);
-    assert_eq!(outcome_id(admit_on(&node, &relay, with_data(&alice, 1, &payload)).await), "first");
+    assert_eq!(verdict_on(&node, &relay, with_data(&alice, 1, &payload)).await, "first");
     assert_eq!(
-        outcome_id(admit_on(&node, &direct, transaction_from(ALICE, 2)).await),
+        verdict_on(&node, &direct, transaction_from(ALICE, 2)).await,
         "advance",
         "it belongs to no namespace"
     );
     // Neither admission was link-local. No connection has a window, and both admissions survive a restart.
     assert!(!direct.link().has_window() && !relay.link().has_window());
     restart_node(&mut node).await;
-    assert_eq!(outcome_id(node.admit(transaction_from(ALICE, 2)).await), "replay");
-    assert_eq!(outcome_id(node.admit(with_data(&alice, 1, &payload)).await), "replay");
+    assert_eq!(node.verdict(transaction_from(ALICE, 2)).await, "replay");
+    assert_eq!(node.verdict(with_data(&alice, 1, &payload)).await, "replay");
 }
 
 #[tokio::test]
@@ -171,23 +182,19 @@ async fn a_delegated_limit_applies_only_on_the_origins_link_and_only_to_the_mess
     let relay = connect(&node, &relay_peer);
     // Alice's direct messages ignore the burst of 2, but each pays the minimum byte charge, so five fit.
     for sequence in 0..5 {
-        let message = with_data(&alice, sequence, &sender.payload(EPOCH, PAYLOAD_CONTENT));
+        let message = with_new_payload(&alice, sequence, &mut sender);
         assert!(admit_on(&node, &direct, message).await.is_ok(), "message {sequence}");
     }
-    let sixth = with_data(&alice, 5, &sender.payload(EPOCH, PAYLOAD_CONTENT));
+    let sixth = with_new_payload(&alice, 5, &mut sender);
     assert_eq!(
-        outcome_id(admit_on(&node, &direct, sixth).await),
+        verdict_on(&node, &direct, sixth).await,
         "byte-rate-exhausted",
         "each paid the minimum charge"
     );
     // Bob's relayed messages are subject to the burst of 2.
     for (sequence, expected) in [(0, "first"), (1, "advance"), (2, "message-rate-exhausted")] {
-        let message = with_data(&bob, sequence, &sender.payload(EPOCH, PAYLOAD_CONTENT));
-        assert_eq!(
-            outcome_id(admit_on(&node, &relay, message).await),
-            expected,
-            "relayed message {sequence}"
-        );
+        let message = with_new_payload(&bob, sequence, &mut sender);
+        assert_eq!(verdict_on(&node, &relay, message).await, expected, "relayed message {sequence}");
     }
 }
 
@@ -203,13 +210,13 @@ async fn a_refusal_leaves_a_links_window_as_it_was() {
     let alice = signer_of(ALICE);
     let mut sender = namespace_sender();
     let connection = connect(&node, &alice);
-    let first = with_data(&alice, 1, &sender.payload(EPOCH, PAYLOAD_CONTENT));
-    let second = with_data(&alice, 2, &sender.payload(EPOCH, PAYLOAD_CONTENT));
-    assert_eq!(outcome_id(admit_on(&node, &connection, first).await), "first");
-    assert_eq!(outcome_id(admit_on(&node, &connection, second.clone()).await), "byte-rate-exhausted");
+    let first = with_new_payload(&alice, 1, &mut sender);
+    let second = with_new_payload(&alice, 2, &mut sender);
+    assert_eq!(verdict_on(&node, &connection, first).await, "first");
+    assert_eq!(verdict_on(&node, &connection, second.clone()).await, "byte-rate-exhausted");
     // One second refills the quota. If the refusal had entered the window, the retry would be a replay.
     node.machine.set_monotonic(crate::units::MonotonicNs(1_000_000_000));
-    assert_eq!(outcome_id(admit_on(&node, &connection, second).await), "advance");
+    assert_eq!(verdict_on(&node, &connection, second).await, "advance");
 }
 
 #[tokio::test]
@@ -219,9 +226,8 @@ async fn a_failed_batch_undoes_link_local_admissions_that_waited_for_it() {
     let alice = signer_of(ALICE);
     let mut sender = namespace_sender();
     let connection = connect(&node, &alice);
-    let messages: Vec<_> =
-        (0..3).map(|sequence| with_data(&alice, sequence, &sender.payload(EPOCH, PAYLOAD_CONTENT))).collect();
-    assert_eq!(outcome_id(admit_on(&node, &connection, messages[0].clone()).await), "first");
+    let messages: Vec<_> = (0..3).map(|sequence| with_new_payload(&alice, sequence, &mut sender)).collect();
+    assert_eq!(verdict_on(&node, &connection, messages[0].clone()).await, "first");
     let digest = node.streams.state_digest();
     node.block_commits();
     node.fail_next_disk_operation("flush directory");
@@ -238,7 +244,7 @@ async fn a_failed_batch_undoes_link_local_admissions_that_waited_for_it() {
     assert_eq!(node.streams.state_digest(), digest);
     for message in &messages[1..] {
         assert_eq!(
-            outcome_id(admit_on(&node, &connection, message.clone()).await),
+            verdict_on(&node, &connection, message.clone()).await,
             "advance",
             "the failed admission was undone"
         );
@@ -252,21 +258,17 @@ async fn a_stream_with_a_bad_record_is_refused_on_its_link_too() {
     assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "first");
     run_until_idle().await;
     // Damage the only record, which is Alice's. The length of the name tells a record from other files.
-    for name in
-        node.machine.file_names(&store_root()).into_iter().filter(|name| name.len() == RECORD_NAME_LENGTH)
-    {
+    let file_names = node.machine.file_names(&store_root());
+    for name in file_names.into_iter().filter(|name| name.len() == RECORD_NAME_LENGTH) {
         node.machine.put(&store_root().join(&name), b"torn");
     }
     restart_node(&mut node).await;
     let connection = connect(&node, &alice);
     let payload = namespace_sender().payload(EPOCH, PAYLOAD_CONTENT);
-    assert_eq!(
-        outcome_id(admit_on(&node, &connection, with_data(&alice, 1, &payload)).await),
-        "stream-unavailable"
-    );
+    assert_eq!(verdict_on(&node, &connection, with_data(&alice, 1, &payload)).await, "stream-unavailable");
     assert!(!connection.link().has_window());
     // Other streams are not affected.
     let bob = signer_of(BOB);
     let connection = connect(&node, &bob);
-    assert_eq!(outcome_id(admit_on(&node, &connection, with_data(&bob, 1, &payload)).await), "first");
+    assert_eq!(verdict_on(&node, &connection, with_data(&bob, 1, &payload)).await, "first");
 }

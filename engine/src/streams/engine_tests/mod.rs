@@ -186,6 +186,12 @@ impl TestNode {
         self.machine.take_disk_log()
     }
 
+    /// Lets the node finish its writes, and counts its disk operations since the log was last taken.
+    async fn count_disk_operations(&self) -> u32 {
+        run_until_idle().await;
+        u32::try_from(self.take_disk_log().len()).unwrap()
+    }
+
     /// Blocks each batch at its directory flush, so that none becomes durable until
     /// [`Self::unblock_commits`].
     fn block_commits(&self) {

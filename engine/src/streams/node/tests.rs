@@ -266,54 +266,45 @@ async fn a_timeout_does_not_undo_the_admission() {
     assert_eq!(receive(&node, Route::Local, &frames).await, ["replay"]);
 }
 
+/// Runs one pass over a relay inbox that contains only `message`, which its carrier has stored under
+/// `stored_digest`. Returns the log, in which "discarded" means that the carrier may delete the mail.
+async fn drain(node: &Node, message: &Verified, stored_digest: [u8; 32]) -> Vec<&'static str> {
+    let hold_time = message.transaction().issued;
+    let held = HeldMail::sign(message.payload().clone(), hold_time, &third_party(), NETWORK, CRYPTO);
+    let inbox = vec![Mail::new(stored_digest, held.encoded().clone(), MAIL_TAG)];
+    let script = Script::default();
+    node.drain_inbox(inbox, &script, |_| script.log("discarded")).await;
+    script.log.into_inner().unwrap()
+}
+
 #[tokio::test]
 async fn mail_is_dispatched_once_per_incarnation_until_it_is_taken() {
     let sequence = 0;
     let message = fixtures::verified(fixtures::transaction(&origin(), sequence, CONTENT), Bugs::NONE);
-    let held = HeldMail::sign(message.payload().clone(), NOW, &third_party(), NETWORK, CRYPTO);
-    // Runs one pass over an inbox in which a carrier stores the mail under `digest`.
-    let drain = async |node: &Node, digest| {
-        let script = Script::default();
-        let inbox = vec![Mail::new(digest, held.encoded().clone(), MAIL_TAG)];
-        node.drain_inbox(inbox, &script, |_| script.log("discarded")).await;
-        script.log.into_inner().unwrap()
-    };
     let digest = *message.digest();
     let machine = TestMachine::new();
     let node = boot(&machine, receiver()).await;
-    assert_eq!(drain(&node, digest).await, ["dispatched"]);
+    assert_eq!(drain(&node, &message, digest).await, ["dispatched"]);
     // The node remembers that it has dispatched the mail in this boot, so it skips it.
-    assert!(drain(&node, digest).await.is_empty());
+    assert!(drain(&node, &message, digest).await.is_empty());
     let wrong_digest = [0; 32];
     assert!(
-        drain(&node, wrong_digest).await.is_empty(),
+        drain(&node, &message, wrong_digest).await.is_empty(),
         "a carrier's wrong digest causes no second dispatch"
     );
 
     // A restart dispatches it again. Once it is taken, it is a replay and the carrier may delete it.
     let node = boot(&machine, receiver()).await;
-    assert_eq!(drain(&node, digest).await, ["dispatched"]);
+    assert_eq!(drain(&node, &message, digest).await, ["dispatched"]);
     node.take_mail(message.stream(), message.transaction().sequence, &digest).await.unwrap();
-    assert_eq!(drain(&node, digest).await, ["replay", "discarded"]);
+    assert_eq!(drain(&node, &message, digest).await, ["replay", "discarded"]);
 }
 
 #[tokio::test]
 async fn untaken_mail_is_forgotten_once_it_is_spent_and_is_not_dispatched_again() {
     let machine = TestMachine::new();
     let node = boot(&machine, receiver()).await;
-    // Runs one pass over an inbox that contains only `message`.
-    let drain = async |message: &Verified| {
-        let hold_time = message.transaction().issued;
-        let held = HeldMail::sign(message.payload().clone(), hold_time, &third_party(), NETWORK, CRYPTO);
-        let script = Script::default();
-        node.drain_inbox(
-            vec![Mail::new(*message.digest(), held.encoded().clone(), MAIL_TAG)],
-            &script,
-            |_| {},
-        )
-        .await;
-        script.log.into_inner().unwrap()
-    };
+    let deliver = async |message: &Verified| drain(&node, message, *message.digest()).await;
     let mail_issued_at = |sequence, issued| {
         let sender = origin();
         let validity = (issued, DEFAULT_LIFETIME_MS);
@@ -323,18 +314,18 @@ async fn untaken_mail_is_forgotten_once_it_is_spent_and_is_not_dispatched_again(
         Verifier::new(NETWORK, CRYPTO, Bugs::NONE).verify(payload, issued).unwrap()
     };
     let first = mail_issued_at(0, NOW);
-    assert_eq!(drain(&first).await, ["dispatched"]);
+    assert_eq!(deliver(&first).await, ["dispatched"]);
 
     // At its spent time, the first mail is still remembered as untaken.
     let spent_at = crate::streams::spent(first.transaction());
     machine.set_wall(spent_at);
-    assert_eq!(drain(&mail_issued_at(1, spent_at)).await, ["dispatched"]);
-    assert!(drain(&first).await.is_empty());
+    assert_eq!(deliver(&mail_issued_at(1, spent_at)).await, ["dispatched"]);
+    assert!(deliver(&first).await.is_empty());
 
     // A millisecond later, the next delivery forgets it, and admission refuses it instead.
     machine.set_wall(spent_at.plus_ms(1));
-    assert_eq!(drain(&mail_issued_at(2, spent_at)).await, ["dispatched"]);
+    assert_eq!(deliver(&mail_issued_at(2, spent_at)).await, ["dispatched"]);
     // Only the mails with the sequences 1 and 2 are still remembered.
     assert_eq!(locked(&node.untaken_mail).len(), 2);
-    assert_eq!(drain(&first).await, ["spent"]);
+    assert_eq!(deliver(&first).await, ["spent"]);
 }

@@ -1,15 +1,18 @@
-//! Tests of link-local traffic, for which an application namespace provides the replay protection.
-//!
-//! They cover three parts: which transactions count as link-local, the volatile window of a connection
-//! ([`Link`]), and [`ReferenceNamespace`]. That namespace deduplicates a payload by its *epoch*, which
-//! identifies a boot of the receiver, and by its sender's incarnation and number. Its `act` method
-//! returns a payload's content the first time, and an error for any copy.
+//! Tests of link-local traffic, for which an application namespace provides the replay protection. They cover
+//! which transactions count as link-local, and the in-memory window of a connection ([`Link`]).
 
-use super::*;
-use crate::streams::key::{Class, NetworkId};
-use bytes::Bytes;
+mod reference_namespace;
+
+use crate::bugs::Bugs;
+use crate::identity::Did;
+use crate::locked;
+use crate::streams::key::{Class, NetworkId, StreamKey};
+use crate::streams::link_local::{Delegates, Link, LinkUndo, Namespace, NamespaceError, Namespaces};
+use crate::streams::message::MessageKind;
+use crate::streams::quota::MessageLimit;
+use crate::streams::window::Digest;
+use crate::units::Sequence;
 use proptest::prelude::*;
-use std::collections::{BTreeMap, BTreeSet};
 
 const PEER: Did = Did([1; 20]);
 const OTHER: Did = Did([2; 20]);
@@ -19,9 +22,6 @@ const BOTH: Delegates = Delegates { replay: true, message_limit: true };
 const LIMIT_ONLY: Delegates = Delegates { replay: false, message_limit: true };
 const REPLAY_ONLY: Delegates = Delegates { replay: true, message_limit: false };
 const NEITHER: Delegates = Delegates { replay: false, message_limit: false };
-
-const EPOCH: Epoch = Epoch([5; 16]);
-const OTHER_EPOCH: Epoch = Epoch([6; 16]);
 
 fn stream(origin: Did) -> StreamKey {
     StreamKey { network_id: NetworkId(1), origin, destination: Did([9; 20]), class: Class::Application }
@@ -134,100 +134,4 @@ proptest! {
         undos.into_iter().rev().for_each(LinkUndo::undo);
         prop_assert_eq!(&*locked(&link.window), &before);
     }
-}
-
-/// A step of the test. An adversary may redeliver any payload at any time and in any transaction.
-#[derive(Clone, Debug)]
-enum Action {
-    Send,
-    Deliver(prop::sample::Index),
-    RestartReceiver,
-    RestartSender,
-}
-
-fn actions() -> impl Strategy<Value = Vec<Action>> {
-    let action = prop_oneof![
-        4 => Just(Action::Send),
-        8 => any::<prop::sample::Index>().prop_map(Action::Deliver),
-        1 => Just(Action::RestartReceiver),
-        1 => Just(Action::RestartSender),
-    ];
-    proptest::collection::vec(action, 1..400)
-}
-
-proptest! {
-    #[test]
-    fn a_payload_is_acted_on_at_most_once_despite_redeliveries_and_restarts(actions in actions()) {
-        let epoch = |incarnation: u64| Epoch(u128::from(incarnation).to_be_bytes());
-        let mut receiver_incarnation = 0;
-        let mut sender_incarnation = 0;
-        let mut receiver = ReferenceNamespace::open("onion", epoch(receiver_incarnation)).unwrap();
-        let mut sender = ReferenceSender::open("onion", sender_incarnation).unwrap();
-        let mut sent: Vec<Bytes> = Vec::new();
-        let mut times_acted: BTreeMap<Bytes, u32> = BTreeMap::new();
-        for action in actions {
-            match action {
-                Action::Send => sent.push(sender.payload(receiver.epoch(), b"content").into()),
-                Action::Deliver(index) if !sent.is_empty() => {
-                    let payload = index.get(&sent);
-                    if receiver.act(PEER, payload).is_ok() {
-                        *times_acted.entry(payload.clone()).or_default() += 1;
-                    }
-                }
-                Action::Deliver(_) => {}
-                Action::RestartReceiver => {
-                    receiver_incarnation += 1;
-                    receiver = ReferenceNamespace::open("onion", epoch(receiver_incarnation)).unwrap();
-                }
-                Action::RestartSender => {
-                    sender_incarnation += 1;
-                    sender = ReferenceSender::open("onion", sender_incarnation).unwrap();
-                }
-            }
-        }
-        prop_assert!(times_acted.values().all(|times| *times == 1));
-        let distinct_payloads: BTreeSet<_> = sent.iter().collect();
-        prop_assert!(distinct_payloads.len() == sent.len());
-    }
-}
-
-#[test]
-fn payloads_in_order_are_acted_on_and_refusals_have_specific_errors() {
-    let mut receiver = ReferenceNamespace::open("onion", EPOCH).unwrap();
-    let incarnation = 3;
-    let mut sender = ReferenceSender::open("onion", incarnation).unwrap();
-    let payloads: Vec<Bytes> = (0..70u8).map(|number| sender.payload(EPOCH, &[number]).into()).collect();
-    // Number 4 is skipped. The window of 64 numbers then covers 6 to 69, so 4 is too old.
-    for (number, payload) in (0u8..).zip(&payloads).filter(|(number, _)| *number != 4) {
-        assert_eq!(receiver.act(PEER, payload), Ok(Bytes::copy_from_slice(&[number])));
-    }
-    assert_eq!(receiver.act(PEER, &payloads[69]), Err(NotActed::AlreadyActed { number: 69 }));
-    assert_eq!(receiver.act(PEER, &payloads[4]), Err(NotActed::TooOld { number: 4, lowest: 6 }));
-    // Payloads from an earlier incarnation, for another epoch, and truncated.
-    let mut earlier_sender = ReferenceSender::open("onion", incarnation - 1).unwrap();
-    let payload = earlier_sender.payload(EPOCH, b"").into();
-    assert_eq!(receiver.act(PEER, &payload), Err(NotActed::EarlierLife { life: 2, newest: 3 }));
-    assert_eq!(receiver.act(OTHER, &payload), Ok(Bytes::new()), "each origin has its own window");
-    let payload = sender.payload(OTHER_EPOCH, b"").into();
-    assert_eq!(receiver.act(PEER, &payload), Err(NotActed::OtherEpoch));
-    for length in [0, 3, payload.len() - 1] {
-        assert_eq!(receiver.act(PEER, &payload.slice(..length)), Err(NotActed::Malformed), "{length} bytes");
-    }
-}
-
-#[test]
-fn an_epoch_limits_its_origins_and_evicts_none() {
-    let mut receiver = ReferenceNamespace::open("onion", EPOCH).unwrap();
-    let payload: Bytes = ReferenceSender::open("onion", 0).unwrap().payload(EPOCH, b"").into();
-    let origin = |number: usize| {
-        let mut did = [0; 20];
-        did[..8].copy_from_slice(&(number as u64).to_be_bytes());
-        Did(did)
-    };
-    for number in 0..reference_namespace::ORIGINS_MAX {
-        assert!(receiver.act(origin(number), &payload).is_ok());
-    }
-    let extra_origin = origin(reference_namespace::ORIGINS_MAX);
-    assert_eq!(receiver.act(extra_origin, &payload), Err(NotActed::TooManyOrigins));
-    assert_eq!(receiver.act(origin(0), &payload), Err(NotActed::AlreadyActed { number: 0 }));
 }

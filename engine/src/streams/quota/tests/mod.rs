@@ -1,19 +1,22 @@
-//! Tests of the token buckets, including a comparison with a simple model.
+//! Tests of the token buckets: their limits, their refill, and eviction from a full table.
 //!
 //! The default quota of a stream is 8 messages per second (one per 125 ms) with a burst of 32, and 4 MiB per
-//! second with a burst of 64 MiB. Each lane's table has 1,024 records, one per stream.
-//!
-//! A full table may evict only a record whose buckets have refilled completely. `reserve` charges a message,
-//! and returns the result and a value that undoes the charge. `encoded` returns the state of every record.
+//! second with a burst of 64 MiB. Each lane's table has 1,024 records, one per stream. A full table may evict
+//! only a record whose buckets have refilled completely.
 //!
 //! A *delegated* message belongs to a namespace that limits its own message rate. It needs no message token,
 //! but pays a minimum number of bytes.
 
-use super::*;
+mod model;
+
 use crate::identity::Did;
-use crate::streams::key::NetworkId;
+use crate::streams::key::{Class, NetworkId, StreamKey};
+use crate::streams::quota::{
+    DELEGATED_MIN_CHARGE_BYTES, LaneQuota, MessageLimit, OriginQuota, QuotaConfig, QuotaCounters, QuotaError,
+    ZeroLimit,
+};
+use crate::units::MonotonicNs;
 use proptest::prelude::*;
-use std::collections::BTreeMap;
 
 const SECOND_NS: u64 = 1_000_000_000;
 
@@ -119,24 +122,31 @@ fn a_message_of_the_maximum_size_fits_a_full_bucket() {
     assert_eq!(charge(&mut quota, Origin(1), LARGEST_MESSAGE, at_ms(0)), "byte-rate-exhausted");
 }
 
-#[test]
-fn a_delegated_message_skips_only_the_message_bucket() {
+/// A quota whose buckets hold one message token, and the bytes of three minimum charges.
+fn quota_with_one_message_token() -> OriginQuota {
     let limits = LaneQuota {
         message_burst: 1,
         byte_burst: 3 * DELEGATED_MIN_CHARGE_BYTES,
         bytes_per_s: 1,
         ..LaneQuota::DEFAULT
     };
-    let mut quota = OriginQuota::new(&config(limits));
+    OriginQuota::new(&config(limits))
+}
+
+#[test]
+fn a_delegated_message_skips_only_the_message_bucket() {
+    let mut quota = quota_with_one_message_token();
     let key = stream(Origin(1), Class::Application);
-    // The byte bucket holds three minimum charges. The message burst of one does not apply.
     for is_admitted in [true, true, true, false] {
         let (result, _) = quota.reserve(&key, 1, MessageLimit::Delegated, at_ms(1_000));
         assert_eq!(result.is_ok(), is_admitted, "each pays the minimum charge");
     }
+}
 
-    // A delegated message leaves the only message token for the next ordinary message.
-    let mut quota = OriginQuota::new(&config(limits));
+#[test]
+fn a_delegated_message_leaves_the_message_token_for_an_ordinary_message() {
+    let mut quota = quota_with_one_message_token();
+    let key = stream(Origin(1), Class::Application);
     let mut admits = |data_bytes, limit| {
         let (result, _undo) = quota.reserve(&key, data_bytes, limit, at_ms(1_000));
         result.is_ok()
@@ -242,169 +252,7 @@ fn refusals_are_counted_by_lane_and_reason() {
     assert_eq!((counters, counters.total()), (expected, 5));
 }
 
-/// The model counts in billionths of a token, so one token per second is one unit per nanosecond.
-const UNITS_PER_TOKEN: u128 = 1_000_000_000;
-
-/// The levels of a stream's two buckets, in those units.
-#[derive(Clone, Copy, Debug, PartialEq)]
-struct Levels {
-    messages: u128,
-    bytes: u128,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct ModelRecord {
-    last_refill_ns: u64,
-    levels: Levels,
-}
-
-/// A simple model of the quota, with exact fixed-point levels and a linear search for eviction.
-#[derive(Clone, Debug)]
-struct Model {
-    limits: LaneQuota,
-    records: BTreeMap<StreamKey, ModelRecord>,
-}
-
-impl Model {
-    fn full_levels(&self) -> Levels {
-        Levels {
-            messages: u128::from(self.limits.message_burst) * UNITS_PER_TOKEN,
-            bytes: u128::from(self.limits.byte_burst) * UNITS_PER_TOKEN,
-        }
-    }
-
-    /// A record's levels after refilling until `now_ns`; `None` if the clock went backwards.
-    fn levels_at(&self, record: ModelRecord, now_ns: u64) -> Option<Levels> {
-        let elapsed_ns = u128::from(now_ns.checked_sub(record.last_refill_ns)?);
-        let full = self.full_levels();
-        let gain = |rate: u64| elapsed_ns * u128::from(rate);
-        Some(Levels {
-            messages: full.messages.min(record.levels.messages + gain(self.limits.messages_per_s)),
-            bytes: full.bytes.min(record.levels.bytes + gain(self.limits.bytes_per_s)),
-        })
-    }
-
-    /// Charges one message. Returns "admitted", or the id of the refusal.
-    fn reserve(&mut self, key: &StreamKey, bytes: u64, limit: MessageLimit, now_ns: u64) -> &'static str {
-        let existing = self.records.get(key).copied();
-        let levels = match existing {
-            Some(record) => match self.levels_at(record, now_ns) {
-                Some(levels) => levels,
-                None => return "quota-clock-regressed",
-            },
-            None => self.full_levels(),
-        };
-        let (message_cost, byte_cost) = match limit {
-            MessageLimit::Enforced => (UNITS_PER_TOKEN, u128::from(bytes) * UNITS_PER_TOKEN),
-            MessageLimit::Delegated => {
-                (0, u128::from(bytes.max(DELEGATED_MIN_CHARGE_BYTES)) * UNITS_PER_TOKEN)
-            }
-        };
-        let (outcome, new_levels) = if levels.messages < message_cost {
-            ("message-rate-exhausted", levels)
-        } else if levels.bytes < byte_cost {
-            ("byte-rate-exhausted", levels)
-        } else {
-            ("admitted", Levels { messages: levels.messages - message_cost, bytes: levels.bytes - byte_cost })
-        };
-        // A new stream gets a record only if its message is admitted and the table has or can make room.
-        if existing.is_none() {
-            if outcome != "admitted" {
-                return outcome;
-            }
-            if self.records.len() == self.limits.records {
-                let is_full =
-                    |record: ModelRecord| self.levels_at(record, now_ns) == Some(self.full_levels());
-                let evictable = self.records.iter().filter(|(_, record)| is_full(**record));
-                let oldest = evictable.map(|(key, record)| (record.last_refill_ns, *key)).min();
-                let Some((_, victim)) = oldest else {
-                    return "quota-table-capacity-exhausted";
-                };
-                self.records.remove(&victim);
-            }
-        }
-        self.records.insert(*key, ModelRecord { last_refill_ns: now_ns, levels: new_levels });
-        outcome
-    }
-
-    fn encoded(&self) -> Vec<Vec<u8>> {
-        let encode = |(key, record): (&StreamKey, &ModelRecord)| {
-            let Levels { messages, bytes } = record.levels;
-            encode_record(key, MonotonicNs(record.last_refill_ns), messages, bytes)
-        };
-        sorted(self.records.iter().map(encode).collect())
-    }
-}
-
-fn sorted(mut records: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
-    records.sort_unstable();
-    records
-}
-
-/// One step of the comparison with the model: a reservation, and possibly some undos.
-#[derive(Clone, Debug)]
-struct Action {
-    origin: u64,
-    bytes: u64,
-    delegated: bool,
-    /// The time that passes before the reservation. It is negative if the clock goes back.
-    elapsed_ms: i64,
-    /// The number of most recent reservations to undo afterwards.
-    undo_count: usize,
-}
-
-fn actions() -> impl Strategy<Value = Vec<Action>> {
-    let elapsed_ms = prop_oneof![6 => 0i64..300, 2 => 300i64..4_000, 1 => -200i64..0];
-    let undo = prop_oneof![5 => Just(0usize), 1 => 1usize..5];
-    let action = (0u64..8, 0u64..29_000, proptest::bool::weighted(0.2), elapsed_ms, undo);
-    let action = action.prop_map(|(origin, bytes, delegated, elapsed_ms, undo)| Action {
-        origin,
-        bytes,
-        delegated,
-        elapsed_ms,
-        undo_count: undo,
-    });
-    proptest::collection::vec(action, 1..150)
-}
-
 proptest! {
-    #[test]
-    fn verdicts_buckets_and_undos_match_the_model(actions in actions()) {
-        // Small limits, so that every kind of refusal occurs.
-        let limits = LaneQuota {
-            messages_per_s: 3,
-            message_burst: 4,
-            bytes_per_s: 16_000,
-            byte_burst: 32_000,
-            records: 3,
-        };
-        let mut quota = OriginQuota::new(&config(limits));
-        let mut model = Model { limits, records: BTreeMap::new() };
-        // Each undo is paired with the model's state that it must restore.
-        let mut undos = Vec::new();
-        let mut now = 10 * SECOND_NS;
-        for action in actions {
-            now = now.saturating_add_signed(action.elapsed_ms * 1_000_000);
-            let limit = if action.delegated { MessageLimit::Delegated } else { MessageLimit::Enforced };
-            let key = stream(Origin(action.origin), Class::Storage);
-            let before = model.clone();
-            let expected = model.reserve(&key, action.bytes, limit, now);
-            let (result, undo) = quota.reserve(&key, action.bytes, limit, MonotonicNs(now));
-            prop_assert_eq!(result.map_or_else(|error| error.id(), |()| "admitted"), expected);
-            match undo {
-                Some(undo) => undos.push((undo, before)),
-                None => prop_assert_eq!(model.encoded(), before.encoded(), "nothing changed"),
-            }
-            for _ in 0..action.undo_count {
-                let Some((undo, before)) = undos.pop() else { break };
-                quota.undo(undo);
-                model = before;
-            }
-            prop_assert_eq!(sorted(quota.encoded().collect()), model.encoded());
-            prop_assert!(quota.records(Class::Storage) <= limits.records);
-        }
-    }
-
     #[test]
     fn an_origin_is_never_admitted_more_than_its_burst_plus_its_rate(
         pauses_ms in proptest::collection::vec(0u64..400, 1..400),
