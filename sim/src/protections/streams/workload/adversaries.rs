@@ -1,22 +1,18 @@
-//! Declares the `[adversaries]` keys, and generates replays, reconnections, restored backups and second
-//! runtimes. The floods of this section are generated in `flooders`.
-//!
-//! A *second runtime* is an extra node that runs with another node's account and a copy of its disk.
+//! Declares the `[adversaries]` keys, and generates replays, reconnections and restored backups. `flooders`
+//! and `second_runtimes` generate the other attacks of this section.
 //!
 //! Each occurrence of an attack samples from its own random stream, `dice`. If the scenario has steady
 //! traffic, `dice.aim` holds the time at which the occurrence must strike; otherwise the time is random. The
 //! *fault period* is the start of the run, up to `draft.chaos_us`.
 //!
 //! The `Draft` is the plan under construction. `faults_of` returns how often an attack occurs in this seed,
-//! and `roll` and `chance` sample a scenario key. The strings that are passed to `faults_of`,
-//! `occurrence_streams` and `each` name random streams. `report_unused` warns that a key has no effect, and
-//! gives a remedy.
+//! and `roll` and `chance` sample a scenario key. The strings that are passed to `faults_of` and
+//! `occurrence_streams` name random streams. `report_unused` warns that a key has no effect, and gives a
+//! remedy.
 
 use super::draft::prelude::*;
-use crate::plan::MAX_NODES;
 use crate::plan::generator::crashes::CRASHES;
 use crate::sorted::SortedMap;
-use std::ops::RangeInclusive;
 
 section! {
     /// Attackers, who record every frame.
@@ -89,16 +85,24 @@ pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
             Some(aim) => aim.at_us,
             None => dice.between(recorded.planned.at_us, draft.chaos_us - 1),
         };
-        // Select each other neighbour of the attacker at random. The frame is readdressed to the first one
-        // that is selected, if any.
-        let mut new_targets = draft.neighbours(attacker);
-        new_targets.retain(|node| {
-            *node != frame.destination && draft.chance(&ADVERSARIES.readdressed_per_mille, &mut dice)
-        });
-        let to = new_targets.first().copied().unwrap_or(frame.destination);
-        let readdressed = !new_targets.is_empty();
+        let new_destination = pick_new_destination(draft, &mut dice, attacker, frame.destination);
+        let to = new_destination.unwrap_or(frame.destination);
+        let readdressed = new_destination.is_some();
         draft.add_action(at_us, attacker, Act::Replay(Replay { frame, to, lane, readdressed }));
     }
+}
+
+/// Samples for each other neighbour of the attacker whether a replay is readdressed to it, and returns the
+/// first one that is selected. `None` means that the replay keeps its `destination`.
+fn pick_new_destination(
+    draft: &Draft<'_>,
+    dice: &mut Dice,
+    attacker: NodeId,
+    destination: NodeId,
+) -> Option<NodeId> {
+    let mut selected = draft.neighbours(attacker);
+    selected.retain(|node| *node != destination && draft.chance(&ADVERSARIES.readdressed_per_mille, dice));
+    selected.first().copied()
 }
 
 /// A burst whose frames an attacker can replay.
@@ -181,103 +185,5 @@ pub(crate) fn generate_backup_restores(draft: &mut Draft<'_>) {
         // downtime.
         draft.limit_and_report(&CRASHES.down_us, down_us, draft.chaos_us - restore_us, LONGER_CHAOS);
         draft.add_action(restore_us, node, Act::PutBack { taken_us: backup_us, down_us });
-    }
-}
-
-/// Share of the first runtime's outgoing bursts that the second also sends, per 1,000.
-const ALSO_SENT_PER_MILLE: u64 = 600;
-
-/// Share of the first runtime's incoming bursts that the second also receives, per 1,000.
-const ALSO_RECEIVED_PER_MILLE: u64 = 200;
-
-/// The length of the bursts that both runtimes send on one stream. It exceeds one lease of 64 sequence
-/// numbers, so that each runtime must write a new lease.
-const COMPETING_MESSAGES: RangeInclusive<u64> = 66..=90;
-
-/// The bound on the random delay of each of those bursts.
-const COMPETING_JITTER_US: u64 = 20_000;
-
-/// The bound on the random delay between a burst of the first runtime and its repetition.
-const REPEAT_JITTER_US: u64 = 5_000;
-
-/// Generates second runtimes. Each runs on an additional node and repeats some of the first runtime's
-/// traffic. While both are running, they share at least one stream, on which each sends more than one lease.
-pub(crate) fn generate_second_runtimes(draft: &mut Draft<'_>) {
-    let count = draft.faults_of(&ADVERSARIES.second_runtimes, "second-runtimes");
-    for mut dice in draft.each(count, "second-runtime") {
-        add_second_runtime(draft, &mut dice);
-    }
-}
-
-fn add_second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
-    // The first runtime is the sender of a random direct burst. Extra nodes, whose ids follow the scenario's,
-    // are not copied.
-    let scenario_nodes = draft.scenario.nodes as usize;
-    let is_candidate = |PlannedBurst { from, burst, .. }: &PlannedBurst| {
-        let is_direct = burst.via.is_none() && burst.route == Route::Links;
-        let uses_namespace = burst.envelopes > 0;
-        is_direct && !uses_namespace && from.index() < scenario_nodes
-    };
-    let direct_bursts: Vec<PlannedBurst> = draft.bursts().filter(is_candidate).collect();
-    let Some(PlannedBurst { from: first, burst: shared_burst, .. }) = dice.pick(&direct_bursts).cloned()
-    else {
-        let remedy = "it copies a direct sender; set load.bursts, without a ring";
-        return draft.report_unused(&[ADVERSARIES.second_runtimes.path], remedy);
-    };
-
-    // Add the second runtime's node. `draft.more` lists, for each extra node, the node that it copies.
-    let second_index = scenario_nodes + draft.more.len();
-    if second_index >= MAX_NODES {
-        return draft.report_unused(&[ADVERSARIES.second_runtimes.path], "lower nodes");
-    }
-    let second = NodeId(second_index as u16);
-    draft.more.push(first);
-
-    // Half of the second runtimes stop within the fault period, and the others run to the end.
-    let chaos_us = draft.chaos_us;
-    let begin_us = dice.between(chaos_us / 8, chaos_us / 2);
-    let remaining_us = chaos_us - begin_us;
-    let lasts_us = dice.per_mille(500).then(|| dice.between(remaining_us / 4, remaining_us - 1));
-    let lifetime_us = begin_us..lasts_us.map_or(draft.end_us, |lasts_us| begin_us + lasts_us);
-    draft.add_action(begin_us, second, Act::SecondRuntime { of: first, lasts_us });
-
-    // It rotates its key whenever the first runtime does.
-    let is_rotation =
-        |action: &&Action| action.node == first && matches!(action.act, Act::RotateDelegatee {});
-    let rotations_us: Vec<u64> =
-        draft.typed_actions.iter().filter(is_rotation).map(|action| action.at_us).collect();
-    for at_us in rotations_us {
-        if lifetime_us.contains(&at_us) {
-            draft.add_key_rotation(at_us, second);
-        }
-    }
-
-    // Both send on one stream at about the same time, each beyond its current lease. The second engine is
-    // open by then.
-    draft.link(second, shared_burst.to);
-    let overlap_us = lifetime_us.end.min(chaos_us) - begin_us;
-    let compete_us = dice.between(begin_us + overlap_us / 8, begin_us + overlap_us / 4);
-    for runtime in [first, second] {
-        let count = dice.between(*COMPETING_MESSAGES.start(), *COMPETING_MESSAGES.end()) as u32;
-        let every_us = dice.between(50, 1_000);
-        // A `cancel_reserve_every` of 0 means that the sender cancels no reservation.
-        let burst = Burst { count, every_us, cancel_reserve_every: 0, ..shared_burst.clone() };
-        draft.add_action(compete_us + dice.below(COMPETING_JITTER_US), runtime, Act::Send(burst));
-    }
-
-    // The second runtime also receives and sends some of the first runtime's bursts.
-    for PlannedBurst { at_us, from, burst } in direct_bursts {
-        let at_us = at_us + dice.below(REPEAT_JITTER_US);
-        if !lifetime_us.contains(&at_us) {
-            continue;
-        }
-        if burst.to == first && dice.per_mille(ALSO_RECEIVED_PER_MILLE) {
-            draft.link(from, second);
-            draft.add_action(at_us, from, Act::Send(Burst { to: second, ..burst.clone() }));
-        }
-        if from == first && dice.per_mille(ALSO_SENT_PER_MILLE) {
-            draft.link(second, burst.to);
-            draft.add_action(at_us, second, Act::Send(burst));
-        }
     }
 }

@@ -6,7 +6,9 @@ use super::rewrites::Rewrite;
 use crate::plan::PlanError;
 use crate::plan::check::{MAX_CALENDAR_SPAN_MS, MAX_WAIT_US, SHARE_TOO_HIGH, ensure, ensure_in_range};
 use crate::plan::message_limits::MessageTotal;
-use crate::protections::streams::{ChunksPlan, OwnFault, Plan, ReferencesPlan, RingPlan};
+use crate::protections::streams::{
+    ChunksPlan, HOP_BUDGET, LinkTemplate, LinksPlan, OwnFault, Plan, ReferencesPlan, RingPlan,
+};
 use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES};
 use groundhog_engine::streams::transaction::LIFETIME_MAX_MS;
 
@@ -78,46 +80,15 @@ impl Plan {
         for node in &self.nodes_without_store {
             self.node_exists(*node, format_args!("config.options.nodes_without_store"))?;
         }
-        if let Some(ReferencesPlan { sent, received }) = config.links.references {
-            for entries in [sent, received] {
-                let problem = format_args!("{entries} delegations, but 1 to {MAX_REFERENCES} are allowed");
-                ensure((1..=MAX_REFERENCES).contains(&entries), "config.links.references", problem)?;
-            }
-        }
-        if let Some(ChunksPlan { chunk_bytes, .. }) = config.links.chunks {
-            let least = CHUNK_DATA_MIN_BYTES;
-            let most = CHUNK_DATA_MAX_BYTES - CHUNK_OVERHEAD_BYTES;
-            let problem = format_args!("{chunk_bytes} bytes per chunk, but {least} to {most} are allowed");
-            ensure((least..=most).contains(&(chunk_bytes as usize)), "config.links.chunks", problem)?;
-        }
-        Ok(())
+        check_link_features(&config.links)
     }
 
     fn check_ring(&self, ring: &RingPlan) -> Result<(), PlanError> {
         ensure_in_range("ring.successors", ring.successors.into(), 1, MAX_SUCCESSORS)?;
         ensure_in_range("ring.maintenance_ms", ring.maintenance_ms, 1, MAX_MAINTENANCE_MS)?;
         ensure_in_range("ring.hand_off_ms", ring.hand_off_ms, 0, MAX_MAINTENANCE_MS)?;
-        ensure_in_range(
-            "ring.hop_budget",
-            ring.hop_budget.into(),
-            1,
-            crate::protections::streams::HOP_BUDGET.into(),
-        )?;
-        let links = &ring.links;
-        // Each property is sampled between two bounds, which must be ordered and within the allowed range.
-        for (name, (least, most), (min_allowed, max_allowed)) in [
-            ("latency_us", links.latency_us, (0, MAX_WAIT_US)),
-            ("jitter_us", links.jitter_us, (0, MAX_WAIT_US)),
-            ("bandwidth_bytes_per_s", links.bandwidth_bytes_per_s, (0, u64::MAX)),
-            ("channels", links.channels, (1, MAX_CHANNELS)),
-        ] {
-            let problem = format_args!("the lowest {name}, {least}, is above the highest, {most}");
-            ensure(least <= most, "ring", problem)?;
-            ensure_in_range(format_args!("ring.links.{name}"), least, min_allowed, max_allowed)?;
-            ensure_in_range(format_args!("ring.links.{name}"), most, min_allowed, max_allowed)?;
-        }
-        let probabilities = [links.ordered_per_mille, links.loss_per_mille, links.duplicate_per_mille];
-        ensure(probabilities.iter().all(|per_mille| *per_mille <= 1_000), "ring", SHARE_TOO_HIGH)?;
+        ensure_in_range("ring.hop_budget", ring.hop_budget.into(), 1, HOP_BUDGET.into())?;
+        check_link_template(&ring.links)?;
         // `outside` lists the nodes that are not members of the ring at the start.
         let all_exist = ring.outside.iter().all(|node| node.index() < self.nodes.len());
         let is_strictly_sorted = ring.outside.is_sorted_by(|one, next| one < next);
@@ -180,12 +151,47 @@ impl Plan {
     }
 }
 
+/// Checks the sizes of the delegation reference tables and of chunks.
+fn check_link_features(links: &LinksPlan) -> Result<(), PlanError> {
+    if let Some(ReferencesPlan { sent, received }) = links.references {
+        for entries in [sent, received] {
+            let problem = format_args!("{entries} delegations, but 1 to {MAX_REFERENCES} are allowed");
+            ensure((1..=MAX_REFERENCES).contains(&entries), "config.links.references", problem)?;
+        }
+    }
+    if let Some(ChunksPlan { chunk_bytes, .. }) = links.chunks {
+        let least = CHUNK_DATA_MIN_BYTES;
+        let most = CHUNK_DATA_MAX_BYTES - CHUNK_OVERHEAD_BYTES;
+        let problem = format_args!("{chunk_bytes} bytes per chunk, but {least} to {most} are allowed");
+        ensure((least..=most).contains(&(chunk_bytes as usize)), "config.links.chunks", problem)?;
+    }
+    Ok(())
+}
+
+/// Checks the distributions from which the links of a ring are sampled.
+fn check_link_template(links: &LinkTemplate) -> Result<(), PlanError> {
+    // Each property is sampled between two bounds, which must be ordered and within the allowed range.
+    for (name, (least, most), (min_allowed, max_allowed)) in [
+        ("latency_us", links.latency_us, (0, MAX_WAIT_US)),
+        ("jitter_us", links.jitter_us, (0, MAX_WAIT_US)),
+        ("bandwidth_bytes_per_s", links.bandwidth_bytes_per_s, (0, u64::MAX)),
+        ("channels", links.channels, (1, MAX_CHANNELS)),
+    ] {
+        let problem = format_args!("the lowest {name}, {least}, is above the highest, {most}");
+        ensure(least <= most, "ring", problem)?;
+        ensure_in_range(format_args!("ring.links.{name}"), least, min_allowed, max_allowed)?;
+        ensure_in_range(format_args!("ring.links.{name}"), most, min_allowed, max_allowed)?;
+    }
+    let probabilities = [links.ordered_per_mille, links.loss_per_mille, links.duplicate_per_mille];
+    ensure(probabilities.iter().all(|per_mille| *per_mille <= 1_000), "ring", SHARE_TOO_HIGH)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::plan::Crypto;
     use crate::protections::streams::workload::benchmark_plans;
-    use crate::protections::streams::{Act, Config, LinksPlan, NamespacePlan};
+    use crate::protections::streams::{Act, Config, NamespacePlan};
     use groundhog_engine::streams::key::Class;
 
     const MESSAGES_PER_STREAM: u32 = 1;
@@ -221,45 +227,50 @@ mod tests {
         plan.check().err().map(|error| error.to_string())
     }
 
-    #[test]
-    fn bursts_and_limits_that_connections_cannot_support_are_rejected() {
-        let chunks = |chunk_bytes| {
-            let chunks = ChunksPlan {
-                chunk_bytes,
-                pending_messages: 1,
-                cost_bytes: 1 << 20,
-                peer_cost_bytes: 1 << 20,
-                tombstones: 1,
-            };
-            LinksPlan { chunks: Some(chunks), ..LinksPlan::default() }
+    fn with_chunks(chunk_bytes: u32) -> LinksPlan {
+        let chunks = ChunksPlan {
+            chunk_bytes,
+            pending_messages: 1,
+            cost_bytes: 1 << 20,
+            peer_cost_bytes: 1 << 20,
+            tombstones: 1,
         };
-        let namespace = Some(NamespacePlan { delegates_message_limit: true });
-        let with_namespace = LinksPlan { namespace, ..LinksPlan::default() };
+        LinksPlan { chunks: Some(chunks), ..LinksPlan::default() }
+    }
+
+    fn with_namespace() -> LinksPlan {
+        LinksPlan { namespace: Some(NamespacePlan { delegates_message_limit: true }), ..LinksPlan::default() }
+    }
+
+    #[track_caller]
+    fn assert_rejected(error: Option<String>, expected: &str) {
+        let error = error.expect("the plan is invalid");
+        assert!(error.contains(expected), "{error}");
+    }
+
+    #[test]
+    fn a_message_must_fit_into_a_frame_or_into_chunks() {
+        let error_with = |links, bytes| validation_error(links, Class::Application, bytes, NO_ENVELOPES);
+        assert_eq!(error_with(LinksPlan::default(), SMALL_BYTES), None);
+        assert_rejected(error_with(LinksPlan::default(), LONG_BYTES), "a frame holds at most");
+        assert_eq!(error_with(with_chunks(1_024), LONG_BYTES), None);
+        assert_rejected(error_with(with_chunks(1_024), 60_000_000), "a message sent in chunks holds at most");
+    }
+
+    #[test]
+    fn tiny_chunks_and_empty_reference_tables_are_rejected() {
+        let error_with = |links| validation_error(links, Class::Application, SMALL_BYTES, NO_ENVELOPES);
+        assert_rejected(error_with(with_chunks(1)), "1 bytes per chunk");
         let references = Some(ReferencesPlan { sent: 0, received: 1 });
-        let application = Class::Application;
-        let no_features = LinksPlan::default();
-        // Valid: a small message, two envelopes of a declared namespace, and a long message in chunks.
-        assert_eq!(validation_error(no_features, application, SMALL_BYTES, NO_ENVELOPES), None);
-        assert_eq!(validation_error(with_namespace, application, SMALL_BYTES, 2), None);
-        assert_eq!(validation_error(chunks(1_024), application, LONG_BYTES, NO_ENVELOPES), None);
-        // Invalid: each row exceeds one limit, or uses the namespace wrongly.
-        for (links, class, bytes, envelopes, expected) in [
-            (no_features, application, LONG_BYTES, NO_ENVELOPES, "a frame holds at most"),
-            (chunks(1_024), application, 60_000_000, NO_ENVELOPES, "a message sent in chunks holds at most"),
-            (chunks(1), application, SMALL_BYTES, NO_ENVELOPES, "1 bytes per chunk"),
-            (
-                LinksPlan { references, ..no_features },
-                application,
-                SMALL_BYTES,
-                NO_ENVELOPES,
-                "0 delegations",
-            ),
-            (no_features, application, SMALL_BYTES, 1, "declares none"),
-            (with_namespace, Class::Control, SMALL_BYTES, 1, "must be of class application"),
-        ] {
-            let error = validation_error(links, class, bytes, envelopes).expect("the plan is invalid");
-            assert!(error.contains(expected), "{error}");
-        }
+        assert_rejected(error_with(LinksPlan { references, ..LinksPlan::default() }), "0 delegations");
+    }
+
+    #[test]
+    fn envelopes_need_a_namespace_and_the_application_class() {
+        let error_with = |links, class, envelopes| validation_error(links, class, SMALL_BYTES, envelopes);
+        assert_eq!(error_with(with_namespace(), Class::Application, 2), None);
+        assert_rejected(error_with(LinksPlan::default(), Class::Application, 1), "declares none");
+        assert_rejected(error_with(with_namespace(), Class::Control, 1), "must be of class application");
     }
 
     #[test]

@@ -10,7 +10,8 @@
 use self::prelude::*;
 use super::lost_mail::LostMail;
 use super::{
-    adversaries, fault, flooders, hostile, link_features, load, mail, overtaking, ring, steady, store_acts,
+    adversaries, fault, flooders, hostile, link_features, load, mail_episodes, overtaking, ring,
+    second_runtimes, steady, store_faults,
 };
 use crate::plan::Entry;
 use crate::plan::traffic::Traffic;
@@ -162,7 +163,7 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     ring::generate_membership_changes(draft);
     overtaking::generate(draft);
     link_features::generate_bursts(draft);
-    mail::generate(draft);
+    mail_episodes::generate(draft);
     if let Some(lost_mail) = lost_mail {
         lost_mail.generate(draft);
     }
@@ -170,10 +171,10 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     // Attacks and faults, which target the links and the traffic above.
     adversaries::generate_replays(draft);
     flooders::generate(draft);
-    adversaries::generate_second_runtimes(draft);
+    second_runtimes::generate(draft);
     draft.draw_faults(); // Crashes, disk faults and link faults.
     fault::generate(draft);
-    store_acts::generate(draft);
+    store_faults::generate(draft);
     link_features::generate_dropped_connections(draft);
     let hostile_actions = hostile::generate(draft);
     super::dependencies::report_unused_keys(draft);

@@ -116,7 +116,9 @@ fn add_flood_waves(draft: &mut Draft<'_>, party: &Party) {
             let dice_index = u64::from(node.0) << 16 | u64::from(wave);
             let dice = draft.dice("flood-of-node", dice_index);
             let account_block = node_index * waves + wave;
-            add_flood(draft, party, *node, account_block, at_us, dice);
+            if let Some(sampled) = sample_flood(draft, party, account_block, dice) {
+                add_flood(draft, *node, at_us, sampled);
+            }
         }
         // Add honest traffic and faults at the victim while this wave lasts.
         flood_episodes::generate(draft, party.victim, &party.relays, at_us, wave);
@@ -132,36 +134,47 @@ fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     // Start between 1/16 and 1/8 of the fault period, after any connection rotation in its first sixteenth.
     let mut first_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
     let scenario_sets = |key: &Key| draft.scenario.draws.contains_key(key.path);
-    if let Some(steady) = &draft.steady {
-        // If the scenario delays its traffic until after the first wave, the waves keep their times. Such a
-        // scenario measures how much room a flood leaves for later senders. Otherwise the waves move into
-        // `window_us`, the time in which the steady traffic is measured.
-        let precedes_traffic = scenario_sets(&TRAFFIC.start_ms) && first_us < steady.start_us;
-        if !precedes_traffic {
-            if !scenario_sets(&ADVERSARIES.flood_wave_ms) {
-                // The scenario sets no interval between waves, so they are spread over the measured time like
-                // other faults. Each wave gets a random stream whose `aim` holds the time chosen for it.
-                let occurrences = draft.occurrence_streams(key, waves, "flood-wave");
-                return occurrences.iter().filter_map(|dice| Some(dice.aim?.at_us)).collect();
-            }
-            first_us = steady.window_us.start;
+    // A scenario can delay its steady traffic until after the first wave, to measure how much room a flood
+    // leaves for later senders. Otherwise the waves move into `window_us`, in which that traffic is measured.
+    let precedes_traffic =
+        |traffic_start_us: u64| scenario_sets(&TRAFFIC.start_ms) && first_us < traffic_start_us;
+    if let Some(steady) = &draft.steady
+        && !precedes_traffic(steady.start_us)
+    {
+        if !scenario_sets(&ADVERSARIES.flood_wave_ms) {
+            // Without an interval, the waves are spread over the measured time like other faults. Each wave
+            // gets a random stream whose `aim` holds the time chosen for the wave.
+            let occurrences = draft.occurrence_streams(key, waves, "flood-wave");
+            return occurrences.iter().filter_map(|dice| Some(dice.aim?.at_us)).collect();
         }
+        first_us = steady.window_us.start;
     }
     (0..waves).map(|wave| first_us.saturating_add(interval_us.saturating_mul(wave))).collect()
 }
 
-/// Adds one attacker node's flood for one wave. `account_block` selects a range of the party's accounts that
-/// no other node or wave uses.
-fn add_flood(
-    draft: &mut Draft<'_>,
+/// One attacker node's flood in one wave.
+struct SampledFlood {
+    flood: Flood,
+    /// Whether the flood reaches its victim through another node. On a ring, `flood.via` is `None` even then.
+    is_relayed: bool,
+    /// An honest neighbour of the victim, if it has one.
+    relay: Option<NodeId>,
+    /// The number of accounts before the swarm level scaled it.
+    unscaled_accounts: u32,
+    /// The share of the accounts that send a second transaction, per 1,000.
+    again_per_mille: u64,
+}
+
+/// Samples one attacker node's flood. `account_block` selects a range of the party's accounts that no other
+/// node or wave uses. Returns `None` if the flood has no accounts at any swarm level.
+fn sample_flood(
+    draft: &Draft<'_>,
     party: &Party,
-    node: NodeId,
     account_block: u32,
-    at_us: u64,
     mut dice: Dice,
-) {
+) -> Option<SampledFlood> {
     let swarm_intensity = draft.intensity(&ADVERSARIES.flood_keys);
-    let sampled_accounts: u32 = draft.roll(&ADVERSARIES.flood_keys, &mut dice);
+    let unscaled_accounts: u32 = draft.roll(&ADVERSARIES.flood_keys, &mut dice);
     let every_us: u64 = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
     // A block has room for the largest flood that the scenario allows.
     let (_, max_accounts) = draft.scenario.draw(&ADVERSARIES.flood_keys).bounds();
@@ -185,8 +198,8 @@ fn add_flood(
     let forged_per_mille = draft.intensity(&ADVERSARIES.forged_per_mille).thin_share(forged_per_mille);
     let forgery = *dice.pick(&forgeries).expect("three forgeries");
     let is_forged = dice.per_mille(forged_per_mille);
-    if sampled_accounts == 0 {
-        return;
+    if unscaled_accounts == 0 {
+        return None;
     }
     let flood = Flood {
         to: party.victim,
@@ -197,40 +210,51 @@ fn add_flood(
         keys: party.number,
         first_key: account_block.saturating_mul(saturating_u32(block_size)),
         sequence: 0,
-        count: saturating_u32(swarm_intensity.count(sampled_accounts.into())),
+        count: saturating_u32(swarm_intensity.count(unscaled_accounts.into())),
         every_us,
         bytes: FLOOD_BYTES,
         // How far each timestamp is ahead of the attacker's clock.
         stamp_ms,
         forgery: is_forged.then_some(forgery),
     };
-    if let Some(relay) = flood.via {
+    Some(SampledFlood { flood, is_relayed, relay, unscaled_accounts, again_per_mille })
+}
+
+/// Adds a flood from `node`, with the connections that it needs and its second round.
+fn add_flood(draft: &mut Draft<'_>, node: NodeId, at_us: u64, sampled: SampledFlood) {
+    if let Some(relay) = sampled.flood.via {
         draft.link(node, relay);
     }
-
-    // After the flood, some of its accounts send a second transaction through the honest relay.
-    let second_round_size =
-        |accounts: u32| u32::try_from(u64::from(accounts) * again_per_mille / 1_000).unwrap_or(0);
-    if let Some(relay) = relay
-        && second_round_size(sampled_accounts) > 0
-    {
-        // Add the link even if nothing is sent again, so that the swarm level does not change the links.
-        draft.link(node, relay);
-        let delay_us = every_us.saturating_mul(flood.count.into()).saturating_add(SECOND_ROUND_DELAY_US);
-        let count = second_round_size(flood.count);
-        if count > 0 {
-            let second_round = Flood { via: Some(relay), sequence: 1, count, ..flood.clone() };
-            draft.add_action_in_fault_period(at_us.saturating_add(delay_us), node, Act::Flood(second_round));
-        }
-    }
-
+    add_second_round(draft, node, at_us, &sampled);
+    let SampledFlood { flood, is_relayed, .. } = sampled;
     // On a ring, a direct flood needs a connection first.
     if draft.ring.is_some() && !is_relayed {
         let contact_us = at_us.saturating_sub(CONTACT_BEFORE_US).min(draft.chaos_us - 1);
-        draft.add_first_contact(contact_us, node, party.victim);
+        draft.add_first_contact(contact_us, node, flood.to);
     }
     if flood.count > 0 {
         draft.add_action_in_fault_period(at_us, node, Act::Flood(flood));
+    }
+}
+
+/// Makes some accounts of the flood that starts at `at_us` send a second transaction after the flood, through
+/// the honest relay.
+fn add_second_round(draft: &mut Draft<'_>, node: NodeId, at_us: u64, sampled: &SampledFlood) {
+    let Some(relay) = sampled.relay else { return };
+    let share_of =
+        |accounts: u32| u32::try_from(u64::from(accounts) * sampled.again_per_mille / 1_000).unwrap_or(0);
+    if share_of(sampled.unscaled_accounts) == 0 {
+        return;
+    }
+    // Add the link even if the scaled flood sends nothing again, so that the swarm level does not change the
+    // links.
+    draft.link(node, relay);
+    let flood = &sampled.flood;
+    let delay_us = flood.every_us.saturating_mul(flood.count.into()).saturating_add(SECOND_ROUND_DELAY_US);
+    let count = share_of(flood.count);
+    if count > 0 {
+        let second_round = Flood { via: Some(relay), sequence: 1, count, ..flood.clone() };
+        draft.add_action_in_fault_period(at_us.saturating_add(delay_us), node, Act::Flood(second_round));
     }
 }
 

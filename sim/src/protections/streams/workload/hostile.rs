@@ -76,21 +76,24 @@ const CHUNKED_BYTES: u32 = 2_000;
 /// byte in their variable-length encoding.
 const VARIED_BYTES: u32 = 200;
 
+/// Each kind of burst, with the scenario key that gives its number.
+const KEYS_AND_KINDS: [(&Key, Hostility); 10] = [
+    (&HOSTILE.hostile_frames, Hostility::Frames),
+    (&HOSTILE.hostile_batches, Hostility::Batches),
+    (&HOSTILE.hostile_chunks, Hostility::Chunks),
+    (&HOSTILE.hostile_payloads, Hostility::Payloads),
+    (&HOSTILE.hostile_mail, Hostility::Mail),
+    (&HOSTILE.hostile_signals, Hostility::Signals),
+    (&HOSTILE.hostile_fields, Hostility::Fields),
+    (&HOSTILE.hostile_mail_fields, Hostility::MailFields),
+    (&HOSTILE.hostile_sequences, Hostility::Sequences),
+    (&HOSTILE.hostile_envelopes, Hostility::Envelopes),
+];
+
 /// Generates the hostile bursts, each on a busy link and starting in the first half of the fault period.
 pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
     let mut actions = Vec::new();
-    for (key, hostile) in [
-        (&HOSTILE.hostile_frames, Hostility::Frames),
-        (&HOSTILE.hostile_batches, Hostility::Batches),
-        (&HOSTILE.hostile_chunks, Hostility::Chunks),
-        (&HOSTILE.hostile_payloads, Hostility::Payloads),
-        (&HOSTILE.hostile_mail, Hostility::Mail),
-        (&HOSTILE.hostile_signals, Hostility::Signals),
-        (&HOSTILE.hostile_fields, Hostility::Fields),
-        (&HOSTILE.hostile_mail_fields, Hostility::MailFields),
-        (&HOSTILE.hostile_sequences, Hostility::Sequences),
-        (&HOSTILE.hostile_envelopes, Hostility::Envelopes),
-    ] {
+    for (key, hostile) in KEYS_AND_KINDS {
         if !hostile.applies_to(&draft.config) {
             continue;
         }
@@ -104,13 +107,7 @@ pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
             let mut flood = Flood::one(to, Class::Application, party);
             flood.count = draft.roll(&HOSTILE.hostile_messages, &mut dice);
             flood.every_us = draft.roll(&HOSTILE.hostile_every_us, &mut dice);
-            match hostile {
-                Hostility::Chunks | Hostility::Envelopes => flood.bytes = CHUNKED_BYTES,
-                Hostility::Fields | Hostility::MailFields | Hostility::Sequences => {
-                    flood.bytes = VARIED_BYTES
-                }
-                _ => {}
-            }
+            flood.bytes = hostile.message_bytes().unwrap_or(flood.bytes);
             let act = Entry::from(Act::Flood(flood)).with_options(&FloodOptions { hostile });
             actions.push(plan::Action {
                 // The id is assigned when the plan is complete.
@@ -183,6 +180,15 @@ pub(crate) fn describe(node: NodeId, act: &Entry) -> Option<String> {
 }
 
 impl Hostility {
+    /// The message size that this kind needs, or `None` if the default size of a flood will do.
+    const fn message_bytes(self) -> Option<u32> {
+        match self {
+            Self::Chunks | Self::Envelopes => Some(CHUNKED_BYTES),
+            Self::Fields | Self::MailFields | Self::Sequences => Some(VARIED_BYTES),
+            _ => None,
+        }
+    }
+
     /// Whether the configuration allows this kind. Hostile payloads need a namespace.
     fn applies_to(self, config: &Config) -> bool {
         self != Self::Payloads || config.links.namespace.is_some()

@@ -65,9 +65,7 @@ const FINAL_BURST_MAX_INTERVAL_US: u64 = 1_000;
 /// The minimum time between two key rotations of one node.
 const MIN_ROTATION_INTERVAL_US: u64 = 1_000;
 
-/// Returns the streams of each hub in the order in which they open, and sets the times of its waves. Each
-/// wave falls into its own equal part of the fault period. This spreads the traffic out, so that a hub still
-/// has work after it restarts from a crash.
+/// Returns the streams of each hub in the order in which they open, and sets the times of its waves.
 pub(crate) fn sample_hub_streams_and_waves(draft: &mut plan::Draft) -> Vec<Vec<PlannedStream>> {
     let chaos_us = draft.chaos_us;
     let mut requested_counts = Vec::new();
@@ -75,30 +73,39 @@ pub(crate) fn sample_hub_streams_and_waves(draft: &mut plan::Draft) -> Vec<Vec<P
     for hub in &mut draft.hubs {
         let waves: u64 = draft.scenario.roll(&LOAD.waves, &mut hub.dice);
 
-        // Pick among all streams between the hub and its spokes, in both directions and all classes.
-        let directions = hub.spokes.iter().flat_map(|spoke| [(hub.node, *spoke), (*spoke, hub.node)]);
-        let in_each_class =
-            |(origin, destination)| Class::ALL.map(|class| PlannedStream { origin, destination, class });
-        let mut streams: Vec<_> = directions.flat_map(in_each_class).collect();
+        let mut streams = possible_streams(hub.node, &hub.spokes);
         hub.dice.shuffle(&mut streams);
         let count: usize = draft.scenario.roll(&LOAD.streams, &mut hub.dice);
         requested_counts.push(count);
         streams.truncate(count);
         hub_streams.push(streams);
 
-        // Each wave starts in the first three quarters of its part.
-        let part_us = (chaos_us / waves).max(1);
-        let wave_start_us = |wave: u64| {
-            let offset_us = hub.dice.below(part_us * 3 / 4 + 1);
-            (wave * part_us + offset_us).min(chaos_us - 1)
-        };
-        hub.waves_us = (0..waves).map(wave_start_us).collect();
+        hub.waves_us = sample_wave_starts_us(&mut hub.dice, waves, chaos_us);
     }
     // Report each hub that has fewer streams than requested.
     for (count, streams) in requested_counts.into_iter().zip(&hub_streams) {
         draft.adjusted(&LOAD.streams, count, streams.len(), "raise links.spokes");
     }
     hub_streams
+}
+
+/// All streams between a hub and its spokes, in both directions and all classes.
+fn possible_streams(hub: NodeId, spokes: &[NodeId]) -> Vec<PlannedStream> {
+    let directions = spokes.iter().flat_map(|spoke| [(hub, *spoke), (*spoke, hub)]);
+    let in_each_class =
+        |(origin, destination)| Class::ALL.map(|class| PlannedStream { origin, destination, class });
+    directions.flat_map(in_each_class).collect()
+}
+
+/// Divides the fault period into equal parts, and starts one wave in the first three quarters of each. This
+/// spreads the traffic out, so that a hub still has work after it restarts from a crash.
+fn sample_wave_starts_us(dice: &mut Dice, waves: u64, chaos_us: u64) -> Vec<u64> {
+    let part_us = (chaos_us / waves).max(1);
+    let wave_start_us = |wave: u64| {
+        let offset_us = dice.below(part_us * 3 / 4 + 1);
+        (wave * part_us + offset_us).min(chaos_us - 1)
+    };
+    (0..waves).map(wave_start_us).collect()
 }
 
 /// Generates all traffic of the `[load]` section.

@@ -17,12 +17,15 @@ pub(super) mod link_features;
 pub(super) mod load;
 pub(crate) mod lost_mail;
 pub(super) mod mail;
+mod mail_episodes;
 pub(super) mod overtaking;
 pub(super) mod rewrites;
 pub(super) mod ring;
+mod second_runtimes;
 pub(crate) mod settle_time;
 pub(super) mod steady;
 pub(super) mod store_acts;
+mod store_faults;
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::workload::*;

@@ -38,28 +38,9 @@ pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
     let mut last_sent_us = plan.quiesce_us;
     for action in &plan.actions {
         last_sent_us = last_sent_us.max(action.at_us.saturating_add(sending_us(&action.act)));
-        match &action.act {
-            Act::Send(burst) => {
-                let frames_per_message = match plan.config.links.chunks {
-                    Some(chunks) => burst.bytes.div_ceil(chunks.chunk_bytes).max(1),
-                    None => 1,
-                };
-                backlog.add_burst(action, burst, frames_per_message.into());
-            }
-            // A flood causes the same work as a burst of its size.
-            &Act::Flood(Flood { to, via, class, count, bytes, .. }) => {
-                let route = if via.is_some() { Route::Links } else { Route::Ring };
-                let burst = Burst { via, route, count, bytes, ..Burst::one(to, class) };
-                let frames_per_message = 1;
-                backlog.add_burst(action, &burst, frames_per_message);
-            }
-            _ => {}
-        }
+        backlog.add_action(action);
     }
-    // The node with the most streams may still have to write each of their records twice: in the batch in
-    // flight, and in the one that gathers behind it.
-    let max_streams = backlog.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
-    let disks_ns = plan.record_commit_ns().saturating_mul(2 * max_streams.min(MAX_SERIAL_RECORDS));
+    let disks_ns = backlog.remaining_writes_ns();
     let done_us = backlog.queues.values().copied().max().unwrap_or(0).max(last_sent_us);
     done_us.saturating_add(disks_ns.div_ceil(1_000)).saturating_add(idle_latency_us(plan))
 }
@@ -124,6 +105,34 @@ struct Backlog<'a> {
 }
 
 impl Backlog<'_> {
+    /// Adds the work of a burst or flood. Other actions are ignored.
+    fn add_action(&mut self, action: &Action) {
+        match &action.act {
+            Act::Send(burst) => {
+                let frames_per_message = match self.plan.config.links.chunks {
+                    Some(chunks) => burst.bytes.div_ceil(chunks.chunk_bytes).max(1),
+                    None => 1,
+                };
+                self.add_burst(action, burst, frames_per_message.into());
+            }
+            // A flood causes the same work as a burst of its size.
+            &Act::Flood(Flood { to, via, class, count, bytes, .. }) => {
+                let route = if via.is_some() { Route::Links } else { Route::Ring };
+                let burst = Burst { via, route, count, bytes, ..Burst::one(to, class) };
+                let frames_per_message = 1;
+                self.add_burst(action, &burst, frames_per_message);
+            }
+            _ => {}
+        }
+    }
+
+    /// The node with the most streams may still have to write each of their records twice: in the batch in
+    /// flight, and in the one that gathers behind it. Returns the time for those writes.
+    fn remaining_writes_ns(&self) -> u64 {
+        let max_streams = self.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
+        self.plan.record_commit_ns().saturating_mul(2 * max_streams.min(MAX_SERIAL_RECORDS))
+    }
+
     /// Adds the work of a burst whose messages are each split into `frames_per_message` frames.
     fn add_burst(&mut self, action: &Action, burst: &Burst, frames_per_message: u64) {
         let &Action { at_us, node: from, .. } = action;
@@ -146,14 +155,18 @@ impl Backlog<'_> {
             if let Some(next) = path.get(index + 1) {
                 // On a ring, the next node is not known in advance.
                 let next = (burst.route == Route::Links).then_some(*next);
-                // A lane has at most `lane_window` unacknowledged frames in flight. Each such window of
-                // frames is assumed to take one slowest round trip.
-                let round_trip_ns = self.transit_ns(*node, next).saturating_mul(2);
-                let windows = frames.div_ceil(self.plan.tuning.lane_window.get());
-                let transit_us = round_trip_ns.saturating_mul(windows).div_ceil(1_000);
+                let transit_us = self.lane_work_us(*node, next, frames);
                 self.add_work(Queue::Lane { node: *node, next, class }, at_us, transit_us);
             }
         }
+    }
+
+    /// How long a lane takes to carry `frames`. It has at most `lane_window` unacknowledged frames in flight,
+    /// and each such window of frames is assumed to take one slowest round trip.
+    fn lane_work_us(&self, node: NodeId, next: Option<NodeId>, frames: u64) -> u64 {
+        let round_trip_ns = self.transit_between_ns(node, next).saturating_mul(2);
+        let windows = frames.div_ceil(self.plan.tuning.lane_window.get());
+        round_trip_ns.saturating_mul(windows).div_ceil(1_000)
     }
 
     /// Appends work that arrives at `at_us` to a queue.
@@ -165,7 +178,7 @@ impl Backlog<'_> {
     }
 
     /// How long one frame takes from `node` to `next`, or on the slowest link if theirs is not known.
-    fn transit_ns(&self, node: NodeId, next: Option<NodeId>) -> u64 {
+    fn transit_between_ns(&self, node: NodeId, next: Option<NodeId>) -> u64 {
         let link = next.and_then(|next| self.links.get(&(node.min(next), node.max(next))));
         link.map_or(self.max_transit_ns, |link| link_transit_ns(link))
     }

@@ -1,0 +1,113 @@
+//! Generates custody stalls and store resets. Both begin by filling a hub's custody: mail arrives while the
+//! hub is offline, and its application does not take that mail after the hub has fetched it.
+//!
+//! An *absence* is a time in which the hub is offline. After a boot, the hub waits `drain_every_us` before
+//! each *drain pass*, in which it fetches its mail. `draft.roll` samples a scenario key.
+
+use super::{CUSTODY_ENTRIES, MESSAGE_INTERVAL_US, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
+use crate::plan::When;
+use crate::protections::streams::workload::mail::MAIL;
+use crate::protections::streams::{MailAct, OwnFault, StoreAct};
+use crate::units::NodeId;
+
+/// The gap between two steps of an episode that must happen in order.
+const STEP_GAP_US: u64 = 1_000;
+
+/// The bound on the random delay before an episode that fills custody.
+const START_JITTER_US: u64 = 1_000_000;
+
+/// The sampled size of an episode.
+#[derive(Clone, Copy)]
+struct EpisodeSize {
+    /// The length of each absence.
+    away_us: u64,
+    requested_origins: u32,
+    /// The number of messages that each origin sends at each step after custody is full.
+    mails_per_origin: u32,
+}
+
+/// The absence that fills custody.
+struct FirstAbsence {
+    start_us: u64,
+    origins: Vec<NodeId>,
+}
+
+impl MailEpisode<'_, '_> {
+    /// Fills custody with mail that can never be taken, and then sends more mail.
+    pub(super) fn add_custody_stall(mut self) {
+        let size = self.sample_size();
+        let Some(FirstAbsence { start_us, origins }) = self.fill_custody(size) else { return };
+        let drain_every_us = self.mail.drain_every_us;
+
+        // The hub needs some time to open after its return, so three intervals leave time for two drain
+        // passes.
+        let crash_us = start_us + size.away_us + 3 * drain_every_us;
+        // Every carrier loses the mail, and the crash makes the application forget it. It stays in custody.
+        self.add_mail_act(crash_us - STEP_GAP_US, MailAct::Lose {});
+        self.crash_hub(crash_us, OPEN_US);
+
+        self.resume_taking(crash_us + STEP_GAP_US);
+        let second_absence_us = crash_us + 2 * drain_every_us;
+        self.send_while_offline(second_absence_us, size.away_us, &origins, |_| size.mails_per_origin);
+    }
+
+    /// Fills custody, sends more mail, and then removes the hub's store.
+    pub(super) fn add_store_reset(mut self) {
+        let size = self.sample_size();
+        let carriers_lose_mail = fault_occurs(self.draft, &mut self.dice, &MAIL.lost_per_mille);
+        let Some(FirstAbsence { start_us, origins }) = self.fill_custody(size) else { return };
+        let drain_every_us = self.mail.drain_every_us;
+
+        // Each absence is followed by the time for the hub to open and drain twice.
+        let absence_and_drains_us = size.away_us + OPEN_US + 2 * drain_every_us;
+        let custody_full_us = start_us + absence_and_drains_us;
+        if carriers_lose_mail {
+            self.add_mail_act(custody_full_us, MailAct::Lose {});
+        }
+
+        // The mail of the second absence is refused, because custody is full.
+        let second_absence_us = custody_full_us + STEP_GAP_US;
+        self.send_while_offline(second_absence_us, size.away_us, &origins, |_| size.mails_per_origin);
+
+        // After the reset, the mail that carriers still hold counts as new, and the streams continue.
+        let reset_us = second_absence_us + absence_and_drains_us;
+        self.remove_store(reset_us);
+        self.resume_taking(reset_us + STEP_GAP_US);
+        for origin in origins {
+            self.send(reset_us + 3 * drain_every_us, origin, size.mails_per_origin, MESSAGE_INTERVAL_US);
+        }
+    }
+
+    fn sample_size(&mut self) -> EpisodeSize {
+        EpisodeSize {
+            away_us: self.draft.roll::<u64>(&MAIL.away_ms, &mut self.dice) * 1_000,
+            requested_origins: self.draft.roll(&MAIL.origins, &mut self.dice),
+            mails_per_origin: self.draft.roll(&MAIL.mails, &mut self.dice),
+        }
+    }
+
+    /// Stops the application from taking mail, and adds an absence with exactly enough mail to fill custody.
+    /// Returns `None` if the hub has no neighbour to send that mail.
+    fn fill_custody(&mut self, size: EpisodeSize) -> Option<FirstAbsence> {
+        let start_us = OPEN_US + self.dice.below(START_JITTER_US);
+        self.add_mail_act(start_us, STOP_TAKING);
+        let origins = self.pick_origins(size.requested_origins);
+        let origin_count = origins.len() as u32;
+        if origin_count == 0 {
+            return None;
+        }
+        // Divide the mails evenly, and give the remainder to the first origins.
+        self.send_while_offline(start_us, size.away_us, &origins, |index| {
+            CUSTODY_ENTRIES / origin_count + u32::from(index < CUSTODY_ENTRIES % origin_count)
+        });
+        Some(FirstAbsence { start_us, origins })
+    }
+
+    /// Removes the hub's store at `at_us`, or just before all faults end if that is earlier.
+    fn remove_store(&mut self, at_us: u64) {
+        let when = When::Time { us: at_us.min(self.draft.chaos_us - 1) };
+        let until_us = None;
+        let removal = OwnFault::Store { node: self.hub, act: StoreAct::RemoveStore, stopped_us: OPEN_US };
+        self.draft.fault(when, until_us, removal.into());
+    }
+}

@@ -1,0 +1,151 @@
+//! Generates the *episodes* of the `[mail]` section. Each is a timeline of traffic and faults at one *hub*, a
+//! node with many neighbours. This file assigns episodes to hubs, and has the floods and the steps that the
+//! other kinds share.
+//!
+//! Episodes fall into the *fault period*, the start of the run up to `draft.chaos_us`. `draft.roll` samples a
+//! scenario key, and `draft.adjusted` warns the user if another value had to be used instead.
+
+mod absence;
+mod full_custody;
+
+use super::draft::Draft;
+use super::mail::MAIL;
+use crate::plan::generator::adjust::LONGER_CHAOS;
+use crate::plan::{Death, Dice, FaultKind, Key, When};
+use crate::protections::streams::{Act, Burst, MailAct, MailPlan};
+use crate::units::NodeId;
+use groundhog_engine::streams::key::Class;
+
+/// A generous bound on the time from a boot until the node's engine is open. Episodes also use it as the
+/// downtime of a brief crash.
+const OPEN_US: u64 = 30_000;
+
+/// The number of deliveries that fill custody.
+const CUSTODY_ENTRIES: u32 = 64;
+
+/// Makes the hub's application stop taking mail.
+const STOP_TAKING: MailAct = MailAct::Taking { after_us: None };
+
+/// The interval between the messages that follow a reset, and the longest one between the mails of a flood.
+const MESSAGE_INTERVAL_US: u64 = 1_000;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum EpisodeKind {
+    Absence,
+    CustodyStall,
+    StoreReset,
+    Flood,
+}
+
+/// Generates the episodes of every kind. The hubs take turns.
+pub(crate) fn generate(draft: &mut Draft<'_>) {
+    let Some(mail) = draft.config.mail else { return };
+    let hubs_with_neighbours: Vec<(NodeId, Vec<NodeId>)> =
+        draft.hubs.iter().map(|hub| (hub.node, draft.neighbours(hub.node))).collect();
+    if hubs_with_neighbours.is_empty() {
+        return;
+    }
+    // The two purposes name the random streams of the count and of each episode.
+    for (kind, count_key, count_purpose, episode_purpose) in [
+        (EpisodeKind::Absence, &MAIL.absences, "absences", "absence"),
+        (EpisodeKind::CustodyStall, &MAIL.stalls, "stalls", "stall"),
+        (EpisodeKind::StoreReset, &MAIL.resets, "resets", "reset"),
+        (EpisodeKind::Flood, &MAIL.floods, "floods", "flood"),
+    ] {
+        // The number of episodes, after swarm scaling.
+        let count = draft.faults_of(count_key, count_purpose);
+        for index in 0..count {
+            // All floods target one hub, so that together they fill its inbox share.
+            let hub_index =
+                if kind == EpisodeKind::Flood { 0 } else { index as usize % hubs_with_neighbours.len() };
+            let (hub, neighbours) = &hubs_with_neighbours[hub_index];
+            let dice = draft.dice(episode_purpose, index);
+            let episode = MailEpisode { draft: &mut *draft, dice, index, hub: *hub, neighbours, mail };
+            match kind {
+                EpisodeKind::Absence => episode.add_absence(count),
+                EpisodeKind::CustodyStall => episode.add_custody_stall(),
+                EpisodeKind::StoreReset => episode.add_store_reset(),
+                EpisodeKind::Flood => episode.add_flood(count),
+            }
+        }
+    }
+}
+
+/// Samples whether a fault occurs. `key` holds its probability, which is scaled by the seed's swarm level.
+fn fault_occurs(draft: &Draft<'_>, dice: &mut Dice, key: &Key) -> bool {
+    let per_mille = draft.intensity(key).share(draft.roll(key, dice));
+    dice.per_mille(per_mille)
+}
+
+/// Generates one episode of mail traffic and faults at one hub.
+struct MailEpisode<'a, 'd> {
+    draft: &'a mut Draft<'d>,
+    /// The episode's own random stream.
+    dice: Dice,
+    /// Its index among the episodes of its kind.
+    index: u64,
+    hub: NodeId,
+    neighbours: &'a [NodeId],
+    mail: MailPlan,
+}
+
+impl MailEpisode<'_, '_> {
+    /// Takes the hub offline while each origin sends it mail. `mails_of_origin` maps an origin's index to its
+    /// number of mails.
+    fn send_while_offline(
+        &mut self,
+        at_us: u64,
+        away_us: u64,
+        origins: &[NodeId],
+        mails_of_origin: impl Fn(u32) -> u32,
+    ) {
+        let remaining_ms = self.draft.chaos_us.saturating_sub(at_us) / 1_000;
+        // The hub boots at the end of the fault period anyway. This only warns if that shortens the absence.
+        self.draft.limit_and_report(&MAIL.away_ms, away_us / 1_000, remaining_ms, LONGER_CHAOS);
+        self.crash_hub(at_us, away_us);
+        for (origin, index) in origins.iter().zip(0..) {
+            let count = mails_of_origin(index);
+            // Send from 1/8 to 5/8 of the absence, so that the hub is down for every message.
+            let every_us = away_us / 2 / u64::from(count.max(1));
+            self.send(at_us + away_us / 8, *origin, count, every_us);
+        }
+    }
+
+    /// Adds a mail flood in its own part of the fault period. The hub stays online and drains as usual.
+    fn add_flood(mut self, total_floods: u64) {
+        let mails = self.draft.roll(&MAIL.flood_mails, &mut self.dice);
+        let part_us = self.draft.chaos_us / total_floods.saturating_add(1);
+        let every_us = (part_us / 2 / u64::from(mails)).min(MESSAGE_INTERVAL_US);
+        self.add_mail_act(OPEN_US + self.index * part_us, MailAct::Flood { mails, every_us });
+    }
+
+    /// Picks up to `count` of the hub's neighbours, and reports if it has fewer.
+    fn pick_origins(&mut self, count: u32) -> Vec<NodeId> {
+        let mut origins = self.neighbours.to_vec();
+        self.dice.shuffle(&mut origins);
+        origins.truncate(count.max(1) as usize);
+        self.draft.adjusted(&MAIL.origins, count as usize, origins.len(), "raise links.spokes");
+        origins
+    }
+
+    /// Adds a burst of application messages to the hub.
+    fn send(&mut self, at_us: u64, from: NodeId, count: u32, every_us: u64) {
+        let burst = Burst { count, every_us, ..Burst::one(self.hub, Class::Application) };
+        self.draft.add_action_in_fault_period(at_us, from, Act::Send(burst));
+    }
+
+    fn add_mail_act(&mut self, at_us: u64, act: MailAct) {
+        self.draft.add_action_in_fault_period(at_us, self.hub, Act::Mail(act));
+    }
+
+    /// Makes the hub's application take mail again, with its usual delay.
+    fn resume_taking(&mut self, at_us: u64) {
+        self.add_mail_act(at_us, MailAct::Taking { after_us: Some(self.mail.take_after_us) });
+    }
+
+    fn crash_hub(&mut self, at_us: u64, down_us: u64) {
+        let when = When::Time { us: at_us.min(self.draft.chaos_us - 1) };
+        let crash = FaultKind::Crash { node: self.hub, death: Death::Process, down_us, survivors: None };
+        self.draft.fault(when, None, crash);
+    }
+}

@@ -1,0 +1,146 @@
+//! Generates *second runtimes*. Each is an extra node that runs with the account of another node, the *first
+//! runtime*, and a copy of its disk. The two compete on one stream, and share some other traffic.
+//!
+//! The `Draft` is the plan under construction. Its *fault period* is the start of the run, up to
+//! `draft.chaos_us`. Each second runtime samples from its own random stream, `dice`.
+
+use super::adversaries::ADVERSARIES;
+use super::draft::{Draft, PlannedBurst};
+use crate::plan::{Dice, MAX_NODES};
+use crate::protections::streams::{Act, Action, Burst, Route};
+use crate::units::NodeId;
+use std::ops::{Range, RangeInclusive};
+
+/// Share of the first runtime's outgoing bursts that the second also sends, per 1,000.
+const ALSO_SENT_PER_MILLE: u64 = 600;
+
+/// Share of the first runtime's incoming bursts that the second also receives, per 1,000.
+const ALSO_RECEIVED_PER_MILLE: u64 = 200;
+
+/// The length of the bursts that both runtimes send on one stream. It exceeds one lease of 64 sequence
+/// numbers, so that each runtime must write a new lease.
+const COMPETING_MESSAGES: RangeInclusive<u64> = 66..=90;
+
+/// The bound on the random delay of each of those bursts.
+const COMPETING_JITTER_US: u64 = 20_000;
+
+/// The bound on the random delay between a burst of the first runtime and its repetition.
+const REPEAT_JITTER_US: u64 = 5_000;
+
+/// Generates all second runtimes of a seed.
+pub(crate) fn generate(draft: &mut Draft<'_>) {
+    let count = draft.faults_of(&ADVERSARIES.second_runtimes, "second-runtimes");
+    for mut dice in draft.each(count, "second-runtime") {
+        add_second_runtime(draft, &mut dice);
+    }
+}
+
+fn add_second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
+    // The first runtime is the sender of a random burst.
+    let bursts = copyable_bursts(draft);
+    let Some(PlannedBurst { from: first, burst: shared_burst, .. }) = dice.pick(&bursts).cloned() else {
+        let remedy = "it copies a direct sender; set load.bursts, without a ring";
+        return draft.report_unused(&[ADVERSARIES.second_runtimes.path], remedy);
+    };
+    let Some(second) = add_copy_of_node(draft, first) else {
+        return draft.report_unused(&[ADVERSARIES.second_runtimes.path], "lower nodes");
+    };
+    let runtimes = Runtimes::start_second(draft, dice, first, second);
+    runtimes.copy_key_rotations(draft);
+    runtimes.compete_on_stream(draft, dice, &shared_burst);
+    runtimes.repeat_some_bursts(draft, dice, bursts);
+}
+
+/// The bursts that go over one link, use no namespace, and are not sent by an extra node. The ids of extra
+/// nodes follow those of the scenario's nodes.
+fn copyable_bursts(draft: &Draft<'_>) -> Vec<PlannedBurst> {
+    let scenario_nodes = draft.scenario.nodes as usize;
+    let is_candidate = |PlannedBurst { from, burst, .. }: &PlannedBurst| {
+        let is_direct = burst.via.is_none() && burst.route == Route::Links;
+        let uses_namespace = burst.envelopes > 0;
+        is_direct && !uses_namespace && from.index() < scenario_nodes
+    };
+    draft.bursts().filter(is_candidate).collect()
+}
+
+/// Adds an extra node that copies `original`. Returns `None` if the plan has no room for another node.
+fn add_copy_of_node(draft: &mut Draft<'_>, original: NodeId) -> Option<NodeId> {
+    // `draft.more` lists, for each extra node, the node that it copies.
+    let index = draft.scenario.nodes as usize + draft.more.len();
+    if index >= MAX_NODES {
+        return None;
+    }
+    draft.more.push(original);
+    Some(NodeId(index as u16))
+}
+
+/// Two nodes that run with one account.
+struct Runtimes {
+    first: NodeId,
+    second: NodeId,
+    /// The time in which the second runtime runs.
+    overlap_us: Range<u64>,
+}
+
+impl Runtimes {
+    /// Adds the action that starts the second runtime. Half of the second runtimes stop within the fault
+    /// period, and the others run to the end.
+    fn start_second(draft: &mut Draft<'_>, dice: &mut Dice, first: NodeId, second: NodeId) -> Self {
+        let chaos_us = draft.chaos_us;
+        let begin_us = dice.between(chaos_us / 8, chaos_us / 2);
+        let remaining_us = chaos_us - begin_us;
+        let lasts_us = dice.per_mille(500).then(|| dice.between(remaining_us / 4, remaining_us - 1));
+        let overlap_us = begin_us..lasts_us.map_or(draft.end_us, |lasts_us| begin_us + lasts_us);
+        draft.add_action(begin_us, second, Act::SecondRuntime { of: first, lasts_us });
+        Self { first, second, overlap_us }
+    }
+
+    /// Rotates the second runtime's key whenever the first runtime rotates its own.
+    fn copy_key_rotations(&self, draft: &mut Draft<'_>) {
+        let is_rotation =
+            |action: &&Action| action.node == self.first && matches!(action.act, Act::RotateDelegatee {});
+        let rotations_us: Vec<u64> =
+            draft.typed_actions.iter().filter(is_rotation).map(|action| action.at_us).collect();
+        for at_us in rotations_us {
+            if self.overlap_us.contains(&at_us) {
+                draft.add_key_rotation(at_us, self.second);
+            }
+        }
+    }
+
+    /// Makes both runtimes send on the stream of `shared_burst` at about the same time, each beyond its
+    /// lease.
+    fn compete_on_stream(&self, draft: &mut Draft<'_>, dice: &mut Dice, shared_burst: &Burst) {
+        draft.link(self.second, shared_burst.to);
+        let begin_us = self.overlap_us.start;
+        let available_us = self.overlap_us.end.min(draft.chaos_us) - begin_us;
+        // The delay gives the second engine time to open.
+        let compete_us = dice.between(begin_us + available_us / 8, begin_us + available_us / 4);
+        for runtime in [self.first, self.second] {
+            let count = dice.between(*COMPETING_MESSAGES.start(), *COMPETING_MESSAGES.end()) as u32;
+            let every_us = dice.between(50, 1_000);
+            // A `cancel_reserve_every` of 0 means that the sender cancels no reservation.
+            let burst = Burst { count, every_us, cancel_reserve_every: 0, ..shared_burst.clone() };
+            draft.add_action(compete_us + dice.below(COMPETING_JITTER_US), runtime, Act::Send(burst));
+        }
+    }
+
+    /// Makes the second runtime also receive and send some of the first runtime's bursts.
+    fn repeat_some_bursts(&self, draft: &mut Draft<'_>, dice: &mut Dice, bursts: Vec<PlannedBurst>) {
+        let &Self { first, second, .. } = self;
+        for PlannedBurst { at_us, from, burst } in bursts {
+            let at_us = at_us + dice.below(REPEAT_JITTER_US);
+            if !self.overlap_us.contains(&at_us) {
+                continue;
+            }
+            if burst.to == first && dice.per_mille(ALSO_RECEIVED_PER_MILLE) {
+                draft.link(from, second);
+                draft.add_action(at_us, from, Act::Send(Burst { to: second, ..burst.clone() }));
+            }
+            if from == first && dice.per_mille(ALSO_SENT_PER_MILLE) {
+                draft.link(second, burst.to);
+                draft.add_action(at_us, second, Act::Send(burst));
+            }
+        }
+    }
+}
