@@ -1,0 +1,111 @@
+//! States which parts of a plan the level of each kind of fault may change.
+//!
+//! A node or link is *busy* if it carries traffic, and the generator aims faults and attacks at busy ones. A
+//! *second runtime* is another node that runs with the same account.
+
+use super::Kind;
+
+/// What a kind's level may change in a plan.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// It adds its own faults, and changes nothing else.
+    Faults,
+    /// It adds replays, and changes nothing else.
+    Replays,
+    /// The properties of links.
+    Links,
+    /// The copies and cancellations of bursts, and therefore which copy is replayed.
+    Messages,
+    /// Crashes, which can affect the timing of later crashes.
+    Crashes,
+    /// Clock faults, which share each node's tolerance.
+    Clocks,
+    /// Traffic, and with it which nodes and links are busy.
+    Traffic,
+    /// What floods send.
+    Floods,
+    /// Actions of adversaries that are not traffic.
+    Acts,
+    /// Joins and departures, and the first contacts of new members.
+    Members,
+    /// Mail episodes, which share the fault period.
+    Mail,
+    /// Acts on stores, each at a different node, and the later traffic of their streams.
+    Stores,
+    /// More nodes, and their traffic.
+    SecondRuntimes,
+}
+
+pub(super) fn scope_of(kind: Kind) -> Scope {
+    match kind {
+        "unordered-channels" | "steady-loss" | "steady-duplicates" => Scope::Links,
+        "copies" | "cancelled-reservations" | "cancelled-admissions" => Scope::Messages,
+        "deaths-in-commit" | "deaths-in-open" | "deaths-at-operations" | "deaths-at-polls" => Scope::Crashes,
+        "deaths-at-times"
+        | "failing-batches"
+        | "power-after-failing-batches"
+        | "lost-markers"
+        | "disk-errors"
+        | "no-space"
+        | "failed-flushes"
+        | "failed-directory-flushes"
+        | "read-only-disks"
+        | "slow-disks"
+        | "stuck-disks"
+        | "write-backs"
+        | "misdirected-writes"
+        | "partitions"
+        | "losses"
+        | "duplicates"
+        | "delays"
+        | "narrow-links"
+        | "stalled-channels"
+        | "stalled-handlers"
+        | "dropped-connections"
+        | "slow-processors"
+        | "clock-pauses" => Scope::Faults,
+        "scenes-stalled-class" | "scenes-stalled-channel" | "scenes-stalled-receiver" | "floods" => {
+            Scope::Traffic
+        }
+        "clock-offsets"
+        | "clock-drift"
+        | "clocks-wrong-at-boot"
+        | "clock-steps"
+        | "clock-drift-times"
+        | "clock-freezes"
+        | "snapshots" => Scope::Clocks,
+        "replays" => Scope::Replays,
+        "origin-floods" | "forged-floods" => Scope::Floods,
+        "rotations" | "reconnects" | "signals" | "put-backs" => Scope::Acts,
+        "second-runtimes" => Scope::SecondRuntimes,
+        "late-joins" | "leaves" => Scope::Members,
+        "mail-absences"
+        | "mail-deaths"
+        | "lost-carriers"
+        | "unreachable-carriers"
+        | "refusing-applications"
+        | "lost-mail"
+        | "custody-stalls"
+        | "custody-resets"
+        | "mail-floods" => Scope::Mail,
+        "records-removed"
+        | "markers-removed"
+        | "records-renamed"
+        | "upper-case"
+        | "records-swapped"
+        | "records-truncated"
+        | "bits-flipped"
+        | "unreadable-records"
+        | "unlisted-stores"
+        | "roots-removed"
+        | "budgets-lowered"
+        | "stores-removed"
+        | "cleared-receivers"
+        | "cleared-senders"
+        | "records-without-charge"
+        | "records-malformed"
+        | "leases-exhausted"
+        | "shared-snapshots" => Scope::Stores,
+        _ => unreachable!("{kind} is new: say what it may change"),
+    }
+}
