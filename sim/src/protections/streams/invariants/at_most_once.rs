@@ -34,6 +34,57 @@ pub struct Dispatches {
 /// Checks each dispatch against the earlier dispatches of its transaction.
 pub type AtMostOnce = DenseMap<TransactionNumber, Dispatches>;
 
+impl Dispatches {
+    /// Notes a dispatch, and reports it if the transaction has been dispatched before.
+    fn check_dispatch(
+        &mut self,
+        node: NodeId,
+        life: Life,
+        transaction: &Transaction,
+        now: &Now<'_>,
+        findings: &mut Found,
+    ) {
+        findings.checked();
+        let Some((previous_time, previous_life)) = self.last_dispatch.replace((now.at, life)) else {
+            return;
+        };
+        if self.had_clock_excursion {
+            return findings.tolerated(CLOCK_EXCURSION);
+        }
+        let subject = Subject { node, record: now.numbers.name(now.record()), since: previous_life };
+        let name = now.names.transaction(transaction);
+        let description = format!("{node} dispatched {name} twice (t={previous_time}, t={})", now.at);
+        findings.violation_unless_excused(
+            excuse(subject, life, transaction, now),
+            node,
+            subject,
+            description,
+        );
+    }
+}
+
+/// Checks that redelivered mail came from the inbox and may still be in custody. `passage` describes how the
+/// transaction arrived.
+fn check_redelivery(
+    node: NodeId,
+    life: Life,
+    transaction: &Transaction,
+    passage: Passage,
+    now: &Now<'_>,
+    findings: &mut Found,
+) {
+    findings.checked();
+    let delivery = now.custody.get(node, now.transaction());
+    // Custody expires, so it is judged at `delivery.wall`: the node's clock at the mail's latest
+    // arrival from the inbox.
+    let may_be_in_custody = delivery.is_some_and(|delivery| delivery.may_be_held(life, delivery.wall));
+    if !passage.is_from_inbox() || !may_be_in_custody {
+        let name = now.names.transaction(transaction);
+        let detail = "again as mail in custody, but it was not in custody";
+        findings.violation(node, format!("{node} dispatched {name} {detail}"));
+    }
+}
+
 /// Excuses a second dispatch only if a fault destroyed the version of the record that held the first, and a
 /// later boot restored the stream without it. `subject.since` is the boot of the first dispatch, and `life`
 /// that of the second.
@@ -66,22 +117,10 @@ impl Monitor for AtMostOnce {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
-            // A redelivery is legal only for mail that comes from the inbox and may still be in custody.
-            // `passage` describes how the transaction arrived.
             Event::Seen(Observed::Answered {
                 node, life, transaction, passage, answer: REDELIVERED, ..
             }) => {
-                findings.checked();
-                let delivery = now.custody.get(*node, now.transaction());
-                // Custody expires, so it is judged at `delivery.wall`: the node's clock at the mail's latest
-                // arrival from the inbox.
-                let may_be_in_custody =
-                    delivery.is_some_and(|delivery| delivery.may_be_held(*life, delivery.wall));
-                if !passage.is_from_inbox() || !may_be_in_custody {
-                    let name = now.names.transaction(transaction);
-                    let detail = "again as mail in custody, but it was not in custody";
-                    findings.violation(*node, format!("{node} dispatched {name} {detail}"));
-                }
+                check_redelivery(*node, *life, transaction, *passage, now, findings);
             }
             Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
                 let spent = spent(transaction);
@@ -92,25 +131,7 @@ impl Monitor for AtMostOnce {
             // A redelivery is checked at its answer, above.
             Event::Seen(Observed::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
             Event::Seen(Observed::Dispatched { node, life, transaction, .. }) => {
-                findings.checked();
-                let history = self.at(now.transaction());
-                let Some((previous_time, previous_life)) = history.last_dispatch.replace((now.at, *life))
-                else {
-                    return;
-                };
-                if history.had_clock_excursion {
-                    return findings.tolerated(CLOCK_EXCURSION);
-                }
-                let subject =
-                    Subject { node: *node, record: now.numbers.name(now.record()), since: previous_life };
-                let name = now.names.transaction(transaction);
-                let description = format!("{node} dispatched {name} twice (t={previous_time}, t={})", now.at);
-                findings.violation_unless_excused(
-                    excuse(subject, *life, transaction, now),
-                    *node,
-                    subject,
-                    description,
-                );
+                self.at(now.transaction()).check_dispatch(*node, *life, transaction, now, findings);
             }
             _ => {}
         }

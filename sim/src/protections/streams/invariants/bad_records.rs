@@ -34,19 +34,16 @@ fn check_still_bad(node: NodeId, now: &Now<'_>, findings: &mut Found) {
     };
     for (record, bad) in previously_bad {
         let subject = Subject { node, record: *record, since: *previous_boot };
-        // A record that is no longer bad is a violation, unless there is a reason why it may have healed. In
-        // that case, `checked_if` counts it as skipped and returns false.
         if now.bad_record(node, *record).is_some() {
             findings.checked();
-        } else if findings.checked_if(!may_have_healed(subject, bad, now)) {
+        } else if may_have_healed(subject, bad, now) {
+            findings.skipped();
+        } else {
+            findings.checked();
             let title = now.record_title(node, *record);
             let detail = "at its last start and no longer is, though no operator changed it";
-            findings.violation_unless_excused(
-                NO_EXCUSE,
-                node,
-                subject,
-                format!("{title} of {node} was {} {detail}", bad.reason),
-            );
+            let description = format!("{title} of {node} was {} {detail}", bad.reason);
+            findings.violation_unless_excused(NO_EXCUSE, node, subject, description);
         }
     }
 }
@@ -92,6 +89,22 @@ fn check_answer(
     );
 }
 
+const fn reads_store(operation: DiskOperation) -> bool {
+    matches!(
+        operation,
+        DiskOperation::Open | DiskOperation::Read | DiskOperation::List | DiskOperation::Length
+    )
+}
+
+/// Whether a transaction that needs the store arrives for the first time after the store was removed.
+fn is_first_arrival_without_store(node: NodeId, transaction: &Transaction, now: &Now<'_>) -> bool {
+    // The window of a link-local transaction is in memory.
+    let is_link_local = now.link.is_some();
+    !is_link_local
+        && now.is_store_removed(node, now.view)
+        && now.arrivals(DigestKey::word(&transaction.digest)) == 0
+}
+
 impl Monitor for BadRecords {
     reads!(World { Ready DiskAnswered } Seen { Arrived Answered ReserveAnswered });
 
@@ -101,22 +114,15 @@ impl Monitor for BadRecords {
                 self.at(*node).arrived_without_store.clear();
                 check_still_bad(*node, now, findings);
             }
-            Event::World(World::DiskAnswered {
-                node,
-                operation:
-                    DiskOperation::Open | DiskOperation::Read | DiskOperation::List | DiskOperation::Length,
-                ..
-            }) if now.ready.contains(node) => {
+            Event::World(World::DiskAnswered { node, operation, .. })
+                if reads_store(*operation) && now.ready.contains(node) =>
+            {
                 findings.violation(*node, format!("{node} read its store again after it had opened it"));
             }
-            Event::Seen(Observed::Arrived { node, transaction, .. }) => {
-                // `now.link` is set for a link-local transaction, whose window is in memory and needs no
-                // store.
-                let lacks_store = now.link.is_none() && now.is_store_removed(*node, now.view);
-                let is_first_arrival = || now.arrivals(DigestKey::word(&transaction.digest)) == 0;
-                if lacks_store && is_first_arrival() {
-                    self.at(*node).arrived_without_store.insert(now.transaction());
-                }
+            Event::Seen(Observed::Arrived { node, transaction, .. })
+                if is_first_arrival_without_store(*node, transaction, now) =>
+            {
+                self.at(*node).arrived_without_store.insert(now.transaction());
             }
             Event::Seen(Observed::Answered { node, transaction, record, answer, .. }) => {
                 // `admits` excludes mail that is already in custody, which is dispatched again without a
@@ -132,13 +138,8 @@ impl Monitor for BadRecords {
                     Answer::Refused(reason) => Some(*reason),
                     Answer::FailedBatch | Answer::Unscheduled => return,
                 };
-                check_answer(
-                    Subject::in_current_boot(*node, *record, now),
-                    &transaction.stream,
-                    refusal,
-                    now,
-                    findings,
-                );
+                let subject = Subject::in_current_boot(*node, *record, now);
+                check_answer(subject, &transaction.stream, refusal, now, findings);
             }
             // A reservation can violate the rule only if it is refused as unavailable or a record is bad.
             Event::Seen(Observed::ReserveAnswered { message, node, refusal, .. })

@@ -15,6 +15,51 @@ pub struct Chunks {
     dispatched: FxHashMap<(MessageId, NodeId), (Life, SimTime)>,
 }
 
+struct Dispatch<'a> {
+    message: MessageId,
+    node: NodeId,
+    life: Life,
+    transaction: &'a Transaction,
+    verdict: VerdictKind,
+}
+
+impl Dispatch<'_> {
+    /// Whether this may legally repeat a dispatch from boot `earlier_life`.
+    ///
+    /// With link-local windows, a message may be dispatched once per connection. Repeats after a restart,
+    /// from custody or of a spent transaction are left to `streams/at-most-once`, which judges them.
+    fn may_repeat(&self, earlier_life: Life, now: &Now<'_>) -> bool {
+        let has_link_local_windows = now.plan.config.links.namespace.is_some();
+        has_link_local_windows
+            || earlier_life != self.life
+            || self.verdict == VerdictKind::Redelivered
+            || now.lifespans.is_past(self.node, spent(self.transaction))
+    }
+}
+
+impl Chunks {
+    /// Checks that the message has not been dispatched before, and that it is the one that was sent.
+    fn check_dispatch(&mut self, dispatch: &Dispatch<'_>, now: &Now<'_>, findings: &mut Found) {
+        let Dispatch { message, node, life, transaction, .. } = *dispatch;
+        let time = now.at;
+        findings.checked();
+        if let Some((earlier_life, earlier_time)) = self.dispatched.insert((message, node), (life, time)) {
+            let is_violation = !dispatch.may_repeat(earlier_life, now);
+            findings.checked_if(is_violation);
+            if is_violation {
+                let description =
+                    format!("{node} dispatched message {message} twice (t={earlier_time}, t={time})");
+                return findings.violation(node, description);
+            }
+        }
+        let digest = DigestKey::of(&transaction.digest);
+        if self.sent_digests.get(&message).is_some_and(|sent| *sent != digest) {
+            let name = now.names.transaction(transaction);
+            findings.violation(node, format!("{node} dispatched {name}, but it is not what was sent"));
+        }
+    }
+}
+
 /// Describes the violation if `pending` incomplete messages that cost `cost_bytes` exceed the node's limits.
 fn exceeded_limit(node: NodeId, cost_bytes: u64, pending: u32, plan: &Plan) -> Option<String> {
     let ChunksPlan { cost_bytes: limit, pending_messages, .. } = plan.config.links.chunks?;
@@ -57,30 +102,8 @@ impl Monitor for Chunks {
                 verdict,
                 ..
             }) => {
-                findings.checked();
-                let digest = DigestKey::of(&transaction.digest);
-                let time = now.at;
-                // With link-local windows, a message may be dispatched once per connection.
-                let has_link_local_windows = now.plan.config.links.namespace.is_some();
-                // A message may also be dispatched again from custody, after a restart, or once the node's
-                // clock has passed the time at which it is spent. Those repeats are left to
-                // `streams/at-most-once`, which knows when they are legal.
-                let is_excused = has_link_local_windows
-                    || verdict == VerdictKind::Redelivered
-                    || now.lifespans.is_past(node, spent(&transaction));
-                let previous_dispatch = self.dispatched.insert((message, node), (life, time));
-                // `checked_if` counts the repeat as checked or skipped, and returns its argument.
-                if let Some((earlier_life, earlier_time)) = previous_dispatch
-                    && findings.checked_if(earlier_life == life && !is_excused)
-                {
-                    let description =
-                        format!("{node} dispatched message {message} twice (t={earlier_time}, t={time})");
-                    findings.violation(node, description);
-                } else if self.sent_digests.get(&message).is_some_and(|sent| *sent != digest) {
-                    let name = now.names.transaction(&transaction);
-                    findings
-                        .violation(node, format!("{node} dispatched {name}, but it is not what was sent"));
-                }
+                let dispatch = Dispatch { message, node, life, transaction: &transaction, verdict };
+                self.check_dispatch(&dispatch, now, findings);
             }
             Event::Seen(Observed::Link {
                 node, event: LinkEvent::Chunk { cost_bytes, pending, .. }, ..

@@ -86,18 +86,38 @@ impl Node {
         self.taking = None;
     }
 
+    /// The number of admissions without a result. The engine may already have counted them.
+    const fn pending_admissions(&self) -> u64 {
+        self.arrived - self.answered
+    }
+
+    fn times_returned(&self, result: &'static str, class: Option<Class>) -> u64 {
+        self.returned.get(&(result, class)).copied().unwrap_or(0)
+    }
+
     /// Describes the first wrong counter, as the rest of a sentence that starts with the node's name.
-    fn first_mismatch(&self, counted: &EngineCounters) -> Option<String> {
-        // The engine may already have counted a call whose result it has not returned yet.
-        let pending = self.arrived - self.answered;
+    fn first_mismatch(&self, counters: &EngineCounters) -> Option<String> {
+        let mismatch =
+            self.node_counter_mismatch(counters).or_else(|| self.quota_counter_mismatch(counters))?;
+        let Comparison { name, class, counted, returned, .. } = mismatch;
+        let pending = self.pending_admissions();
+        let name = class.map_or_else(|| name.to_owned(), |class| format!("{name} of {class}"));
+        Some(format!(
+            "counts {counted} for {name}, but returned {returned} such results, and at most {pending} admissions have no result yet"
+        ))
+    }
+
+    /// The first wrong counter among those that are kept for all classes together.
+    fn node_counter_mismatch(&self, counted: &EngineCounters) -> Option<Comparison> {
+        let pending = self.pending_admissions();
         let pending_takes = u64::from(self.taking.is_some());
-        let returned = |result, class| self.returned.get(&(result, class)).copied().unwrap_or(0);
         // The results of reservations and takes, and failed batches.
-        let other_results = |result| returned(result, None);
-        let admissions =
-            |result| Class::ALL.into_iter().map(|class| returned(result, Some(class))).sum::<u64>();
+        let other_results = |result| self.times_returned(result, None);
+        let admissions = |result| {
+            Class::ALL.into_iter().map(|class| self.times_returned(result, Some(class))).sum::<u64>()
+        };
         let unavailable = admissions(UNAVAILABLE) + other_results(UNAVAILABLE);
-        let EngineCounters { stream_capacity_exceeded: no_room, custody, quota, .. } = counted;
+        let EngineCounters { stream_capacity_exceeded: no_room, custody, .. } = counted;
         // Each row has a counter's name, its value, the number of returned results, and the allowed excess.
         let rows = [
             ("replay", counted.replay, admissions("replay"), pending),
@@ -122,29 +142,30 @@ impl Node {
             returned,
             allowed_excess,
         });
+        comparisons.find(Comparison::is_mismatch)
+    }
+
+    /// The first wrong counter among those of the quota, which are kept per class.
+    fn quota_counter_mismatch(&self, counted: &EngineCounters) -> Option<Comparison> {
+        let quota = &counted.quota;
         let quota_counters = [
             ("message-rate-exhausted", quota.message_rate_exhausted),
             ("byte-rate-exhausted", quota.byte_rate_exhausted),
             ("quota-table-capacity-exhausted", quota.table_capacity_exhausted),
             ("quota-clock-regressed", quota.arithmetic_failure),
         ];
-        let mut quota_comparisons = quota_counters.into_iter().flat_map(|(name, counts_by_class)| {
-            Class::ALL.into_iter().zip(counts_by_class).map(move |(class, counted)| Comparison {
-                name,
-                class: Some(class),
-                counted,
-                returned: returned(name, Some(class)),
-                allowed_excess: pending,
-            })
-        });
-        let mismatch = comparisons
-            .find(Comparison::is_mismatch)
-            .or_else(|| quota_comparisons.find(Comparison::is_mismatch));
-        let Comparison { name, class, counted, returned, .. } = mismatch?;
-        let name = class.map_or_else(|| name.to_owned(), |class| format!("{name} of {class}"));
-        Some(format!(
-            "counts {counted} for {name}, but returned {returned} such results, and at most {pending} admissions have no result yet"
-        ))
+        for (name, counts_by_class) in quota_counters {
+            for (class, counted) in Class::ALL.into_iter().zip(counts_by_class) {
+                let class = Some(class);
+                let returned = self.times_returned(name, class);
+                let comparison =
+                    Comparison { name, class, counted, returned, allowed_excess: self.pending_admissions() };
+                if comparison.is_mismatch() {
+                    return Some(comparison);
+                }
+            }
+        }
+        None
     }
 }
 

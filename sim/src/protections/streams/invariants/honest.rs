@@ -29,6 +29,49 @@ pub struct Honest {
     multi_route_streams: SortedSet<StreamEndpoints>,
 }
 
+impl Honest {
+    /// Checks a verdict that has refused an honest arrival.
+    fn check_refusal(
+        &mut self,
+        node: NodeId,
+        transaction: &Transaction,
+        verdict: VerdictKind,
+        now: &Now<'_>,
+        findings: &mut Found,
+    ) {
+        // At most one arrival of a transaction is honest, so this verdict belongs to the first arrival if and
+        // only if that one was honest.
+        let is_first_arrival = *self.first_was_honest.at(now.transaction()) == Some(true);
+        if !is_first_arrival {
+            return;
+        }
+        let is_overtaken =
+            verdict == VerdictKind::Stale && self.has_other_party_moved_window_past(transaction, now);
+        if is_overtaken || self.has_several_routes(&transaction.stream, now) {
+            return findings.skipped();
+        }
+        findings.checked();
+        let name = now.names.transaction(transaction);
+        let verdict = verdict.id();
+        let description =
+            format!("{node} refused {name} as {verdict} at its first arrival, though its sender is honest");
+        // The refusal is excused if a fault, such as a lost lease, made the sender reuse this sequence.
+        let since_first_boot = Life(0);
+        let (subject, excuse) = excuses::reused_sequence(transaction, since_first_boot, now);
+        findings.violation_unless_excused(excuse, node, subject, description);
+    }
+
+    fn has_other_party_moved_window_past(&mut self, transaction: &Transaction, now: &Now<'_>) -> bool {
+        let highest = *self.highest_not_honest.at(now.record());
+        let distance = highest.and_then(|highest| highest.checked_sub(transaction.sequence.0));
+        distance.is_some_and(|distance| distance >= WINDOW_SLOTS)
+    }
+
+    fn has_several_routes(&self, stream: &StreamKey, now: &Now<'_>) -> bool {
+        now.names.ends(stream).is_some_and(|ends| self.multi_route_streams.contains(&ends))
+    }
+}
+
 impl Monitor for Honest {
     reads!(Seen { Arrived Answered });
 
@@ -65,33 +108,7 @@ impl Monitor for Honest {
                 if verdict.dispatches() {
                     return findings.checked();
                 }
-                // At most one arrival of a transaction is honest, so this answer belongs to the first arrival
-                // if and only if that one was honest.
-                let is_first = *self.first_was_honest.at(now.transaction()) == Some(true);
-                // `ends` are the origin node, the destination node and the class of the stream.
-                let ends = now.names.ends(&transaction.stream);
-                let is_multi_route = ends.is_some_and(|ends| self.multi_route_streams.contains(&ends));
-                // Another party may have moved the window past this transaction.
-                let highest = *self.highest_not_honest.at(now.record());
-                let distance = highest.and_then(|highest| highest.checked_sub(transaction.sequence.0));
-                let is_below_window = distance.is_some_and(|distance| distance >= WINDOW_SLOTS);
-                let is_overtaken = *verdict == VerdictKind::Stale && is_below_window;
-                // `checked_if` counts the case as checked or skipped, and returns its argument.
-                if is_first && findings.checked_if(!is_multi_route && !is_overtaken) {
-                    let name = now.names.transaction(transaction);
-                    let verdict = verdict.id();
-                    let detail = "at its first arrival, though its sender is honest";
-                    // The refusal is excused if a fault, such as a lost lease, made the sender reuse this
-                    // sequence.
-                    let since_first_boot = Life(0);
-                    let (subject, excuse) = excuses::reused_sequence(transaction, since_first_boot, now);
-                    findings.violation_unless_excused(
-                        excuse,
-                        *node,
-                        subject,
-                        format!("{node} refused {name} as {verdict} {detail}"),
-                    );
-                }
+                self.check_refusal(*node, transaction, *verdict, now, findings);
             }
             _ => {}
         }

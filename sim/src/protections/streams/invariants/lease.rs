@@ -35,6 +35,37 @@ struct Reservations {
     latest_period: Option<Period>,
 }
 
+impl Reservations {
+    fn note_reservation(&mut self, period: Period, sequences: u64, wrote_lease: bool) {
+        if self.latest_period != Some(period) {
+            self.latest_period = Some(period);
+            self.periods += 1;
+        }
+        self.sequences += sequences;
+        self.writes += u64::from(wrote_lease);
+    }
+
+    /// One write for each full lease, and one more for each period, because a restart or a failed batch can
+    /// waste the rest of a lease.
+    const fn allowed_writes(&self, lease_length: u64) -> u64 {
+        self.sequences.div_ceil(lease_length) + self.periods
+    }
+}
+
+/// What a sender's record covered when it was last read.
+#[derive(Default)]
+struct DurableLease {
+    read_in: Life,
+    /// The last sequence that every surviving version covers, or `None` if one of them has no lease.
+    end: Option<u64>,
+}
+
+impl DurableLease {
+    fn covers(&self, sequence: u64) -> bool {
+        self.end.is_some_and(|end| end >= sequence)
+    }
+}
+
 #[derive(Default)]
 struct NodeHistory {
     restarts: u64,
@@ -48,9 +79,8 @@ struct NodeHistory {
 #[derive(Default)]
 pub struct Lease {
     nodes: PerNode<NodeHistory>,
-    /// For each stream, the boot in which its record was last read, and the last sequence that the durable
-    /// lease covered then. This cache saves reading the disk for every transaction.
-    durable_end: FxHashMap<(NodeId, StreamNumber), (Life, Option<u64>)>,
+    /// A cache that saves reading the disk for every transaction.
+    durable_leases: FxHashMap<(NodeId, StreamNumber), DurableLease>,
     reservations: FxHashMap<(NodeId, StreamNumber), Reservations>,
 }
 
@@ -64,25 +94,23 @@ impl Lease {
         now: &Now<'_>,
         findings: &mut Found,
     ) {
-        // The end of a lease is `None` if there is no lease. `None` is less than any `Some`, so comparing
-        // with this value treats a missing lease as too short.
-        let needed_end = Some(sent.sequence.0);
-        let (cached_in, durable_end) = self.durable_end.entry((node, now.numbers.stream())).or_default();
-        if *cached_in == life && *durable_end >= needed_end {
+        let sequence = sent.sequence.0;
+        let durable = self.durable_leases.entry((node, now.numbers.stream())).or_default();
+        if durable.read_in == life && durable.covers(sequence) {
             return;
         }
         let record = now.numbers.name(now.record());
-        *cached_in = life;
         // `None` is the minimum, so one version without a lease means that nothing is covered.
-        *durable_end = now.view.surviving_images(node, record).iter().map(lease_in).min().flatten();
-        if *durable_end >= needed_end {
+        let end = now.view.surviving_images(node, record).iter().map(lease_in).min().flatten();
+        *durable = DurableLease { read_in: life, end };
+        if durable.covers(sequence) {
             return;
         }
         // Only faults since the boot that reserved this sequence can excuse the missing lease.
         let subject = Subject { node, record, since: now.signers.reserved_in };
-        let excuse = excuses::lost_evidence(subject, now, |image| lease_in(image) >= needed_end);
-        let reserved =
-            durable_end.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
+        let excuse =
+            excuses::lost_evidence(subject, now, |image| lease_in(image).is_some_and(|end| end >= sequence));
+        let reserved = end.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
         let name = now.names.transaction(sent);
         let description =
             format!("{node} sent {name} before its sequence number was reserved on disk{reserved}");
@@ -130,23 +158,17 @@ impl Lease {
         let [first, last, lease] = [first.0, last.0, lease.0];
         // `first..=last` were handed out, and `lease` is the last sequence that the lease covers. `staged` is
         // the batch that will write a new lease, if one is needed.
-        let wrote = staged.is_some();
-        let period = Some(Period { life, failed_batches: self.nodes.at(node).failed_batches });
+        let wrote_lease = staged.is_some();
+        let period = Period { life, failed_batches: self.nodes.at(node).failed_batches };
         let state = self.reservations.entry((node, now.numbers.stream())).or_default();
-        if state.latest_period != period {
-            state.latest_period = period;
-            state.periods += 1;
-        }
-        state.sequences += last - first + 1;
-        state.writes += u64::from(wrote);
+        state.note_reservation(period, last - first + 1, wrote_lease);
         let lease_length = now.plan.tuning.lease_length.get();
         // A new lease has the full length, or is longer if this one reservation needs more.
         let full_lease_end = last.max(first.saturating_add(lease_length - 1));
-        // A restart or a failed batch can waste the rest of a lease, so each period may cost one more write.
-        let allowed_writes = state.sequences.div_ceil(lease_length) + state.periods;
+        let allowed_writes = state.allowed_writes(lease_length);
         let Reservations { writes, sequences, .. } = *state;
         let name = || now.names.stream(stream);
-        if wrote && lease != full_lease_end {
+        if wrote_lease && lease != full_lease_end {
             Some(format!(
                 "reserved numbers up to {lease} of {} for {first} to {last}; a full reservation ends at {full_lease_end}",
                 name()
@@ -202,123 +224,5 @@ impl Monitor for Lease {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::protections::streams::invariants::fake::{
-        Image, Ledger, RECEIVER, Reservation, SENDER, first_transaction, sender_record, transaction,
-        with_sequence,
-    };
-
-    /// Reserves `sequence` under the first lease, which ends at 63, without a write.
-    fn reserve_from_first_lease(ledger: &mut Ledger, sequence: u64) {
-        ledger.engine_reported(
-            SENDER,
-            Reservation { transition: sequence, sequence, lease_end: 63, written_in_batch: None }.report(),
-        );
-    }
-
-    /// A fake run that checks only this invariant. Its `finish` returns the descriptions of the violations.
-    fn ledger() -> Ledger {
-        Ledger::checking(Lease::ID, Ledger::plan())
-    }
-
-    #[test]
-    fn every_surviving_lease_must_cover_an_exposed_sequence() {
-        let lease = |lease_end| Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end };
-        // Each case lists the versions of the record that could survive when sequence 4 is exposed.
-        for (images, is_violation) in [
-            (vec![lease(63)], false),
-            (vec![lease(63), lease(127)], false),
-            (vec![lease(63), lease(3)], true),
-            (vec![lease(63), Image::Absent], true),
-            (vec![], true),
-        ] {
-            let mut ledger = ledger();
-            ledger.view.set_surviving(SENDER, sender_record(SENDER, RECEIVER), &images);
-            (0..5).for_each(|sequence| reserve_from_first_lease(&mut ledger, sequence));
-            ledger.exposed(SENDER, &with_sequence(4));
-            assert_eq!(ledger.finish().len(), usize::from(is_violation), "{images:?}");
-        }
-    }
-
-    #[test]
-    fn a_restart_skips_at_most_a_lease() {
-        // The sender reserves the first `reserved` sequences, restarts, and exposes sequence `next`. The test
-        // reports no reservation after the restart, so all sequences from `reserved` to `next` inclusive
-        // count as skipped. The cases alternate between 64 of them, which one restart allows, and 65.
-        for (reserved, next, is_violation) in [(1, 64, false), (1, 65, true), (2, 65, false), (2, 66, true)] {
-            let mut ledger = ledger();
-            ledger.view.set_surviving(
-                SENDER,
-                sender_record(SENDER, RECEIVER),
-                &[Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end: 127 }],
-            );
-            (0..reserved).for_each(|sequence| reserve_from_first_lease(&mut ledger, sequence));
-            ledger.exposed(SENDER, &first_transaction());
-            ledger.restarted(SENDER);
-            // The tag only gives the second transaction a digest of its own.
-            let other_digest_tag = 2;
-            ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, next, other_digest_tag));
-            assert_eq!(ledger.finish().len(), usize::from(is_violation), "{reserved} {next}");
-        }
-    }
-
-    #[test]
-    fn one_write_reserves_64_sequences() {
-        let mut correct = ledger();
-        correct.engine_reported(
-            SENDER,
-            Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) }.report(),
-        );
-        (1..64).for_each(|sequence| reserve_from_first_lease(&mut correct, sequence));
-        correct.engine_reported(
-            SENDER,
-            Reservation { transition: 64, sequence: 64, lease_end: 127, written_in_batch: Some(2) }.report(),
-        );
-        assert_eq!(correct.finish(), Vec::<String>::new());
-    }
-
-    #[test]
-    fn a_new_lease_must_have_the_full_length() {
-        let mut short_lease = ledger();
-        short_lease.engine_reported(
-            SENDER,
-            Reservation { transition: 0, sequence: 0, lease_end: 0, written_in_batch: Some(1) }.report(),
-        );
-        assert!(short_lease.finish()[0].contains("a full reservation ends at 63"));
-    }
-
-    #[test]
-    fn a_reservation_must_not_exceed_its_lease() {
-        let mut uncovered = ledger();
-        uncovered.engine_reported(
-            SENDER,
-            Reservation { transition: 0, sequence: 64, lease_end: 63, written_in_batch: None }.report(),
-        );
-        assert!(uncovered.finish()[0].contains("reserved them only up to"));
-    }
-
-    #[test]
-    fn a_write_for_every_sequence_is_a_violation() {
-        // Three sequences allow two writes: one because they fit in one lease, and one spare for their single
-        // `Period`. Only the third write is therefore a violation.
-        let mut too_many_writes = ledger();
-        for sequence in 0..3 {
-            too_many_writes.engine_reported(
-                SENDER,
-                Reservation {
-                    transition: sequence,
-                    sequence,
-                    lease_end: sequence + 63,
-                    written_in_batch: Some(sequence),
-                }
-                .report(),
-            );
-        }
-        let descriptions = too_many_writes.finish();
-        assert!(
-            descriptions.len() == 1 && descriptions[0].contains("wrote 3 reservations"),
-            "{descriptions:?}"
-        );
-    }
-}
+#[path = "lease_tests.rs"]
+mod tests;

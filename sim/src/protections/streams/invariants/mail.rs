@@ -42,7 +42,7 @@ pub struct Mail {
 }
 
 impl Mail {
-    /// Applies one step in the handling of mail for `destination`, and describes any violation.
+    /// Applies and checks one step in the handling of mail for `destination`.
     fn check_step(
         &mut self,
         destination: NodeId,
@@ -50,37 +50,58 @@ impl Mail {
         step: MailStep,
         now: &Now<'_>,
         findings: &mut Found,
-    ) -> Option<&'static str> {
-        let number = now.transaction();
+    ) {
         match step {
             MailStep::Held { owner: holder, asked, .. } => {
-                let transaction = *transaction;
-                check_admitted(destination, holder, &transaction, now, findings);
-                let available = available_carriers(destination, now);
-                let newly_held = HeldMail {
-                    destination,
-                    transaction,
-                    asked_carriers: asked,
-                    available_carriers: available,
-                    gone: None,
-                    is_still_stored: false,
-                    was_refused: false,
-                };
-                // The same mail can be held again, and is then no longer gone.
-                let held = self.held.entry(number).or_insert(newly_held);
-                held.gone = None;
-                held.asked_carriers = held.asked_carriers.max(asked);
+                check_admitted(destination, holder, transaction, now, findings);
+                self.note_held(destination, transaction, asked, now);
             }
-            MailStep::Gone { why } => self.held.get_mut(&number)?.gone = Some(why),
-            MailStep::Stored => self.held.get_mut(&number)?.is_still_stored = true,
-            MailStep::NotTaken { .. } => self.held.get_mut(&number)?.was_refused = true,
-            // The model of custody does not include this event yet, so `taken` means an earlier take.
-            MailStep::Taken if now.custody.get(destination, number).is_none_or(|delivery| delivery.taken) => {
-                return Some("was taken twice, or without being delivered");
-            }
-            MailStep::HoldRefused { .. } | MailStep::Taking | MailStep::Taken => {}
+            MailStep::Gone { why } => self.update_if_held(now, |held| held.gone = Some(why)),
+            MailStep::Stored => self.update_if_held(now, |held| held.is_still_stored = true),
+            MailStep::NotTaken { .. } => self.update_if_held(now, |held| held.was_refused = true),
+            MailStep::Taken => check_take(destination, transaction, now, findings),
+            MailStep::HoldRefused { .. } | MailStep::Taking => {}
         }
-        None
+    }
+
+    fn note_held(
+        &mut self,
+        destination: NodeId,
+        transaction: &Transaction,
+        asked_carriers: u8,
+        now: &Now<'_>,
+    ) {
+        let newly_held = HeldMail {
+            destination,
+            transaction: *transaction,
+            asked_carriers,
+            available_carriers: available_carriers(destination, now),
+            gone: None,
+            is_still_stored: false,
+            was_refused: false,
+        };
+        // The same mail can be held again, and is then no longer gone.
+        let held = self.held.entry(now.transaction()).or_insert(newly_held);
+        held.gone = None;
+        held.asked_carriers = held.asked_carriers.max(asked_carriers);
+    }
+
+    /// Updates the mail that the current event is about, if it was ever held.
+    fn update_if_held(&mut self, now: &Now<'_>, update: impl FnOnce(&mut HeldMail)) {
+        if let Some(held) = self.held.get_mut(&now.transaction()) {
+            update(held);
+        }
+    }
+}
+
+/// Checks that mail which was just taken has been delivered, and has not been taken before.
+fn check_take(destination: NodeId, transaction: &Transaction, now: &Now<'_>, findings: &mut Found) {
+    // The model of custody does not include this event yet, so `taken` means an earlier take.
+    if now.custody.get(destination, now.transaction()).is_none_or(|delivery| delivery.taken) {
+        let name = now.names.transaction(transaction);
+        let description =
+            format!("mail {name} for {destination} was taken twice, or without being delivered");
+        findings.violation(destination, description);
     }
 }
 
@@ -101,7 +122,6 @@ fn check_admitted(
     now: &Now<'_>,
     findings: &mut Found,
 ) {
-    findings.checked();
     let record = record_name_of(Table::Receiver, &transaction.stream);
     let digest_word = DigestKey::word(&transaction.digest);
     // Ask the stored window what it would answer to a copy of the mail. If it has admitted the mail, the
@@ -183,35 +203,31 @@ impl Monitor for Mail {
     reads!(Seen { Answered Mail });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
-        let (node, transaction, description) = match event {
-            Event::Seen(Observed::Answered { node, transaction, passage, answer, .. })
-                if passage.is_from_inbox() =>
-            {
-                let Answer::Verdict(verdict) = answer else { return };
+        match event {
+            Event::Seen(Observed::Answered {
+                node,
+                transaction,
+                passage,
+                answer: Answer::Verdict(verdict),
+                ..
+            }) if passage.is_from_inbox() => {
                 if let Some(held) = self.held.get_mut(&now.transaction()) {
                     held.was_refused |= !verdict.dispatches();
                 }
-                let mistake = check_verdict(*node, *verdict, now);
-                let description =
-                    mistake.map(|mistake| format!("came out of the relay inbox and was judged {mistake}"));
-                (*node, transaction, description)
+                findings.checked();
+                if let Some(mistake) = check_verdict(*node, *verdict, now) {
+                    let name = now.names.transaction(transaction);
+                    let description = format!(
+                        "mail {name} for {node} came out of the relay inbox and was judged {mistake}"
+                    );
+                    findings.violation(*node, description);
+                }
             }
-            Event::Seen(Observed::Mail { node, transaction, step, .. }) => (
-                *node,
-                transaction,
-                self.check_step(*node, transaction, *step, now, findings).map(str::to_owned),
-            ),
-            _ => return,
-        };
-        // `check_admitted` has already counted the step `Held`.
-        if !matches!(event, Event::Seen(Observed::Mail { step: MailStep::Held { .. }, .. })) {
-            findings.checked();
-        }
-        if let Some(description) = description {
-            findings.violation(
-                node,
-                format!("mail {} for {node} {description}", now.names.transaction(transaction)),
-            );
+            Event::Seen(Observed::Mail { node, transaction, step, .. }) => {
+                findings.checked();
+                self.check_step(*node, transaction, *step, now, findings);
+            }
+            _ => {}
         }
     }
 

@@ -19,7 +19,7 @@
 
 use super::excuses;
 use super::prelude::*;
-use crate::invariants::{Effect, EffectKind, FileId};
+use crate::invariants::{EffectKind, FileId};
 use crate::protections::streams::model::stored_records::record_refuses;
 
 /// The tolerated deviation for a transaction that is on disk although its batch was reported as failed.
@@ -35,50 +35,39 @@ enum Acknowledged {
 }
 
 impl Acknowledged {
-    /// Compares a record with what was acknowledged, and describes the record's defect if it has one.
-    ///
-    /// `decoded` is `None` if the record's file is absent or cannot be decoded, and `is_absent` distinguishes
-    /// the two. `highest_clock` is the node's highest clock reading at an admission.
-    fn find_defect(
-        &self,
-        is_absent: bool,
-        decoded: Option<&Stored>,
-        highest_clock: WallMs,
-        now: &Now<'_>,
-    ) -> Option<String> {
-        let defect = match (decoded, self) {
-            // The record may have been retired.
-            (None, Self::Receiver { spent, .. }) if is_absent && highest_clock > *spent => return None,
-            (None, _) if is_absent => "is missing",
-            (None, _) => "is incomplete",
-            (Some(Stored::Sender { leased, .. }), Self::Sender { highest, .. }) => {
-                let description =
-                    || format!("reserves sequence numbers up to {leased}, but {highest} was already sent");
-                return (leased.0 < *highest).then(description);
-            }
-            (Some(Stored::Receiver { window, .. }), Self::Receiver { window: acknowledged, spent }) => {
+    /// Describes the defect of a record that can be decoded, if it has one.
+    fn find_defect(&self, record: &Stored, highest_clock: WallMs, now: &Now<'_>) -> Option<String> {
+        match (record, self) {
+            (Stored::Sender { leased, .. }, Self::Sender { highest, .. }) => (leased.0 < *highest)
+                .then(|| format!("reserves sequence numbers up to {leased}, but {highest} was already sent")),
+            (Stored::Receiver { window, .. }, Self::Receiver { window: acknowledged, .. }) => {
                 let window = ReferenceWindow::read(window);
-                // `taken` lists each transaction that a window has accepted, as its sequence and the first 64
-                // bits of its digest.
-                let would_dispatch = |(sequence, digest_word): &(u64, u64)| {
-                    window.classify(*sequence, *digest_word).dispatches()
-                };
-                if let Some((sequence, _)) = acknowledged.taken().find(would_dispatch)
-                    && highest_clock <= *spent
+                if let Some(sequence) = first_forgotten(&window, acknowledged)
+                    && !self.may_be_retired(highest_clock)
                 {
                     let high = window.high().unwrap_or(0);
                     return Some(format!(
                         "is too old: it ends at sequence {high} and would let {sequence} be dispatched again"
                     ));
                 }
-                let never_arrived = window.taken().find(|(_, digest_word)| now.arrivals(*digest_word) == 0);
-                return never_arrived.map(|(sequence, _)| {
-                    format!("holds a transaction at sequence {sequence} that never arrived")
-                });
+                let (sequence, _) =
+                    window.taken().find(|(_, digest_word)| now.arrivals(*digest_word) == 0)?;
+                Some(format!("holds a transaction at sequence {sequence} that never arrived"))
             }
-            _ => "is of the wrong kind",
-        };
-        Some(defect.to_owned())
+            _ => Some("is of the wrong kind".to_owned()),
+        }
+    }
+
+    /// Whether the stream may have been retired by a node whose clock has reached `highest_clock`.
+    fn may_be_retired(&self, highest_clock: WallMs) -> bool {
+        matches!(self, Self::Receiver { spent, .. } if highest_clock > *spent)
+    }
+
+    const fn table_name(&self) -> &'static str {
+        match self {
+            Self::Sender { .. } => "sender",
+            Self::Receiver { .. } => "receiver",
+        }
     }
 
     /// Returns the id of a tolerated deviation if a fault has destroyed a version of the record that held
@@ -103,9 +92,34 @@ impl Acknowledged {
     }
 }
 
-/// Whether a fault that no engine can avoid has put an earlier version of a record in its place.
-const fn is_rollback(effect: &Effect) -> bool {
-    effect.cause.is_unavoidable() && matches!(effect.kind, EffectKind::RolledBack | EffectKind::Undone(_))
+/// The first acknowledged sequence that the `stored` window would dispatch again.
+fn first_forgotten(stored: &ReferenceWindow, acknowledged: &ReferenceWindow) -> Option<u64> {
+    // `taken` lists each accepted transaction as its sequence and the first 64 bits of its digest.
+    let would_dispatch =
+        |(sequence, digest_word): &(u64, u64)| stored.classify(*sequence, *digest_word).dispatches();
+    acknowledged.taken().find(would_dispatch).map(|(sequence, _)| sequence)
+}
+
+/// Whether a fault that no engine can avoid has put an earlier version of the record in its place, in boot
+/// `since` or later.
+fn was_rolled_back(node: NodeId, record: RecordName, since: Life, now: &Now<'_>) -> bool {
+    now.view.effects_on(node, FileId::Record(record), since).iter().any(|effect| {
+        let is_rollback = matches!(effect.kind, EffectKind::RolledBack | EffectKind::Undone(_));
+        effect.life >= since && effect.cause.is_unavoidable() && is_rollback
+    })
+}
+
+/// Counts a deviation for each transaction that the window holds although its batch failed.
+fn count_landed_failures(
+    window: &ReferenceWindow,
+    failed_digests: &mut FxHashSet<u64>,
+    findings: &mut Found,
+) {
+    for (_, digest_word) in window.taken() {
+        if failed_digests.remove(&digest_word) {
+            findings.tolerated(FAILED_BATCH_LANDED);
+        }
+    }
 }
 
 /// Compares each record at a boot with what its node had answered and sent before.
@@ -157,36 +171,27 @@ impl OldOrNew {
             let image = now.view.visible_image(node, name);
             let decoded = read_record(&image);
             findings.checked();
-            let defect =
-                acknowledged.find_defect(image == RecordImage::Absent, decoded.as_ref(), highest_clock, now);
+            let defect = match &decoded {
+                Some(stored) => acknowledged.find_defect(stored, highest_clock, now),
+                None if image != RecordImage::Absent => Some("is incomplete".to_owned()),
+                None if acknowledged.may_be_retired(highest_clock) => None,
+                None => Some("is missing".to_owned()),
+            };
             if let Some(defect) = &defect {
-                let table =
-                    if matches!(acknowledged, Acknowledged::Sender { .. }) { "sender" } else { "receiver" };
+                let table = acknowledged.table_name();
                 let stream = now.names.stream(now.numbers.key(*stream));
                 let description = format!("after a crash of {node} its {table} record of {stream} {defect}");
                 // The new boot has not touched the disk yet, so look for excuses in the boot that crashed.
                 let subject = Subject::in_current_boot(node, name, now).since_previous_boot();
-                findings.violation_unless_excused(
-                    acknowledged.excuse(subject, &image, now),
-                    node,
-                    subject,
-                    description,
-                );
+                let excuse = acknowledged.excuse(subject, &image, now);
+                findings.violation_unless_excused(excuse, node, subject, description);
             } else if let Some(Stored::Receiver { window, .. }) = decoded {
-                // The record is sound. Count the transactions that it holds although their batch failed.
-                let window = ReferenceWindow::read(&window);
-                for (_, digest_word) in window.taken() {
-                    if self.failed_digests.remove(&digest_word) {
-                        findings.tolerated(FAILED_BATCH_LANDED);
-                    }
-                }
+                count_landed_failures(&ReferenceWindow::read(&window), &mut self.failed_digests, findings);
             }
             // Also stop tracking a record that was rolled back. An older version can pass for the lost one,
             // for example by refusing its transactions as forks.
-            let effects = now.view.effects_on(node, FileId::Record(name), previous_life);
-            let was_rolled_back =
-                effects.iter().any(|effect| effect.life >= previous_life && is_rollback(effect));
-            defect.is_none() && !was_rolled_back
+            let is_rolled_back = was_rolled_back(node, name, previous_life, now);
+            defect.is_none() && !is_rolled_back
         });
     }
 }
@@ -221,154 +226,5 @@ impl Monitor for OldOrNew {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::plan::Death;
-    use crate::protections::streams::invariants::fake::{
-        HONEST, Image, Ledger, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS, receiver_record, record_of,
-        sender_record, short_lived, with_sequence,
-    };
-
-    /// The receiver dispatches sequences 1 and 2, and the batch of sequence 3 fails. It then loses power and
-    /// is left with `image`. Returns the violations and the number of `failed-batch-landed` deviations.
-    fn after_power_failure(image: Image) -> (Vec<String>, u64) {
-        let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
-        ledger.arrived_and_judged(RECEIVER, &with_sequence(1), HONEST, VerdictKind::First);
-        ledger.arrived_and_judged(RECEIVER, &with_sequence(2), HONEST, VerdictKind::Advance);
-        ledger.arrived(RECEIVER, &with_sequence(3), HONEST);
-        ledger.answered(RECEIVER, &with_sequence(3), HONEST, Answer::FailedBatch);
-        ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), image);
-        ledger.crashed(RECEIVER, Death::Power);
-        let (descriptions, deviations) = ledger.finish_with_deviations();
-        (descriptions, deviations.get(FAILED_BATCH_LANDED).copied().unwrap_or(0))
-    }
-
-    #[test]
-    fn a_window_must_hold_what_was_acknowledged_and_only_what_arrived() {
-        // Each pair is a sequence and the tag of its digest. `with_sequence` uses the sequence as the tag.
-        // The generations are arbitrary.
-        let acknowledged = vec![(1, 1), (2, 2)];
-        assert_eq!(
-            after_power_failure(Image::Window {
-                generation: 4,
-                ends: (SENDER, RECEIVER),
-                sequences_and_tags: acknowledged.clone()
-            }),
-            (vec![], 0)
-        );
-        let landed = vec![(1, 1), (2, 2), (3, 3)];
-        assert_eq!(
-            after_power_failure(Image::Window {
-                generation: 5,
-                ends: (SENDER, RECEIVER),
-                sequences_and_tags: landed
-            }),
-            (vec![], 1),
-            "a failed batch reached the disk"
-        );
-        for (image, expected_text) in [
-            (Image::Absent, "is missing"),
-            (Image::Torn, "is incomplete"),
-            (
-                Image::Window { generation: 3, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] },
-                "would let 2 be dispatched again",
-            ),
-            (
-                Image::Window {
-                    generation: 6,
-                    ends: (SENDER, RECEIVER),
-                    sequences_and_tags: vec![(1, 1), (2, 2), (9, 9)],
-                },
-                "never arrived",
-            ),
-            (Image::Lease { generation: 4, ends: (SENDER, RECEIVER), lease_end: 9 }, "the wrong kind"),
-        ] {
-            let (descriptions, _) = after_power_failure(image);
-            assert!(
-                descriptions.len() == 1 && descriptions[0].contains(expected_text),
-                "{expected_text}: {descriptions:?}"
-            );
-        }
-    }
-
-    /// The receiver dispatches sequence 1 of a short-lived stream, reads `clock_ms` at another admission, and
-    /// admits the sequences in `later_sequences`. It loses power and is left with `image`. Returns the
-    /// violations.
-    fn violations_of_short_lived_stream(clock_ms: u64, later_sequences: &[u8], image: Image) -> Vec<String> {
-        let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
-        ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
-        ledger.receiver_reads_clock_ms(clock_ms);
-        for sequence in later_sequences {
-            ledger.arrived_and_judged(RECEIVER, &long_lived(*sequence), HONEST, VerdictKind::First);
-        }
-        ledger.view.set_durable(RECEIVER, record_of(&short_lived(SENDER, RECEIVER, 1)), image);
-        ledger.crashed(RECEIVER, Death::Power);
-        ledger.finish()
-    }
-
-    /// A transaction of the short-lived stream that is spent much later.
-    fn long_lived(sequence: u8) -> Transaction {
-        Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, sequence) }
-    }
-
-    /// The last clock reading at which sequence 1 of the short-lived stream is not spent.
-    const NOT_YET_SPENT_MS: u64 = SHORT_LIVED_SPENT_MS;
-
-    /// The first clock reading at which the short-lived stream may be retired.
-    const JUST_SPENT_MS: u64 = SHORT_LIVED_SPENT_MS + 1;
-
-    #[test]
-    fn a_record_may_disappear_only_after_it_is_spent() {
-        let when_spent = violations_of_short_lived_stream(JUST_SPENT_MS, &[], Image::Absent);
-        assert_eq!(when_spent, Vec::<String>::new());
-        let too_early = violations_of_short_lived_stream(NOT_YET_SPENT_MS, &[], Image::Absent);
-        assert!(too_early[0].contains("is missing"));
-    }
-
-    #[test]
-    fn a_spent_record_may_remain_but_must_be_complete() {
-        // The power failure can undo the removal of a retired record.
-        let old_window =
-            Image::Window { generation: 4, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] };
-        let if_complete = violations_of_short_lived_stream(JUST_SPENT_MS, &[], old_window);
-        assert_eq!(if_complete, Vec::<String>::new());
-        let if_torn = violations_of_short_lived_stream(JUST_SPENT_MS, &[], Image::Torn);
-        assert!(if_torn[0].contains("is incomplete"));
-    }
-
-    #[test]
-    fn a_stream_may_start_again_only_after_it_is_spent() {
-        // Sequence 9 is admitted into a new window, which has forgotten sequence 1.
-        let new_window =
-            || Image::Window { generation: 5, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(9, 9)] };
-        let when_spent = violations_of_short_lived_stream(JUST_SPENT_MS, &[9], new_window());
-        assert_eq!(when_spent, Vec::<String>::new());
-        let too_early = violations_of_short_lived_stream(NOT_YET_SPENT_MS, &[9], new_window());
-        assert!(too_early[0].contains("would let 1 be dispatched again"));
-    }
-
-    #[test]
-    fn the_record_of_a_restarted_stream_must_survive() {
-        // Sequence 1 is spent, but sequence 9 has restarted the stream and is still valid.
-        let violations = violations_of_short_lived_stream(JUST_SPENT_MS, &[9], Image::Absent);
-        assert!(violations[0].contains("is missing"));
-    }
-
-    #[test]
-    fn a_lease_covers_every_sequence_exposed() {
-        for (lease_end, is_violation) in [(63, false), (5, false), (4, true)] {
-            let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
-            ledger.exposed(SENDER, &with_sequence(4));
-            ledger.exposed(SENDER, &with_sequence(5));
-            ledger.view.set_durable(
-                SENDER,
-                sender_record(SENDER, RECEIVER),
-                Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end },
-            );
-            // The second crash checks that a loss is reported only once.
-            ledger.crashed(SENDER, Death::Process);
-            ledger.crashed(SENDER, Death::Process);
-            assert_eq!(ledger.finish().len(), usize::from(is_violation), "lease {lease_end}");
-        }
-    }
-}
+#[path = "old_or_new_tests.rs"]
+mod tests;

@@ -40,6 +40,23 @@ const fn payer(stream: &StreamKey) -> (Did, Class) {
 }
 
 impl OriginRate {
+    fn note_arrival(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) {
+        let Node { usage_by_payer, origins_by_class } = self.at(node);
+        let usage = usage_by_payer.entry(payer(stream)).or_insert_with(|| {
+            origins_by_class[stream.class.index()] += 1;
+            OriginUsage { first_arrival_ns: monotonic_ns(node, now), possibly_charged: 0, dispatched: 0 }
+        });
+        usage.possibly_charged += 1;
+    }
+
+    /// Notes an arrival that has cost its origin nothing. Replays, forks, stale transactions and refusals are
+    /// not charged, and a failed batch refunds its charges.
+    fn note_uncharged(&mut self, node: NodeId, stream: &StreamKey) {
+        if let Some(usage) = self.at(node).usage_by_payer.get_mut(&payer(stream)) {
+            usage.possibly_charged = usage.possibly_charged.saturating_sub(1);
+        }
+    }
+
     /// Counts a dispatch, and describes the violation if it exceeds the origin's allowance.
     fn check_dispatch(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) -> Option<String> {
         let Quota { messages_per_s, message_burst, .. } = now.plan.config.quota?;
@@ -50,7 +67,8 @@ impl OriginRate {
         }
         let elapsed_ns = u128::from(monotonic_ns(node, now) - usage.first_arrival_ns);
         let refilled = u128::from(messages_per_s) * elapsed_ns / NS_PER_S;
-        (u128::from(usage.dispatched) > u128::from(message_burst) + refilled).then(|| {
+        let allowance = u128::from(message_burst) + refilled;
+        (u128::from(usage.dispatched) > allowance).then(|| {
             let stream = now.names.stream(stream);
             let dispatched = usage.dispatched;
             format!("{node} dispatched {dispatched} messages of {stream}, but its quota allows {message_burst} at once and {refilled} more by now")
@@ -102,6 +120,20 @@ impl OriginRate {
     }
 }
 
+/// Counts a quota refusal as checked, or as skipped if the observed traffic cannot decide it.
+fn count_refusal(reason: &str, class: Class, plan: &Plan, findings: &mut Found) {
+    match reason {
+        "message-rate-exhausted" => findings.checked(),
+        "quota-table-capacity-exhausted" => {
+            findings.checked_if(sees_every_origin(class, plan));
+        }
+        // Sizes are not observed here; `streams/quota` judges the byte bucket. The plan's
+        // largest message only gives an upper bound, so this case counts as skipped.
+        "byte-rate-exhausted" => findings.skipped(),
+        _ => {}
+    }
+}
+
 /// Whether this invariant sees all traffic of the class. It does not see a namespace that applies the message
 /// limit itself, although that traffic takes quota records too.
 fn sees_every_origin(class: Class, plan: &Plan) -> bool {
@@ -141,16 +173,7 @@ impl Monitor for OriginRate {
         match event {
             Event::World(World::Booted { node, .. }) => *self.at(*node) = Node::default(),
             Event::Seen(Observed::Arrived { node, transaction, .. }) if now.plan.config.quota.is_some() => {
-                let Node { usage_by_payer, origins_by_class } = self.at(*node);
-                let usage = usage_by_payer.entry(payer(&transaction.stream)).or_insert_with(|| {
-                    origins_by_class[transaction.stream.class.index()] += 1;
-                    OriginUsage {
-                        first_arrival_ns: monotonic_ns(*node, now),
-                        possibly_charged: 0,
-                        dispatched: 0,
-                    }
-                });
-                usage.possibly_charged += 1;
+                self.note_arrival(*node, &transaction.stream, now);
             }
             // Mail in custody was charged when it was first admitted.
             Event::Seen(Observed::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
@@ -164,25 +187,12 @@ impl Monitor for OriginRate {
             }
             Event::Seen(Observed::Answered { node, transaction, answer, .. }) if !answer.dispatches() => {
                 if let Answer::Refused(reason) = answer {
-                    match *reason {
-                        "message-rate-exhausted" => findings.checked(),
-                        "quota-table-capacity-exhausted" => {
-                            findings.checked_if(sees_every_origin(transaction.stream.class, &now.plan));
-                        }
-                        // Sizes are not observed here; `streams/quota` judges the byte bucket. The plan's
-                        // largest message only gives an upper bound, so this case counts as skipped.
-                        "byte-rate-exhausted" => findings.skipped(),
-                        _ => {}
-                    }
+                    count_refusal(reason, transaction.stream.class, &now.plan, findings);
                     if let Some(description) = self.check_refusal(*node, &transaction.stream, reason, now) {
                         findings.violation(*node, description);
                     }
                 }
-                // Replays, forks, stale transactions and refusals are not charged, and a failed batch refunds
-                // its charges.
-                if let Some(usage) = self.at(*node).usage_by_payer.get_mut(&payer(&transaction.stream)) {
-                    usage.possibly_charged = usage.possibly_charged.saturating_sub(1);
-                }
+                self.note_uncharged(*node, &transaction.stream);
             }
             _ => {}
         }
@@ -190,114 +200,5 @@ impl Monitor for OriginRate {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::protections::streams::Config;
-    use crate::protections::streams::invariants::fake::{
-        DIGEST_TAG, Ledger, OTHER_SENDER, RECEIVER, RETRANSMITTED, SENDER, plan_of_a_burst, transaction,
-        with_sequence,
-    };
-    use groundhog_engine::streams::window::VerdictKind;
-
-    const LIMITS: Quota =
-        Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
-
-    /// A fake ledger that feeds scripted events to this invariant. Its `finish` returns the violations.
-    fn ledger(quota: Option<Quota>) -> Ledger {
-        let mut plan = Ledger::plan();
-        plan.config.change(|config: &mut Config| config.quota = quota);
-        Ledger::checking(OriginRate::ID, plan)
-    }
-
-    /// A transaction arrives, is admitted and is dispatched. This invariant ignores how a transaction has
-    /// travelled, so all tests pass `RETRANSMITTED`.
-    fn dispatch(ledger: &mut Ledger, sequence: u64) {
-        let transaction = transaction(SENDER, RECEIVER, sequence, DIGEST_TAG);
-        ledger.arrived_and_judged(RECEIVER, &transaction, RETRANSMITTED, VerdictKind::Advance);
-        ledger.dispatched(RECEIVER, &transaction);
-    }
-
-    #[test]
-    fn dispatches_may_not_exceed_the_burst_plus_the_refill() {
-        // Two messages use up the burst, and the third is allowed one second later.
-        for (wait_us, expected_violations) in [(990_000, 1), (1_000_000, 0)] {
-            let mut ledger = ledger(Some(LIMITS));
-            dispatch(&mut ledger, 1);
-            dispatch(&mut ledger, 2);
-            ledger.wait_us(wait_us);
-            dispatch(&mut ledger, 3);
-            assert_eq!(ledger.finish().len(), expected_violations, "after {wait_us} us");
-        }
-    }
-
-    #[test]
-    fn a_restart_resets_the_allowance_and_no_quota_means_no_limit() {
-        let mut restarted = ledger(Some(LIMITS));
-        let mut without_quota = ledger(None);
-        // Each boot dispatches two messages, which is the whole burst.
-        for sequences_of_boot in [[1, 2], [3, 4]] {
-            for sequence in sequences_of_boot {
-                dispatch(&mut restarted, sequence);
-            }
-            restarted.restarted(RECEIVER);
-        }
-        (0..9).for_each(|sequence| dispatch(&mut without_quota, sequence));
-        assert_eq!((restarted.finish().len(), without_quota.finish().len()), (0, 0));
-    }
-
-    #[test]
-    fn a_refusal_for_an_unused_quota_is_a_violation() {
-        // Each of `origins` sends `arrivals` messages, and the last message is refused for `reason`.
-        let violations_after_refusal = |quota, origins: &[u16], arrivals: u64, reason| {
-            let mut ledger = ledger(quota);
-            let mut last = with_sequence(1);
-            for origin in origins {
-                for sequence in 0..arrivals {
-                    last = transaction(*origin, RECEIVER, sequence, DIGEST_TAG);
-                    ledger.arrived(RECEIVER, &last, RETRANSMITTED);
-                }
-            }
-            ledger.answered(RECEIVER, &last, RETRANSMITTED, Answer::Refused(reason));
-            ledger.finish().len()
-        };
-        let limits = Some(LIMITS);
-        // The burst is two messages, so refusing the second is a violation and refusing the third is not.
-        assert_eq!(violations_after_refusal(limits, &[SENDER], 2, "message-rate-exhausted"), 1);
-        assert_eq!(violations_after_refusal(limits, &[SENDER], 3, "message-rate-exhausted"), 0);
-        // The quota's table has room for one origin, so only a second origin can find it full.
-        assert_eq!(violations_after_refusal(limits, &[SENDER], 3, "quota-table-capacity-exhausted"), 1);
-        assert_eq!(
-            violations_after_refusal(limits, &[SENDER, OTHER_SENDER], 1, "quota-table-capacity-exhausted"),
-            0
-        );
-        // The monotonic clock never goes back, so no amount of traffic justifies this refusal.
-        assert_eq!(violations_after_refusal(limits, &[SENDER], 9, "quota-clock-regressed"), 1);
-        // This plan has no messages from which to bound the bytes, so a byte refusal cannot be judged.
-        assert_eq!(violations_after_refusal(limits, &[SENDER], 1, "byte-rate-exhausted"), 0);
-        // Without a quota, a refusal for the quota is wrong, and other refusals are ignored.
-        assert_eq!(violations_after_refusal(None, &[SENDER], 9, "byte-rate-exhausted"), 1);
-        assert_eq!(violations_after_refusal(None, &[SENDER], 9, "stream-capacity-exceeded"), 0);
-    }
-
-    #[test]
-    fn a_byte_refusal_within_the_burst_is_a_violation() {
-        // The invariant reads only the message size from the plan, and `plan_of_a_burst` sets that to one
-        // byte. Exactly `byte_burst` arrivals therefore fit, and only the next one may be refused.
-        for (arrivals, expected_violations) in [(LIMITS.byte_burst, 1), (LIMITS.byte_burst + 1, 0)] {
-            let message_count = 1;
-            let mut one_byte_messages = plan_of_a_burst(SENDER, RECEIVER, message_count);
-            one_byte_messages.config.change(|config: &mut Config| config.quota = Some(LIMITS));
-            let mut ledger = Ledger::checking(OriginRate::ID, one_byte_messages);
-            for sequence in 1..=arrivals {
-                ledger.arrived(RECEIVER, &transaction(SENDER, RECEIVER, sequence, DIGEST_TAG), RETRANSMITTED);
-            }
-            ledger.answered(
-                RECEIVER,
-                &transaction(SENDER, RECEIVER, arrivals, DIGEST_TAG),
-                RETRANSMITTED,
-                Answer::Refused("byte-rate-exhausted"),
-            );
-            assert_eq!(ledger.finish().len(), expected_violations, "{arrivals} arrivals");
-        }
-    }
-}
+#[path = "origin_rate_tests.rs"]
+mod tests;

@@ -62,8 +62,7 @@ mod tests {
     use groundhog_engine::units::WallMs;
 
     // `short_lived(origin, destination, sequence)` is a transaction that is spent after
-    // `SHORT_LIVED_SPENT_MS`. Each arrives as `RETRANSMITTED`, so that the rules for new, in-order traffic do
-    // not apply to it.
+    // `SHORT_LIVED_SPENT_MS`.
 
     /// The origin of the stream that these tests admit first.
     const OLD_ORIGIN: u16 = 0;
@@ -71,22 +70,52 @@ mod tests {
     /// The origin of the stream that is refused.
     const NEW_ORIGIN: u16 = 5;
 
+    fn ledger_with_slots(limits: SlotLimits) -> Ledger {
+        let mut plan = Ledger::plan();
+        plan.config.change(|config: &mut Config| config.slots = Some(limits));
+        Ledger::checking(RefusalEnds::ID, plan)
+    }
+
+    fn one_slot_with_a_floor_of(floor: u32) -> Ledger {
+        ledger_with_slots(SlotLimits { slots: 1, floor, pool: 0, inbox: 1, self_share: 1 })
+    }
+
+    fn two_slots_with_a_floor_of_one() -> Ledger {
+        ledger_with_slots(SlotLimits { slots: 2, floor: 1, pool: 0, inbox: 1, self_share: 1 })
+    }
+
+    /// The introducer for the slot with this index.
+    fn slot(index: u16) -> Introducer {
+        serde_json::from_value(serde_json::json!({ "Slot": index })).expect("an introducer")
+    }
+
+    /// The same transaction, but spent one minute later.
+    fn longer_lived(mut transaction: Transaction) -> Transaction {
+        transaction.expires = transaction.expires.plus_ms(60_000);
+        transaction
+    }
+
+    /// The transaction arrives as `RETRANSMITTED`, so that the rules for new, in-order traffic do not apply.
+    fn arrive(ledger: &mut Ledger, clock_ms: u64, transaction: &Transaction, introducer: Introducer) {
+        ledger.arrived_through(RECEIVER, WallMs(clock_ms), transaction, RETRANSMITTED, introducer);
+    }
+
+    fn answer(ledger: &mut Ledger, transaction: &Transaction, result: Answer) {
+        ledger.answered(RECEIVER, transaction, RETRANSMITTED, result);
+    }
+
     /// Charges `streams` streams at 1 ms to a slot with a floor of two, and refuses another at `clock_ms`.
     /// Returns the number of violations.
     fn violations_after_refusal_at(clock_ms: u64, streams: u16) -> usize {
-        let mut plan = Ledger::plan();
-        plan.config.change(|config: &mut Config| {
-            config.slots = Some(SlotLimits { slots: 1, floor: 2, pool: 0, inbox: 1, self_share: 1 })
-        });
-        let mut ledger = Ledger::checking(RefusalEnds::ID, plan);
+        let mut ledger = one_slot_with_a_floor_of(2);
         for origin in 0..streams {
             let first = short_lived(origin, RECEIVER, 1);
-            ledger.arrived_through(RECEIVER, WallMs(1), &first, RETRANSMITTED, slot(0));
-            ledger.answered(RECEIVER, &first, RETRANSMITTED, Answer::Verdict(VerdictKind::First));
+            arrive(&mut ledger, 1, &first, slot(0));
+            answer(&mut ledger, &first, Answer::Verdict(VerdictKind::First));
         }
         let refused_transaction = short_lived(NEW_ORIGIN, RECEIVER, 1);
-        ledger.arrived_through(RECEIVER, WallMs(clock_ms), &refused_transaction, RETRANSMITTED, slot(0));
-        ledger.answered(RECEIVER, &refused_transaction, RETRANSMITTED, Answer::Refused(CAPACITY));
+        arrive(&mut ledger, clock_ms, &refused_transaction, slot(0));
+        answer(&mut ledger, &refused_transaction, Answer::Refused(CAPACITY));
         ledger.finish().len()
     }
 
@@ -117,11 +146,7 @@ mod tests {
             // The second transaction was refused, so the old stream is spent and the slot had room.
             (reversed, VerdictKind::Stale, 1),
         ] {
-            let mut plan = Ledger::plan();
-            plan.config.change(|config: &mut Config| {
-                config.slots = Some(SlotLimits { slots: 1, floor: 1, pool: 0, inbox: 1, self_share: 1 })
-            });
-            let mut ledger = Ledger::checking(RefusalEnds::ID, plan);
+            let mut ledger = one_slot_with_a_floor_of(1);
 
             // One batch holds the stream's first transaction and one that is spent later.
             let batch = [
@@ -129,35 +154,16 @@ mod tests {
                 (longer_lived(short_lived(OLD_ORIGIN, RECEIVER, 2)), second_verdict),
             ];
             for (transaction, _) in &batch {
-                ledger.arrived_through(RECEIVER, WallMs(1), transaction, RETRANSMITTED, slot(0));
+                arrive(&mut ledger, 1, transaction, slot(0));
             }
             for (transaction, verdict) in answer_order.map(|index: usize| &batch[index]) {
-                ledger.answered(RECEIVER, transaction, RETRANSMITTED, Answer::Verdict(*verdict));
+                answer(&mut ledger, transaction, Answer::Verdict(*verdict));
             }
             let refused_transaction = short_lived(NEW_ORIGIN, RECEIVER, 1);
-            ledger.arrived_through(
-                RECEIVER,
-                WallMs(SHORT_LIVED_SPENT_MS + 1),
-                &refused_transaction,
-                RETRANSMITTED,
-                slot(0),
-            );
-            ledger.answered(RECEIVER, &refused_transaction, RETRANSMITTED, Answer::Refused(CAPACITY));
+            arrive(&mut ledger, SHORT_LIVED_SPENT_MS + 1, &refused_transaction, slot(0));
+            answer(&mut ledger, &refused_transaction, Answer::Refused(CAPACITY));
             assert_eq!(ledger.finish().len(), expected_violations, "{answer_order:?}, {second_verdict:?}");
         }
-    }
-
-    /// The introducer for the slot with this index.
-    fn slot(index: u16) -> Introducer {
-        serde_json::from_value(serde_json::json!({ "Slot": index })).expect("an introducer")
-    }
-
-    fn two_slots_with_a_floor_of_one() -> Ledger {
-        let mut plan = Ledger::plan();
-        plan.config.change(|config: &mut Config| {
-            config.slots = Some(SlotLimits { slots: 2, floor: 1, pool: 0, inbox: 1, self_share: 1 })
-        });
-        Ledger::checking(RefusalEnds::ID, plan)
     }
 
     #[test]
@@ -165,27 +171,15 @@ mod tests {
         for (is_extended, expected_violations) in [(true, 0), (false, 1)] {
             let mut ledger = two_slots_with_a_floor_of_one();
             let first = short_lived(OLD_ORIGIN, RECEIVER, 1);
-            ledger.arrived_through(RECEIVER, WallMs(1), &first, RETRANSMITTED, slot(0));
+            arrive(&mut ledger, 1, &first, slot(0));
             // This arrival is never answered. If it was admitted, the stream is not spent at the refusal.
             if is_extended {
-                ledger.arrived_through(
-                    RECEIVER,
-                    WallMs(1),
-                    &longer_lived(short_lived(OLD_ORIGIN, RECEIVER, 2)),
-                    RETRANSMITTED,
-                    slot(1),
-                );
+                arrive(&mut ledger, 1, &longer_lived(short_lived(OLD_ORIGIN, RECEIVER, 2)), slot(1));
             }
-            ledger.answered(RECEIVER, &first, RETRANSMITTED, Answer::Verdict(VerdictKind::First));
+            answer(&mut ledger, &first, Answer::Verdict(VerdictKind::First));
             let refused_transaction = short_lived(NEW_ORIGIN, RECEIVER, 1);
-            ledger.arrived_through(
-                RECEIVER,
-                WallMs(SHORT_LIVED_SPENT_MS + 1),
-                &refused_transaction,
-                RETRANSMITTED,
-                slot(0),
-            );
-            ledger.answered(RECEIVER, &refused_transaction, RETRANSMITTED, Answer::Refused(CAPACITY));
+            arrive(&mut ledger, SHORT_LIVED_SPENT_MS + 1, &refused_transaction, slot(0));
+            answer(&mut ledger, &refused_transaction, Answer::Refused(CAPACITY));
             assert_eq!(ledger.finish().len(), expected_violations, "extended: {is_extended}");
         }
     }
@@ -200,29 +194,17 @@ mod tests {
             let first = short_lived(OLD_ORIGIN, RECEIVER, 1);
             // In the control case, the old stream is in slot 1 from the start, so slot 0 had room.
             let first_slot = if moves { slot(0) } else { slot(1) };
-            ledger.arrived_through(RECEIVER, WallMs(1), &first, RETRANSMITTED, first_slot);
-            ledger.answered(RECEIVER, &first, RETRANSMITTED, Answer::Verdict(VerdictKind::First));
+            arrive(&mut ledger, 1, &first, first_slot);
+            answer(&mut ledger, &first, Answer::Verdict(VerdictKind::First));
             let refused_transaction = short_lived(NEW_ORIGIN, RECEIVER, 1);
-            ledger.arrived_through(RECEIVER, WallMs(2), &refused_transaction, RETRANSMITTED, slot(0));
+            arrive(&mut ledger, 2, &refused_transaction, slot(0));
             // Before the refusal is answered, the old stream is spent and starts again through slot 1.
             let restart = longer_lived(short_lived(OLD_ORIGIN, RECEIVER, 2));
-            ledger.arrived_through(
-                RECEIVER,
-                WallMs(SHORT_LIVED_SPENT_MS + 1),
-                &restart,
-                RETRANSMITTED,
-                slot(1),
-            );
-            ledger.answered(RECEIVER, &restart, RETRANSMITTED, Answer::Verdict(VerdictKind::First));
-            ledger.answered(RECEIVER, &refused_transaction, RETRANSMITTED, Answer::Refused(CAPACITY));
+            arrive(&mut ledger, SHORT_LIVED_SPENT_MS + 1, &restart, slot(1));
+            answer(&mut ledger, &restart, Answer::Verdict(VerdictKind::First));
+            answer(&mut ledger, &refused_transaction, Answer::Refused(CAPACITY));
             assert_eq!(ledger.finish().len(), expected_violations, "moves: {moves}");
         }
-    }
-
-    /// The same transaction, but spent one minute later.
-    fn longer_lived(mut transaction: Transaction) -> Transaction {
-        transaction.expires = transaction.expires.plus_ms(60_000);
-        transaction
     }
 
     #[test]

@@ -10,6 +10,7 @@
 
 use super::excuses;
 use super::prelude::*;
+use groundhog_engine::host::observe::TransitionNumber;
 
 /// Checks the dependencies of each result against the versions that could survive a power failure.
 #[derive(Default)]
@@ -21,8 +22,37 @@ pub struct Release {
 }
 
 impl Release {
+    /// Checks that the version of `record` that `batch` wrote is durable when the result of `transition` is
+    /// returned.
+    fn check_dependency(
+        &mut self,
+        node: NodeId,
+        transition: TransitionNumber,
+        record: RecordName,
+        batch: u64,
+        now: &Now<'_>,
+        findings: &mut Found,
+    ) {
+        findings.checked();
+        let Some(consequence) = self.possible_loss(node, record, batch, now) else { return };
+        let description = format!(
+            "{node} returned the result of transition {} before batch {batch} of {} was durable: a power failure now could {consequence}",
+            transition.0,
+            now.record_title(node, record)
+        );
+        // A fault in this boot excuses the violation if it destroyed a version that was recent enough.
+        let subject = Subject::in_current_boot(node, record, now);
+        let is_removed_later = self.is_removed_after(node, record, batch);
+        let excuse = excuses::lost_evidence(subject, now, |image| match image {
+            RecordImage::Whole { generation, .. } => *generation >= batch,
+            RecordImage::Absent => is_removed_later,
+            RecordImage::Torn => false,
+        });
+        findings.violation_unless_excused(excuse, node, subject, description);
+    }
+
     /// Whether a batch after `batch` removes the record.
-    fn is_removed(&mut self, node: NodeId, record: RecordName, batch: u64) -> bool {
+    fn is_removed_after(&mut self, node: NodeId, record: RecordName, batch: u64) -> bool {
         self.retired.at(node).get(&record).is_some_and(|removed_by| removed_by.0 > batch)
     }
 
@@ -37,7 +67,7 @@ impl Release {
     ) -> Option<String> {
         self.surviving_generations.clear();
         now.view.surviving_generations(node, record, &mut self.surviving_generations);
-        let is_removed_later = self.is_removed(node, record, batch);
+        let is_removed_later = self.is_removed_after(node, record, batch);
         let is_too_old = |generation: &&Option<u64>| match **generation {
             Some(generation) => generation < batch,
             // The file could be absent or incomplete.
@@ -67,29 +97,7 @@ impl Monitor for Release {
         match event {
             Report::Commit(CommitEvent::Released { transition, depends }) => {
                 for (record, batch) in *depends {
-                    findings.checked();
-                    let Some(consequence) = self.possible_loss(node, *record, batch.0, now) else { continue };
-                    let detail = format!(
-                        "transition {} before batch {} of {} was durable: a power failure now could {consequence}",
-                        transition.0,
-                        batch.0,
-                        now.record_title(node, *record)
-                    );
-                    // The subject selects the record and the boot whose faults may excuse the violation.
-                    let subject = Subject::in_current_boot(node, *record, now);
-                    let is_removed = self.is_removed(node, *record, batch.0);
-                    // A fault excuses this if it destroyed a version that was recent enough.
-                    let excuse = excuses::lost_evidence(subject, now, |image| match image {
-                        RecordImage::Whole { generation, .. } => *generation >= batch.0,
-                        RecordImage::Absent => is_removed,
-                        RecordImage::Torn => false,
-                    });
-                    findings.violation_unless_excused(
-                        excuse,
-                        node,
-                        subject,
-                        format!("{node} returned the result of {detail}"),
-                    );
+                    self.check_dependency(node, *transition, *record, batch.0, now, findings);
                 }
             }
             // `staged` is the batch that removes the retired stream's record.

@@ -24,29 +24,9 @@ impl Node {
     fn check(&mut self, event: &Report<'_>) -> Option<String> {
         match event {
             Report::Own(EngineEvent::Transition { staged: Some(batch), transition, .. }) => {
-                // The change is out of turn if another batch is gathering, or if its own has already closed.
-                let other_gathering = self.gathering.replace(*batch).filter(|gathering| gathering != batch);
-                let already_closed = self.in_flight.filter(|in_flight| in_flight >= batch);
-                let other = other_gathering.or(already_closed)?;
-                let transition = transition.0;
-                let batch = batch.0;
-                let other = other.0;
-                Some(format!(
-                    "put transition {transition} into batch {batch} out of turn: batch {other} was not finished"
-                ))
+                self.check_staged_change(transition.0, *batch)
             }
-            Report::Commit(CommitEvent::BatchClosed { batch, .. }) => {
-                let in_flight = self.in_flight.replace(*batch);
-                let gathering = self.gathering.take();
-                let why = match (in_flight, gathering) {
-                    (Some(other), _) => format!("while batch {} was still being written", other.0),
-                    (None, Some(other)) if other != *batch => {
-                        format!("before batch {}, which was waiting", other.0)
-                    }
-                    (None, _) => return None,
-                };
-                Some(format!("began to write batch {} {why}", batch.0))
-            }
+            Report::Commit(CommitEvent::BatchClosed { batch, .. }) => self.check_close(*batch),
             Report::Commit(CommitEvent::BatchDurable { batch }) => {
                 let is_unexpected = self.in_flight.take() != Some(*batch);
                 is_unexpected
@@ -60,6 +40,31 @@ impl Node {
             }
             _ => None,
         }
+    }
+
+    /// A change is out of turn if another batch is gathering, or if its own batch has already closed.
+    fn check_staged_change(&mut self, transition: u64, batch: BatchNumber) -> Option<String> {
+        let other_gathering = self.gathering.replace(batch).filter(|gathering| *gathering != batch);
+        let already_closed = self.in_flight.filter(|in_flight| *in_flight >= batch);
+        let unfinished = other_gathering.or(already_closed)?;
+        Some(format!(
+            "put transition {transition} into batch {} out of turn: batch {} was not finished",
+            batch.0, unfinished.0
+        ))
+    }
+
+    /// A batch may close only if none is in flight and no other is gathering.
+    fn check_close(&mut self, batch: BatchNumber) -> Option<String> {
+        let in_flight = self.in_flight.replace(batch);
+        let gathering = self.gathering.take();
+        let why = match (in_flight, gathering) {
+            (Some(other), _) => format!("while batch {} was still being written", other.0),
+            (None, Some(other)) if other != batch => {
+                format!("before batch {}, which was waiting", other.0)
+            }
+            (None, _) => return None,
+        };
+        Some(format!("began to write batch {} {why}", batch.0))
     }
 }
 
@@ -137,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn overlapping_or_skipped_batches_are_violations() {
+    fn only_one_batch_may_be_in_flight() {
         let mut two_in_flight = ledger();
         two_in_flight.batch_closed(RECEIVER, BatchNumber(1));
         two_in_flight.batch_closed(RECEIVER, BatchNumber(2));
@@ -145,7 +150,10 @@ mod tests {
             two_in_flight.finish(),
             ["node 3 began to write batch 2 while batch 1 was still being written"]
         );
+    }
 
+    #[test]
+    fn only_one_batch_may_gather() {
         let mut two_gather = ledger();
         two_gather.engine_reported(RECEIVER, first_admission());
         two_gather.engine_reported(
@@ -156,12 +164,18 @@ mod tests {
             two_gather.finish(),
             ["node 3 put transition 1 into batch 2 out of turn: batch 1 was not finished"]
         );
+    }
 
+    #[test]
+    fn the_gathering_batch_must_close_next() {
         let mut passed_over = ledger();
         passed_over.engine_reported(RECEIVER, first_admission());
         passed_over.batch_closed(RECEIVER, BatchNumber(2));
         assert_eq!(passed_over.finish(), ["node 3 began to write batch 2 before batch 1, which was waiting"]);
+    }
 
+    #[test]
+    fn only_the_batch_in_flight_may_become_durable() {
         let mut unwritten = ledger();
         unwritten.batch_durable(RECEIVER, BatchNumber(1));
         assert_eq!(unwritten.finish(), ["node 3 reported batch 1 as durable, but was not writing it"]);

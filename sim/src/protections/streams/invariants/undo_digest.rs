@@ -47,17 +47,45 @@ fn expected_digest(
         quota.encoded()?.for_each(|record| add_hash(&mut words, &record));
     }
     for (record, batch) in records {
-        let durable_value = |image: RecordImage| match image {
+        let value_from_batch = |image: RecordImage| match image {
             RecordImage::Whole { generation, value } if generation == *batch => Some(value),
             _ => None,
         };
-        // If the failed batch has replaced the file, a power failure could still bring the durable value
-        // back.
-        let surviving = || view.surviving_images(node, *record).into_iter().find_map(durable_value);
-        let value = durable_value(view.visible_image(node, *record)).or_else(surviving)?;
+        // If the failed batch has replaced the file, look for the durable value among the versions that a
+        // power failure could bring back.
+        let surviving = || view.surviving_images(node, *record).into_iter().find_map(value_from_batch);
+        let value = value_from_batch(view.visible_image(node, *record)).or_else(surviving)?;
         add_hash(&mut words, &value);
     }
     Some(words.map(u64::to_le_bytes).concat().try_into().expect("four words of eight bytes"))
+}
+
+impl Node {
+    /// Checks the digest that the engine reported after it had rolled back `batch`.
+    fn check_rollback(
+        &self,
+        node: NodeId,
+        batch: BatchNumber,
+        reported: [u8; 32],
+        now: &Now<'_>,
+        findings: &mut Found,
+    ) {
+        let expected = expected_digest(node, &self.durable_generations, now.quotas.get(node), now.view);
+        if expected == Some(reported) {
+            return findings.checked();
+        }
+        if expected.is_none() || self.has_fault_changed_a_record(node, now) {
+            return findings.skipped();
+        }
+        findings.checked();
+        let detail = "but its tables do not match what was durable before it";
+        findings.violation(node, format!("{node} undid batch {}, {detail}", batch.0));
+    }
+
+    fn has_fault_changed_a_record(&self, node: NodeId, now: &Now<'_>) -> bool {
+        let effects = now.view.effects(node, now.life(node));
+        effects.iter().filter_map(changed_record).any(|record| self.durable_generations.contains_key(&record))
+    }
 }
 
 impl Monitor for UndoDigest {
@@ -88,22 +116,7 @@ impl Monitor for UndoDigest {
             // Expired mail has left the tables but may still be on disk, so correct digests can differ.
             Report::Commit(CommitEvent::BatchFailed { .. }) if state.custody_expired => findings.skipped(),
             Report::Commit(CommitEvent::BatchFailed { batch, state_digest, .. }) => {
-                let expected =
-                    expected_digest(*node, &state.durable_generations, now.quotas.get(*node), now.view);
-                if expected == Some(*state_digest) {
-                    return findings.checked();
-                }
-                let effects = now.view.effects(*node, now.life(*node));
-                let is_changed_by_fault = effects
-                    .iter()
-                    .filter_map(changed_record)
-                    .any(|record| state.durable_generations.contains_key(&record));
-                let is_decidable = expected.is_some() && !is_changed_by_fault;
-                findings.checked_if(is_decidable);
-                if is_decidable {
-                    let detail = "but its tables do not match what was durable before it";
-                    findings.violation(*node, format!("{node} undid batch {}, {detail}", batch.0));
-                }
+                state.check_rollback(*node, *batch, *state_digest, now, findings);
             }
             _ => {}
         }
@@ -111,153 +124,5 @@ impl Monitor for UndoDigest {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::protections::streams::invariants::fake::{
-        Image, Ledger, RECEIVER, SENDER, receiver_record, sender_record, stream,
-    };
-    use crate::protections::streams::{Config, Quota};
-    use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
-    use groundhog_engine::streams::events::Decision;
-    use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
-    use groundhog_engine::units::MonotonicNs;
-
-    const VALUE_BYTES: u32 = 9;
-
-    /// The digest of tables that hold generation 1 of these records, without a quota.
-    fn digest_of(ledger: &Ledger, records: &[RecordName]) -> [u8; 32] {
-        let records = records.iter().map(|record| (*record, 1)).collect();
-        expected_digest(NodeId(RECEIVER), &records, None, &ledger.view).unwrap()
-    }
-
-    /// The store opens with generation 1 as its latest, so the next batch is number 2.
-    fn opened() -> Report<'static> {
-        Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(2) })
-    }
-
-    #[test]
-    fn tables_must_match_the_durable_records_after_a_rollback() {
-        let records = [receiver_record(SENDER, RECEIVER), sender_record(RECEIVER, SENDER)];
-        let both_records = &records[..];
-        let only_first_record = &records[..1];
-        // In each case the node opens a store with both records, and its first batch fails. The engine then
-        // reports a digest of `records_in_tables`.
-        for (records_in_tables, is_second_intact, is_violation) in [
-            // The rollback is correct.
-            (both_records, true, false),
-            // The rollback has lost the second record.
-            (only_first_record, true, true),
-            // The second record was already torn at the open, so the tables never held it.
-            (only_first_record, false, false),
-        ] {
-            let mut ledger = Ledger::checking(UndoDigest::ID, Ledger::plan());
-            ledger.view.set_durable(
-                RECEIVER,
-                records[0],
-                Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 5)] },
-            );
-            ledger.view.set_durable(
-                RECEIVER,
-                records[1],
-                Image::Lease { generation: 1, ends: (RECEIVER, SENDER), lease_end: 63 },
-            );
-            let state_digest = digest_of(&ledger, records_in_tables);
-            if !is_second_intact {
-                ledger.view.set_durable(RECEIVER, records[1], Image::Torn);
-            }
-            ledger.engine_reported(RECEIVER, opened());
-            let batch = BatchNumber(2);
-            let written = [(records[0], Some(VALUE_BYTES))];
-            ledger.engine_reported(
-                RECEIVER,
-                Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
-            );
-            ledger.engine_reported(
-                RECEIVER,
-                Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }),
-            );
-            assert_eq!(ledger.finish().len(), usize::from(is_violation));
-        }
-    }
-
-    #[test]
-    fn a_rollback_must_keep_the_charges_of_released_results() {
-        let limits =
-            Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
-        for (is_kept, expected_violations) in [(true, 0), (false, 1)] {
-            let mut plan = Ledger::plan();
-            plan.config.change(|config: &mut Config| config.quota = Some(limits));
-            let mut ledger = Ledger::checking(UndoDigest::ID, plan);
-            let transition = TransitionNumber(0);
-            let stream = stream(SENDER, RECEIVER);
-            let at = MonotonicNs(5);
-            let limit = MessageLimit::Enforced;
-            let charge = QuotaCharge { at, data_bytes: 10, limit, refused: None };
-            let decision = Decision::Refused { reason: "any" };
-            // The charge is made while no batch is unfinished, so its result is released at once and no
-            // rollback may undo it. The `LinkLocal` event completes the call without writing a record.
-            let mut quota = ReferenceQuota::default();
-            for event in [
-                opened(),
-                Report::Own(EngineEvent::Quota { transition, stream, charge }),
-                Report::Own(EngineEvent::LinkLocal { transition, stream, decision }),
-            ] {
-                quota.event(&event, &limits);
-                ledger.engine_reported(RECEIVER, event);
-            }
-            // Compute the digest that the engine reports, with or without the charge.
-            let quota = is_kept.then_some(&quota);
-            let state_digest =
-                expected_digest(NodeId(RECEIVER), &IndexMap::default(), quota, &ledger.view).unwrap();
-            let batch = BatchNumber(2);
-            ledger.engine_reported(
-                RECEIVER,
-                Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }),
-            );
-            ledger.engine_reported(
-                RECEIVER,
-                Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }),
-            );
-            assert_eq!(ledger.finish().len(), expected_violations, "kept: {is_kept}");
-        }
-    }
-
-    #[test]
-    fn a_rollback_is_checked_only_if_the_latest_durable_value_is_on_disk() {
-        let record = receiver_record(SENDER, RECEIVER);
-        // Batches 2 and 3 write the same record. Batch 2 becomes durable, and batch 3 fails with a wrong
-        // digest. The invariant needs the value from batch 2 to compute the right digest.
-        for (generation, is_violation) in [
-            // The disk holds only an older value, as if it had lost the write of batch 2.
-            (1, false),
-            // The disk holds the durable value, so the wrong digest is detected.
-            (2, true),
-            // The failed batch has overwritten the durable value.
-            (3, false),
-        ] {
-            let mut ledger = Ledger::checking(UndoDigest::ID, Ledger::plan());
-            ledger.engine_reported(RECEIVER, opened());
-            for batch in [2, 3] {
-                let batch = BatchNumber(batch);
-                let written = [(record, Some(VALUE_BYTES))];
-                ledger.engine_reported(
-                    RECEIVER,
-                    Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
-                );
-                if batch.0 == 2 {
-                    ledger.engine_reported(RECEIVER, Report::Commit(CommitEvent::BatchDurable { batch }));
-                }
-            }
-            ledger.view.set_durable(RECEIVER, record, Image::Generation(generation));
-            ledger.engine_reported(
-                RECEIVER,
-                Report::Commit(CommitEvent::BatchFailed {
-                    batch: BatchNumber(3),
-                    undone: 1,
-                    state_digest: [0; 32],
-                }),
-            );
-            assert_eq!(ledger.finish().len(), usize::from(is_violation), "batch {generation} is visible");
-        }
-    }
-}
+#[path = "undo_digest_tests.rs"]
+mod tests;

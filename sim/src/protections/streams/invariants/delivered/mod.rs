@@ -1,0 +1,201 @@
+//! `streams/delivered`: a message that is sent after all faults have ended is dispatched by the end of the
+//! run.
+//!
+//! A message is checked if its sender, its destination and any relay are ready when it is sent. It may still
+//! be lost for a cause that is not a fault: a link that always loses some frames, a cancelled request, a
+//! typed refusal or, on a relayed route, a window that other transactions of its stream have advanced.
+//! `is_permitted` has the full list.
+//!
+//! The event `Quiesced` marks the end of all faults, and `Intended` the moment at which the workload asks a
+//! node to send a message.
+
+mod doomed_batches;
+mod rejections;
+
+use super::excuses;
+use super::prelude::*;
+use crate::protections::streams::model::deliveries::{DeliveryStatus, STILL_HELD};
+use crate::sorted::{SortedMap, SortedSet};
+use doomed_batches::DoomedBatches;
+use rejections::Rejection;
+
+/// The tolerated deviation for a valid message or delegation that a wrong clock made look expired or not yet
+/// valid.
+pub const EXPIRED_BY_CLOCK: &str = "expired-by-clock";
+
+/// The tolerated deviation for sequences that a sender reuses after its record was cleared.
+pub const CLEARED_SENDER: &str = "cleared-sender";
+
+/// Time for the few disk operations that roll back a batch which failed just before the faults ended. Calls
+/// made meanwhile fail with it.
+const SETTLING_NS: u64 = 10_000_000;
+
+/// A message that must be dispatched.
+struct DueMessage {
+    message: MessageId,
+    /// Its origin, destination and class.
+    ends: StreamEndpoints,
+    sent_at: SimTime,
+    relay: Option<NodeId>,
+}
+
+/// Collects the messages that must be dispatched, and checks them when the run ends.
+#[derive(Default)]
+pub struct Delivered {
+    /// The time from which messages must be dispatched, shortly after all faults have ended.
+    settled_at: Option<SimTime>,
+    due: Vec<DueMessage>,
+    /// Messages that failed while their node's store was at its byte budget.
+    over_budget: SortedSet<MessageId>,
+    doomed_batches: DoomedBatches,
+    /// Messages that a window refused because a fault had made their sender reuse the sequence, with that
+    /// deviation.
+    reused_sequences: SortedMap<MessageId, &'static str>,
+    /// The latest rejection of each message by verification or reassembly.
+    rejections: SortedMap<MessageId, Rejection>,
+}
+
+impl Monitor for Delivered {
+    reads!(World { Quiesced Intended Booted DiskAnswered NotSent } Seen { Unverified Answered ReserveAnswered });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
+        self.doomed_batches.observe(event, now);
+        if let Event::World(World::Quiesced) = event {
+            self.settled_at = Some(now.at.plus_ns(settling_time_ns(&now.plan)));
+        }
+        let Some(settled_at) = self.settled_at else { return };
+        match event {
+            Event::World(World::Intended { .. }) if now.at < settled_at => findings.skipped(),
+            Event::World(World::Intended { message, node, to, lane }) => {
+                let relay = now.burst(*message).and_then(|(_, burst)| burst.via);
+                let mut path = [Some(*node), Some(*to), relay].into_iter().flatten();
+                // `ready` holds the nodes that have opened their engines.
+                if path.all(|node| now.ready.contains(&node)) {
+                    let message = *message;
+                    let ends = (*node, *to, (*lane).into());
+                    self.due.push(DueMessage { message, ends, sent_at: now.at, relay });
+                } else {
+                    findings.skipped();
+                }
+            }
+            Event::Seen(Observed::Unverified { message: Some(message), reason, .. }) => {
+                self.rejections.insert(*message, Rejection { at: now.at, reason });
+            }
+            Event::Seen(Observed::Answered {
+                message: Some(message),
+                node,
+                answer: Answer::FailedBatch,
+                ..
+            })
+            | Event::Seen(Observed::ReserveAnswered { message, node, refusal: Some(_), .. })
+                if now.budget.may_exceed(*node, now.view) =>
+            {
+                self.over_budget.insert(*message);
+            }
+            Event::Seen(Observed::Answered {
+                message: Some(message),
+                transaction,
+                answer: Answer::Verdict(verdict),
+                ..
+            }) if !verdict.dispatches() => {
+                let since_first_boot = Life(0);
+                let (_, excuse) = excuses::reused_sequence(transaction, since_first_boot, now);
+                if let Some(deviation) = excuse {
+                    self.reused_sequences.insert(*message, deviation);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn end(&mut self, now: &Now<'_>, findings: &mut Found) {
+        for due in std::mem::take(&mut self.due) {
+            self.check_outcome(&due, now, findings);
+        }
+    }
+}
+
+impl Delivered {
+    /// Checks that the message was dispatched, or was lost for a reason that the guarantee allows.
+    fn check_outcome(&self, due: &DueMessage, now: &Now<'_>, findings: &mut Found) {
+        let status = now.fates.ending(due.message);
+        if status == DeliveryStatus::Lost(LossCause::FAILED_BATCH) && self.is_batch_failure_explained(due) {
+            return findings.skipped();
+        }
+        findings.checked();
+        let cause_id = match status {
+            DeliveryStatus::NotIntended | DeliveryStatus::Dispatched => return,
+            DeliveryStatus::Lost(cause) if self.excuse_loss(due, cause, now, findings) => return,
+            DeliveryStatus::Lost(cause) => cause.id(),
+            DeliveryStatus::Held => STILL_HELD,
+            DeliveryStatus::Unexplained => "no known cause",
+        };
+        let DueMessage { message, ends: (from, to, class), .. } = *due;
+        let detail = "was not dispatched, though it was due after all faults had ended";
+        findings.violation(to, format!("{class} message {message} from {from} to {to} {detail}: {cause_id}"));
+    }
+
+    /// Whether the message's batch failed because the store was at its budget or the disk had an error.
+    fn is_batch_failure_explained(&self, due: &DueMessage) -> bool {
+        self.over_budget.contains(&due.message) || self.doomed_batches.explains_failure_of(due)
+    }
+
+    /// Returns whether the loss is acceptable, and counts the tolerated deviation if it is one.
+    fn excuse_loss(&self, due: &DueMessage, cause: LossCause, now: &Now<'_>, findings: &mut Found) -> bool {
+        if cause == LossCause::UNVERIFIED
+            && let Some(rejection) = self.rejections.get(&due.message)
+            && rejection.is_justified(due, now, findings)
+        {
+            return true;
+        }
+        if cause == LossCause::VERDICT
+            && let Some(&deviation) = self.reused_sequences.get(&due.message)
+        {
+            findings.tolerated(deviation);
+            return true;
+        }
+        is_permitted(due, cause, &now.plan)
+    }
+}
+
+/// How long after the end of all faults messages become due. A ring also needs time for every member to
+/// refresh its view.
+fn settling_time_ns(plan: &Plan) -> u64 {
+    let view_refresh_ns = plan.ring.as_ref().map_or(0, |ring| 2 * ring.maintenance_ms * 1_000_000);
+    SETTLING_NS.max(view_refresh_ns)
+}
+
+/// Whether the settings allow the protection to lose a message for this cause.
+fn is_permitted(due: &DueMessage, cause: LossCause, plan: &Plan) -> bool {
+    let (from, to, _) = due.ends;
+    let is_end = |node: NodeId| [from, to].contains(&node);
+    match cause {
+        LossCause::CALLER_GONE | LossCause::REFUSED | LossCause::LANE_FULL => true,
+        // A handler's bounded mailbox drops messages when it is full.
+        LossCause::DROP_AFTER_ADMISSION => plan.config.links.mailbox_messages > 0,
+        LossCause::LINK_LOSS => {
+            let mut links = plan.links.iter().filter(|link| is_end(link.a) || is_end(link.b));
+            let on_ring = plan.ring.as_ref().is_some_and(|ring| ring.links.loss_per_mille > 0);
+            on_ring || links.any(|link| link.loss_per_mille > 0)
+        }
+        // A relayed route does not keep a stream in order, so its window may move past a message.
+        LossCause::VERDICT => plan.actions.iter().any(|action| match &action.act {
+            Act::Send(burst) => (action.node, burst.to, burst.class) == due.ends && burst.is_relayed(),
+            _ => false,
+        }),
+        // Greedy routing visits each member at most once, so a budget of one hop per other member is always
+        // enough.
+        LossCause::HOP_BUDGET => {
+            let enough_hops = plan.nodes.len() - 1;
+            plan.ring.as_ref().is_some_and(|ring| usize::from(ring.hop_budget) < enough_hops)
+        }
+        // A member whose slots are all taken cannot connect to its successors.
+        LossCause::NO_ROUTE => {
+            plan.ring.is_some() && usize::from(plan.config.slot_limits().slots) < plan.nodes.len() - 1
+        }
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests;

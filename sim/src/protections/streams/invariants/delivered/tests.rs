@@ -1,0 +1,136 @@
+//! Tests of `streams/delivered`. The fake `Ledger` passes scripted events to the invariant, and its `finish`
+//! returns the violations. `SENDER` is node 1 and `RECEIVER` is node 3.
+
+use super::{Delivered, SETTLING_NS};
+use crate::plan::{DiskOperation, Plan as RunPlan};
+use crate::protections::streams::Config;
+use crate::protections::streams::invariants::fake::{
+    Ledger, RECEIVER, SENDER, first_transaction, message, plan_of_a_burst,
+};
+use crate::protections::streams::invariants::prelude::*;
+use crate::protections::streams::world::SET_UP_BEFORE_MS;
+use groundhog_engine::host::disk::DiskErrorKind;
+
+fn plan() -> RunPlan {
+    let message_count = 3;
+    plan_of_a_burst(SENDER, RECEIVER, message_count)
+}
+
+/// Only messages between ready nodes are checked, and a restart leaves a node ready.
+fn ledger_with_ready_nodes(plan: RunPlan) -> Ledger {
+    let mut ledger = Ledger::checking(Delivered::ID, plan);
+    ledger.restarted(SENDER);
+    ledger.restarted(RECEIVER);
+    ledger
+}
+
+fn send(ledger: &mut Ledger, number: u32) {
+    ledger.event(&Event::World(World::Intended {
+        message: message(number),
+        node: NodeId(SENDER),
+        to: NodeId(RECEIVER),
+        lane: Class::Application.into(),
+    }));
+}
+
+fn lose_at_sender(ledger: &mut Ledger, number: u32, cause: LossCause) {
+    ledger.event(&Event::World(World::NotSent { message: message(number), node: NodeId(SENDER), cause }));
+}
+
+/// Sends message 0 before the faults end, message 2 just after, and message 1 after the settling time. Only
+/// message 1 is due.
+fn ledger_with_due_message(plan: RunPlan) -> Ledger {
+    let mut ledger = ledger_with_ready_nodes(plan);
+    send(&mut ledger, 0);
+    ledger.event(&Event::World(World::Quiesced));
+    send(&mut ledger, 2);
+    ledger.wait_us(SETTLING_NS / 1_000);
+    send(&mut ledger, 1);
+    ledger
+}
+
+#[test]
+fn dispatching_the_due_message_is_enough() {
+    let mut ledger = ledger_with_due_message(plan());
+    ledger.message_dispatched(message(1), &first_transaction());
+    assert_eq!(ledger.finish(), Vec::<String>::new());
+}
+
+#[test]
+fn a_due_message_may_be_lost_only_for_a_permitted_cause() {
+    for (cause, expected_violations) in
+        [(LossCause::CALLER_GONE, 0), (LossCause::FAILED_BATCH, 1), (LossCause::UNVERIFIED, 1)]
+    {
+        let mut ledger = ledger_with_due_message(plan());
+        lose_at_sender(&mut ledger, 1, cause);
+        assert_eq!(ledger.finish().len(), expected_violations, "{}", cause.id());
+    }
+}
+
+#[test]
+fn only_the_due_message_is_reported_if_none_is_dispatched() {
+    let descriptions = ledger_with_due_message(plan()).finish();
+    assert_eq!(descriptions.len(), 1);
+    assert!(
+        descriptions[0].starts_with("application message 0#1 from node 1 to node 3 was not"),
+        "{descriptions:?}"
+    );
+}
+
+/// A flush fails at the sender, and then the faults end.
+fn ledger_after_disk_error() -> Ledger {
+    let mut ledger = ledger_with_ready_nodes(plan());
+    ledger.event(&Event::World(World::DiskAnswered {
+        node: NodeId(SENDER),
+        life: ledger.life(SENDER),
+        number: 9,
+        operation: DiskOperation::Flush,
+        bytes: 0,
+        error: Some(DiskErrorKind::Io),
+        injected: true,
+    }));
+    ledger.event(&Event::World(World::Quiesced));
+    ledger
+}
+
+fn lose_due_message_with_its_batch(ledger: &mut Ledger) {
+    ledger.wait_us(SETTLING_NS / 1_000);
+    send(ledger, 1);
+    lose_at_sender(ledger, 1, LossCause::FAILED_BATCH);
+}
+
+#[test]
+fn a_disk_error_explains_the_first_failure_after_it() {
+    let mut ledger = ledger_after_disk_error();
+    lose_due_message_with_its_batch(&mut ledger);
+    assert_eq!(ledger.finish(), Vec::<String>::new());
+}
+
+#[test]
+fn a_disk_error_does_not_explain_a_failure_after_the_rollback() {
+    let mut ledger = ledger_after_disk_error();
+    lose_at_sender(&mut ledger, 0, LossCause::FAILED_BATCH);
+    lose_due_message_with_its_batch(&mut ledger);
+    assert_eq!(ledger.finish().len(), 1);
+}
+
+#[test]
+fn a_delegation_may_expire_while_its_message_is_in_flight() {
+    // The message is rejected about 10 ms into the run. The delegation expires after 5 ms or 900 ms.
+    for (lifetime_ms, reason, expected_violations) in [
+        (SET_UP_BEFORE_MS + 5, "delegation-expired", 0),
+        (SET_UP_BEFORE_MS + 900, "delegation-expired", 1),
+        // An expired delegation justifies no other reason. `expired` refers to the transaction itself.
+        (SET_UP_BEFORE_MS + 5, "expired", 1),
+        (SET_UP_BEFORE_MS + 5, "bad-signature", 1),
+    ] {
+        // The first delegation is issued `SET_UP_BEFORE_MS` before the run begins.
+        let mut plan = plan();
+        plan.config.change(|config: &mut Config| config.delegation_lifetime_ms = lifetime_ms);
+        let mut ledger = ledger_with_due_message(plan);
+        let life = ledger.life(RECEIVER);
+        let node = NodeId(RECEIVER);
+        ledger.event(&Event::Seen(Observed::Unverified { message: Some(message(1)), node, life, reason }));
+        assert_eq!(ledger.finish().len(), expected_violations, "{lifetime_ms}, {reason}");
+    }
+}

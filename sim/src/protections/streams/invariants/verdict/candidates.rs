@@ -1,0 +1,151 @@
+//! The states that one stream's window can be in, given the admissions so far.
+//!
+//! There is usually one candidate. In two cases the state is ambiguous, and both candidates are kept until a
+//! verdict rules one out:
+//!
+//! - An admission is *abandoned* if its caller stops waiting, so that its result is never observed. It still
+//!   takes effect, unless a disk error has failed its batch.
+//! - Any admission can retire a spent stream, and a wall clock can be set back. If an earlier admission read
+//!   a time at which the stream was spent, and the current one does not, the stream may or may not have been
+//!   retired.
+
+use super::window_model::Arrival;
+use crate::protections::streams::invariants::prelude::*;
+use smallvec::{SmallVec, smallvec};
+
+/// The most candidate windows for one stream. Beyond this, the stream is not checked until its node restarts.
+const MAX_CANDIDATES: usize = 8;
+
+/// One possible state of a stream: its window and its spent time.
+#[derive(Clone, Default, PartialEq, Eq)]
+struct Candidate {
+    window: Box<ReferenceWindow>,
+    spent: WallMs,
+}
+
+impl Candidate {
+    /// False if the stream has never started, or was retired.
+    fn has_window(&self) -> bool {
+        self.window.high().is_some()
+    }
+
+    /// Returns the verdict for the arrival, without changing the window.
+    fn classify(&self, arrival: &Arrival) -> VerdictKind {
+        self.window.classify(arrival.sequence, arrival.digest_word)
+    }
+
+    /// Returns the verdict for the arrival, and applies it if it is admitted.
+    fn observe(&mut self, arrival: &Arrival) -> VerdictKind {
+        let verdict = self.window.observe(arrival.sequence, arrival.digest_word);
+        if verdict.admits() {
+            self.spent = self.spent.max(arrival.spent);
+        }
+        verdict
+    }
+}
+
+/// A verdict that no candidate gives.
+pub(crate) struct Mismatch {
+    pub(crate) sequence: u64,
+    pub(crate) actual: VerdictKind,
+    /// The verdict of the first candidate, or `None` if the record is damaged.
+    pub(crate) expected: Option<VerdictKind>,
+}
+
+pub(super) struct Candidates {
+    /// Empty if the stream is no longer being checked, or if its record is damaged.
+    states: SmallVec<[Candidate; 1]>,
+    /// Whether the record was damaged or misfiled when the node booted, so that any verdict is a violation.
+    is_damaged: bool,
+}
+
+impl Candidates {
+    /// Starts from the version of the stream's record that the node read when it booted.
+    pub(super) fn from_record(image: &RecordImage, stream: &StreamKey) -> Self {
+        // A misfiled record of another stream is not this stream's window.
+        let candidate = match read_record(image).filter(|stored| stored.key() == stream) {
+            Some(Stored::Receiver { window, spent, .. }) => {
+                Some(Candidate { window: Box::new(ReferenceWindow::read(&window)), spent })
+            }
+            None if *image == RecordImage::Absent => Some(Candidate::default()),
+            _ => None,
+        };
+        let is_damaged = candidate.is_none();
+        Self { states: candidate.into_iter().collect(), is_damaged }
+    }
+
+    /// Starts from a stream that has admitted nothing.
+    pub(super) fn new_stream() -> Self {
+        Self { states: smallvec![Candidate::default()], is_damaged: false }
+    }
+
+    /// False after a mismatch, and after the stream has had too many candidates.
+    pub(super) fn is_being_checked(&self) -> bool {
+        !self.states.is_empty() || self.is_damaged
+    }
+
+    /// Whether any candidate gives this verdict for the arrival.
+    pub(super) fn allows(&self, arrival: &Arrival, verdict: VerdictKind) -> bool {
+        self.states.iter().any(|candidate| candidate.classify(arrival) == verdict)
+    }
+
+    /// Models the retirement that precedes the arrival's admission. A candidate that is spent by the
+    /// clock of this admission is certainly retired, and becomes empty. A candidate that is spent only by a
+    /// higher, earlier clock reading may have been retired, so it stays and an empty candidate is added.
+    pub(super) fn retire_spent(&mut self, arrival: &Arrival) {
+        let mut may_be_retired = false;
+        for candidate in self.states.iter_mut().filter(|candidate| candidate.has_window()) {
+            if arrival.wall > candidate.spent {
+                *candidate = Candidate::default();
+            } else {
+                may_be_retired |= arrival.highest_wall > candidate.spent;
+            }
+        }
+        if may_be_retired {
+            self.states.push(Candidate::default());
+        }
+        self.keep_one_empty_candidate();
+    }
+
+    fn keep_one_empty_candidate(&mut self) {
+        let mut has_empty = false;
+        self.states.retain(|candidate| {
+            if candidate.has_window() {
+                return true;
+            }
+            let is_first_empty = !has_empty;
+            has_empty = true;
+            is_first_empty
+        });
+    }
+
+    /// Applies the arrival, and keeps the candidates that give the `actual` verdict. A mismatch ends the
+    /// checking of the stream until the next restart, so that one mistake is reported once.
+    pub(super) fn apply_verdict(&mut self, arrival: &Arrival, actual: VerdictKind) -> Option<Mismatch> {
+        if !self.is_being_checked() {
+            return None;
+        }
+        let expected = self.states.first().map(|first| first.classify(arrival));
+        self.states.retain(|candidate| candidate.observe(arrival) == actual);
+        // A damaged record, too, is reported only for its first verdict.
+        self.is_damaged = false;
+        self.states.is_empty().then_some(Mismatch { sequence: arrival.sequence, actual, expected })
+    }
+
+    /// Applies an abandoned admission. If its batch may have failed, the previous candidates remain too.
+    pub(super) fn apply_abandoned(&mut self, arrival: &Arrival, may_have_failed: bool) {
+        let candidates_if_failed = may_have_failed.then(|| self.states.clone());
+        self.retire_spent(arrival);
+        for candidate in &mut self.states {
+            candidate.observe(arrival);
+        }
+        for candidate in candidates_if_failed.into_iter().flatten() {
+            if !self.states.contains(&candidate) {
+                self.states.push(candidate);
+            }
+        }
+        if self.states.len() > MAX_CANDIDATES {
+            self.states = smallvec![];
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Pairs the answers of one stream with its arrivals, and checks them in admission order.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! Answers can come in another order than arrivals, so the arrivals wait in a queue and are checked from the
+//! front as their answers become known. An admission is *abandoned* if its caller stops waiting for the
+//! result.
+
+use super::candidates::{Candidates, Mismatch};
+use crate::protections::streams::invariants::prelude::*;
+use std::collections::VecDeque;
+
+/// An arrival that the reference window has not processed yet.
+pub(super) struct Arrival {
+    pub(super) sequence: u64,
+    /// The first 64 bits of its digest.
+    pub(super) digest_word: u64,
+    /// The wall time after which the transaction is spent, so that no copy of it can be valid.
+    pub(super) spent: WallMs,
+    /// The wall clock at its admission.
+    pub(super) wall: WallMs,
+    /// The highest clock reading at any admission of this boot so far.
+    pub(super) highest_wall: WallMs,
+    /// Which copy of the message it is, and how it was delivered.
+    pub(super) passage: Passage,
+    /// The node's count of events that may have failed a batch, at the time of this arrival. If the count has
+    /// risen since, this arrival's batch may have failed.
+    pub(super) error_count: u32,
+    /// Its answer, once known. `Unscheduled` means that the admission was abandoned.
+    pub(super) answer: Option<Answer>,
+}
+
+/// The result of searching the queue for a copy that holds the front arrival's verdict.
+enum CopySearch {
+    Swapped,
+    /// The search has reached a copy that has no answer yet.
+    AwaitsAnswer,
+    NotFound,
+}
+
+/// The model of one stream's window in one boot.
+pub(crate) struct WindowModel {
+    pub(super) life: Life,
+    candidates: Candidates,
+    /// The arrivals that are not checked yet, in admission order.
+    queue: VecDeque<Arrival>,
+}
+
+impl WindowModel {
+    /// A durable window, which starts from the version of its record that the node read when it booted.
+    pub(super) fn from_record(life: Life, image: &RecordImage, stream: &StreamKey) -> Self {
+        Self { life, candidates: Candidates::from_record(image, stream), queue: VecDeque::new() }
+    }
+
+    /// A link-local window, which starts empty and is never stored or retired.
+    pub(crate) fn in_memory(life: Life) -> Self {
+        Self { life, candidates: Candidates::new_stream(), queue: VecDeque::new() }
+    }
+
+    pub(super) fn push(&mut self, arrival: Arrival) {
+        self.queue.push_back(arrival);
+    }
+
+    /// Queues an arrival at a link-local window.
+    pub(crate) fn push_in_memory(&mut self, sequence: u64, digest_word: u64, passage: Passage) {
+        // It is never spent, so the clock readings do not matter.
+        self.queue.push_back(Arrival {
+            sequence,
+            digest_word,
+            spent: WallMs(u64::MAX),
+            wall: WallMs(0),
+            highest_wall: WallMs(0),
+            passage,
+            error_count: 0,
+            answer: None,
+        });
+    }
+
+    /// Attaches an answer to the first unanswered arrival of the transaction, preferring one with the same
+    /// passage.
+    pub(crate) fn record_answer(
+        &mut self,
+        sequence: u64,
+        digest_word: u64,
+        passage: Option<Passage>,
+        answer: Answer,
+    ) {
+        let awaits_answer = |arrival: &Arrival| {
+            arrival.answer.is_none() && (arrival.sequence, arrival.digest_word) == (sequence, digest_word)
+        };
+        let with_same_passage = self.queue.iter().position(|arrival| {
+            // An abandoned admission has no passage. The workload only ever abandons the original copy.
+            let is_same_passage =
+                passage.map_or(arrival.passage.copy == 0, |passage| arrival.passage == passage);
+            awaits_answer(arrival) && is_same_passage
+        });
+        if let Some(index) = with_same_passage.or_else(|| self.queue.iter().position(awaits_answer)) {
+            self.queue[index].answer = Some(answer);
+        }
+    }
+
+    /// Counts the verdicts that still wait for the result of an earlier arrival, which will never come.
+    pub(crate) fn skip_waiting_verdicts(&self, findings: &mut Found) {
+        let waiting = self.queue.iter().filter(|arrival| matches!(arrival.answer, Some(Answer::Verdict(_))));
+        waiting.for_each(|_| findings.skipped());
+    }
+
+    /// Processes the queue up to the first arrival without an answer, and stops at the first mismatch.
+    /// `error_count` is the node's current error count.
+    pub(crate) fn check_answers(&mut self, error_count: u32, findings: &mut Found) -> Option<Mismatch> {
+        while let Some(front) = self.queue.front()
+            && let Some(answer) = front.answer
+        {
+            match answer {
+                // These leave the window unchanged.
+                Answer::FailedBatch | Answer::Refused(_) => {}
+                Answer::Unscheduled => {
+                    if !self.has_front_batch_ended() {
+                        return None;
+                    }
+                    let may_have_failed = error_count != front.error_count;
+                    self.candidates.apply_abandoned(front, may_have_failed);
+                }
+                Answer::Verdict(actual) => {
+                    self.candidates.retire_spent(front);
+                    if !self.candidates.allows(front, actual) {
+                        match self.swap_with_identical_copy() {
+                            // Check the front arrival again, with its new answer.
+                            CopySearch::Swapped => continue,
+                            CopySearch::AwaitsAnswer => return None,
+                            CopySearch::NotFound => {}
+                        }
+                    }
+                    findings.checked_if(self.candidates.is_being_checked());
+                    if let Some(mismatch) = self.candidates.apply_verdict(&self.queue[0], actual) {
+                        self.queue.pop_front();
+                        return Some(mismatch);
+                    }
+                }
+            }
+            self.queue.pop_front();
+        }
+        None
+    }
+
+    /// Whether the batch of the front arrival has certainly ended, so that the node's error count includes
+    /// any error that failed it. Batches end in order, so the result of a later arrival's batch proves this.
+    fn has_front_batch_ended(&self) -> bool {
+        let mut later_answers = self.queue.iter().skip(1).map(|later| later.answer);
+        later_answers.any(|answer| matches!(answer, Some(Answer::Verdict(_) | Answer::FailedBatch)))
+    }
+
+    /// Corrects an answer that was attached to the wrong one of two identical arrivals. `record_answer`
+    /// cannot distinguish arrivals with the same sequence, digest and passage, and their answers can come in
+    /// either order.
+    ///
+    /// If a later copy of the front arrival has a verdict that fits the window, swaps the two answers.
+    fn swap_with_identical_copy(&mut self) -> CopySearch {
+        let identity = |arrival: &Arrival| (arrival.sequence, arrival.digest_word, arrival.passage);
+        for later in 1..self.queue.len() {
+            if identity(&self.queue[later]) != identity(&self.queue[0]) {
+                continue;
+            }
+            match self.queue[later].answer {
+                None => return CopySearch::AwaitsAnswer,
+                Some(Answer::Verdict(verdict)) if self.candidates.allows(&self.queue[0], verdict) => {
+                    let front_answer = self.queue[0].answer.replace(Answer::Verdict(verdict));
+                    self.queue[later].answer = front_answer;
+                    return CopySearch::Swapped;
+                }
+                Some(_) => {}
+            }
+        }
+        CopySearch::NotFound
+    }
+}
