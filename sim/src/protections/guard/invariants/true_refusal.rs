@@ -1,9 +1,8 @@
 //! Checks `guard/true-refusal`: the observed history justifies the reason that a guard gives for each
 //! refusal.
 //!
-//! The `match` in [`TrueRefusal`]'s `event` has the rule for each reason. Some false refusals cannot be
-//! avoided, and count as tolerated deviations. Refusals that depend on state which the history lacks are left
-//! to `guard/verdict`.
+//! `TrueRefusal::assess` has the rule for each reason. Some false refusals cannot be avoided, and count as
+//! tolerated deviations. Refusals that depend on state which the history lacks are left to `guard/verdict`.
 //!
 //! A [`Decision`] is one verdict, with what the history knew about its message. A message is *overtaken* if
 //! a higher sequence of its sender came first. A *legacy* sender keeps its counter only in memory.
@@ -26,7 +25,48 @@ pub(super) struct TrueRefusal {
     pub history: SharedHistory,
 }
 
+/// What the history shows about a refusal.
+enum Assessment {
+    Justified,
+    /// The refusal is false but unavoidable, and counts as the deviation with this id.
+    Tolerated(&'static str),
+    Unjustified,
+}
+
+impl Assessment {
+    fn justified_if(condition: bool) -> Self {
+        if condition { Self::Justified } else { Self::Unjustified }
+    }
+}
+
 impl TrueRefusal {
+    fn assess(&self, decision: &Decision, reason: &str, found: &Found<'_>) -> Assessment {
+        let Decision { node, signed, arrived_ms, .. } = *decision;
+        let now_ms = found.view.wall_clock(node, found.at).map_or(arrived_ms, |wall| wall.0);
+        let limits = self.history.config.limits;
+        let is_justified = match reason {
+            "replay" | "floor" => return assess_replay_refusal(decision, reason, found),
+            // The peer table can be full only if the receiver may remember enough other senders to fill it.
+            "full" => decision.other_senders >= limits.max_peers,
+            "own" => signed.sender == node,
+            "stale" => {
+                now_ms > signed.stamped_ms + limits.max_age_ms && self.is_age_explained(decision, found)
+            }
+            "future" => signed.stamped_ms > now_ms + limits.max_skew_ms,
+            "not-durable" => decision.disk_failed,
+            "quarantined" => {
+                // `damaged_at` is the ready time of the latest boot that read the record damaged.
+                let this_boot_read_damage = decision.damaged_at == Some(decision.ready_at);
+                this_boot_read_damage || decision.may_be_in_upgrade_quarantine
+            }
+            // This reason means that the sender is known to have a durable counter, but the message came over
+            // a connection that declares none. Only an attacker's replay arrives that way.
+            "unproven" => decision.is_replayed,
+            _ => false,
+        };
+        Assessment::justified_if(is_justified)
+    }
+
     /// Whether load, pauses or clock changes explain a `stale` refusal. False if the guard itself held the
     /// message back.
     fn is_age_explained(&self, decision: &Decision, found: &Found<'_>) -> bool {
@@ -76,86 +116,92 @@ impl Judge for TrueRefusal {
         if !found.checked_if(can_judge) {
             return;
         }
-        let Decision { node, message, signed, arrived_ms, previous_acceptance, highest_before_boot, .. } =
-            decision;
-        let now_ms = found.view.wall_clock(node, found.at).map_or(arrived_ms, |wall| wall.0);
-        // The Bloom filter can report a new message as a replay, but only an overtaken message is looked up
-        // in it. That excuses the refusal of the first copy. It excuses a later copy only if an earlier one
-        // was refused too, because all copies test the same bits.
-        let may_be_false_positive = !decision.is_accepted_or_pending
-            && decision.is_overtaken
-            && (decision.is_only_copy || decision.was_refused_as_replay);
-        // A rotation of the filter can raise the floor above a sequence that enough others have overtaken.
-        let may_have_left_filter = decision.accepted_since_overtaken >= FILTER_CAPACITY;
-        let limits = self.history.config.limits;
-        // A sender reuses a sequence if a fault, in any of its boots, destroyed the version of its lease that
-        // covered the sequence. The receiver then rightly takes the new message for a replay.
-        let is_sequence_reused = || {
-            let lease = GuardRecord::lease(signed.sender);
-            let has_durable_counter = signed.legacy_boot.is_none();
-            let first_boot = Life(0);
-            has_durable_counter && lease.has_lost(found.view, first_boot, signed.sequence, CURRENT_VERSION)
-        };
-        let is_justified = match reason {
-            // The peer table can be full only if the receiver may remember enough other senders to fill it.
-            "full" => decision.other_senders >= limits.max_peers,
-            "own" => signed.sender == node,
-            "stale" => {
-                now_ms > signed.stamped_ms + limits.max_age_ms && self.is_age_explained(&decision, found)
-            }
-            "future" => signed.stamped_ms > now_ms + limits.max_skew_ms,
-            "replay" | "floor" if previous_acceptance.is_some() => true,
-            "replay" | "floor" if is_sequence_reused() => return found.tolerated("number-used-again"),
-            // A legacy sender restarts its counter at each boot, and so repeats sequences.
-            "replay" | "floor" if decision.overlaps_other_counter => {
-                return found.tolerated("counted-from-one-again");
-            }
-            "replay" if may_be_false_positive => {
-                return found.tolerated("taken-for-copy");
-            }
-            "replay" => decision.is_accepted_or_pending,
-            // A restart sets the floor to the highest sequence, which also excludes late messages below it.
-            "floor" if highest_before_boot >= Some(signed.sequence) => {
-                return found.tolerated("refused-late-after-restart");
-            }
-            "floor" if may_have_left_filter && decision.is_accepted_or_pending => true,
-            // A new message that the raised floor excludes is mistaken for a copy.
-            "floor" if may_have_left_filter => return found.tolerated("taken-for-copy"),
-            "not-durable" => decision.disk_failed,
-            "quarantined" => {
-                // `damaged_at` is the ready time of the latest boot that read the record damaged. A sender is
-                // also quarantined when it upgrades to a durable counter.
-                let this_boot_read_damage = decision.damaged_at == Some(decision.ready_at);
-                this_boot_read_damage || decision.may_be_in_upgrade_quarantine
-            }
-            // This reason means that the sender is known to have a durable counter, but the message came over
-            // a connection that declares none. Only an attacker's replay arrives that way.
-            "unproven" => decision.is_replayed,
-            _ => false,
-        };
-        if is_justified {
-            return;
+        match self.assess(&decision, reason, found) {
+            Assessment::Justified => {}
+            Assessment::Tolerated(deviation) => found.tolerated(deviation),
+            Assessment::Unjustified => report_unjustified(&decision, reason, found),
         }
-        let evidence = match (reason, highest_before_boot) {
-            ("replay", _) => "the message was never accepted".to_owned(),
-            ("floor", Some(highest)) => {
-                format!("the highest sequence received before this boot was {highest}")
-            }
-            ("floor", None) => "nothing from that sender arrived before this boot".to_owned(),
-            _ => "nothing that was observed justifies that reason".to_owned(),
-        };
-        let sender = signed.sender;
-        let sequence = signed.sequence;
-        let did = format!(
-            "refused message {message} (sequence {sequence} of {sender}) as {reason}, but {evidence}"
-        );
-        // The subject selects the faults that the report lists as causes: those of the clocks for a refused
-        // timestamp, and otherwise those of the sender's record.
-        let start_of_run = SimTime(0);
-        let subject = match reason {
-            "stale" | "future" => ViolationSubject::message(node, message).with_clocks(decision.arrived_at),
-            _ => decision.record.subject(found.view, start_of_run),
-        };
-        found.violation_about(subject, did);
     }
+}
+
+/// Assesses a refusal whose `reason` is `replay` or `floor`. Both claim that the message may have been
+/// accepted before.
+fn assess_replay_refusal(decision: &Decision, reason: &str, found: &Found<'_>) -> Assessment {
+    if decision.previous_acceptance.is_some() {
+        return Assessment::Justified;
+    }
+    if is_sequence_reused(decision, found) {
+        return Assessment::Tolerated("number-used-again");
+    }
+    // A legacy sender restarts its counter at each boot, and so repeats sequences.
+    if decision.overlaps_other_counter {
+        return Assessment::Tolerated("counted-from-one-again");
+    }
+    if reason == "floor" {
+        assess_floor(decision)
+    } else if may_be_false_positive(decision) {
+        Assessment::Tolerated("taken-for-copy")
+    } else {
+        Assessment::justified_if(decision.is_accepted_or_pending)
+    }
+}
+
+/// Assesses whether the floor can have reached the sequence of a message that has no earlier acceptance.
+fn assess_floor(decision: &Decision) -> Assessment {
+    // A restart sets the floor to the highest sequence, which also excludes late messages below it.
+    if decision.highest_before_boot >= Some(decision.signed.sequence) {
+        return Assessment::Tolerated("refused-late-after-restart");
+    }
+    // A rotation of the filter can raise the floor above a sequence that enough others have overtaken.
+    if decision.accepted_since_overtaken < FILTER_CAPACITY {
+        return Assessment::Unjustified;
+    }
+    if decision.is_accepted_or_pending {
+        Assessment::Justified
+    } else {
+        Assessment::Tolerated("taken-for-copy")
+    }
+}
+
+/// Whether a fault, in any boot of the sender, destroyed the version of its lease that covered the sequence.
+/// The sender then reuses the sequence, and the receiver rightly takes the new message for a replay.
+fn is_sequence_reused(decision: &Decision, found: &Found<'_>) -> bool {
+    let signed = decision.signed;
+    let lease = GuardRecord::lease(signed.sender);
+    let has_durable_counter = signed.legacy_boot.is_none();
+    let first_boot = Life(0);
+    has_durable_counter && lease.has_lost(found.view, first_boot, signed.sequence, CURRENT_VERSION)
+}
+
+/// Whether the Bloom filter may have reported a new message as a replay. Only an overtaken message is looked
+/// up in the filter. All copies of a message test the same bits, so a later copy can be a false positive only
+/// if an earlier one was refused too.
+fn may_be_false_positive(decision: &Decision) -> bool {
+    !decision.is_accepted_or_pending
+        && decision.is_overtaken
+        && (decision.is_only_copy || decision.was_refused_as_replay)
+}
+
+fn report_unjustified(decision: &Decision, reason: &str, found: &mut Found<'_>) {
+    let Decision { node, message, signed, highest_before_boot, .. } = *decision;
+    let evidence = match (reason, highest_before_boot) {
+        ("replay", _) => "the message was never accepted".to_owned(),
+        ("floor", Some(highest)) => {
+            format!("the highest sequence received before this boot was {highest}")
+        }
+        ("floor", None) => "nothing from that sender arrived before this boot".to_owned(),
+        _ => "nothing that was observed justifies that reason".to_owned(),
+    };
+    let sender = signed.sender;
+    let sequence = signed.sequence;
+    let did =
+        format!("refused message {message} (sequence {sequence} of {sender}) as {reason}, but {evidence}");
+    // The subject selects the faults that the report lists as causes: those of the clocks for a refused
+    // timestamp, and otherwise those of the sender's record.
+    let start_of_run = SimTime(0);
+    let subject = match reason {
+        "stale" | "future" => ViolationSubject::message(node, message).with_clocks(decision.arrived_at),
+        _ => decision.record.subject(found.view, start_of_run),
+    };
+    found.violation_about(subject, did);
 }

@@ -5,16 +5,14 @@
 //!
 //! This file routes each node's events to the model of its current [`Phase`]: `restore` while the guard opens
 //! its store, and `running` afterwards. After a mismatch, the node is not checked again until its next boot.
-//!
-//! A store can have several records of one peer, under different spellings of its name. The *canonical*
-//! record is the one that the current release writes, and the model identifies the peer by it.
-//!
-//! The *subject* of a mismatch is the record, message or store that it concerns. The report lists the faults
-//! that affected the subject.
 
 mod commits;
+mod context;
 mod filter;
+mod names;
 mod peer;
+mod refusals;
+mod reservations;
 mod restore;
 mod running;
 mod stored;
@@ -22,25 +20,21 @@ mod tables;
 
 use super::coverage::{DEFAULT_TABLE_FULL, ROOM_BESIDE_DORMANT};
 use crate::accounts::account;
-use crate::invariants::{EffectKind, InvariantKind, View};
+use crate::invariants::{EffectKind, InvariantKind};
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
-use crate::protections::guard::calls::{Call, Step};
-use crate::protections::guard::format::{LEASE_KEY, canonical_key, storage_keys};
-use crate::protections::guard::invariants::records::GuardRecord;
+use crate::protections::guard::calls::{Step, Verdict};
 use crate::protections::guard::limits::GuardLimits;
 use crate::protections::guard::{Config, probes};
 use crate::protections::probes::PROBER;
-use crate::recovery::stored_state_subject;
+use context::Context;
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::guard::{Refusal, Refused};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
-use groundhog_engine::identity::Did;
-use groundhog_engine::store::name::record_name;
+use names::{KnownPeer, RecordNames};
 use restore::{RestoredPeer, Startup};
 use running::RunningGuard;
-use rustc_hash::FxHashMap;
 use std::any::Any;
 use std::fmt::Display;
 
@@ -60,108 +54,8 @@ fn expect_equal<T: PartialEq>(
     Err(format!("{did} {}; the model expects {}", describe(actual), describe(expected)))
 }
 
-#[derive(Clone, Copy)]
-struct KnownPeer {
-    node: NodeId,
-    /// Its canonical record.
-    record: RecordName,
-}
-
-/// The names of the records that a store can hold. They are the same at every node.
-struct RecordNames {
-    /// The record of a node's lease.
-    lease: RecordName,
-    /// The nodes of the network, and those of which a store can inherit records.
-    peers: FxHashMap<Did, KnownPeer>,
-    /// Maps the record of each spelling of a peer to its canonical record.
-    canonical: FxHashMap<RecordName, RecordName>,
-}
-
-impl Default for RecordNames {
-    fn default() -> Self {
-        Self { lease: record_name(LEASE_KEY), peers: FxHashMap::default(), canonical: FxHashMap::default() }
-    }
-}
-
-impl RecordNames {
-    /// Registers the spellings of a peer, and returns its canonical record.
-    fn add_spellings(&mut self, peer: Did) -> RecordName {
-        let records: Vec<_> = storage_keys(peer).iter().map(|key| record_name(key)).collect();
-        // The canonical key comes first.
-        let canonical = records[0];
-        self.canonical.extend(records.iter().map(|record| (*record, canonical)));
-        canonical
-    }
-
-    /// The canonical record of a node, or of a sender of probes.
-    fn record_of(&self, peer: Did) -> RecordName {
-        self.peers.get(&peer).map_or_else(|| record_name(&canonical_key(peer)), |known| known.record)
-    }
-
-    /// The record that a report is about.
-    fn record_in_report(&self, report: &GuardEvent) -> Option<RecordName> {
-        match report {
-            GuardEvent::Judged { from: peer, .. } | GuardEvent::Dropped { peer, .. } => {
-                Some(self.peers.get(peer)?.record)
-            }
-            GuardEvent::Reserved { .. } => Some(self.lease),
-            _ => None,
-        }
-    }
-}
-
 /// The record that a mismatch concerns, if there is one, and the mismatch.
 type Finding = (Option<RecordName>, Mismatch);
-
-/// The inputs of one node at the time of an event.
-struct Context<'a> {
-    node: NodeId,
-    at: SimTime,
-    view: &'a dyn View,
-    config: &'a Config,
-    names: &'a RecordNames,
-}
-
-impl Context<'_> {
-    fn wall_ms(&self) -> u64 {
-        self.view.wall_clock(self.node, self.at).map_or(0, |now| now.0)
-    }
-
-    fn monotonic_ns(&self) -> u64 {
-        self.view.monotonic_clock(self.node, self.at).map_or(0, |now| now.0)
-    }
-
-    /// The record with this name as the subject of a mismatch, or the whole store if no known record is
-    /// concerned.
-    fn subject(&self, name: Option<RecordName>) -> ViolationSubject {
-        let peer = self.names.peers.values().find(|known| Some(known.record) == name);
-        let record = match peer {
-            Some(known) => GuardRecord::of_peer(self.node, known.node, known.record),
-            None if name == Some(self.names.lease) => GuardRecord::lease(self.node),
-            None => return stored_state_subject(self.view, self.node),
-        };
-        let since_start_of_run = SimTime(0);
-        record.subject(self.view, since_start_of_run)
-    }
-
-    /// The subject of a mismatch in this step of a call to the guard.
-    fn subject_of_step(&self, step: &Step) -> ViolationSubject {
-        match step {
-            Step::Decided(call, _) => match call.provenance.message {
-                Some(message) => ViolationSubject::message(self.node, message),
-                None => self.subject(None),
-            },
-            Step::Issuing { .. } | Step::Issued { .. } => self.subject(Some(self.names.lease)),
-            Step::CleanedUp | Step::StandingRead { .. } => self.subject(None),
-        }
-    }
-
-    /// The message that the node's guard is working on.
-    fn current_call(&self) -> Result<Call, Mismatch> {
-        let call = Call::current(self.view, self.node);
-        call.ok_or_else(|| "reported a verdict without having received a message".to_owned())
-    }
-}
 
 /// The model of one node.
 #[derive(Default)]
@@ -181,18 +75,12 @@ impl Phase {
             (Self::Running(guard), Event::Commit { life, event, .. }) => {
                 guard.on_commit_event(event, life, context).map_err(|mismatch| (None, mismatch))?;
             }
-            // The cleanup after a failed batch removes files that may not exist. That error is expected, so
-            // it must not count as a disk error that justifies a failed batch.
-            (
-                _,
-                Event::DiskAnswered {
-                    operation: DiskOperation::Remove,
-                    error: Some(DiskErrorKind::NotFound),
-                    ..
-                },
-            ) => {}
-            (Self::Running(guard), Event::DiskAnswered { error, .. }) => {
-                guard.has_disk_error |= error.is_some()
+            (Self::Running(guard), Event::DiskAnswered { operation, error, .. }) => {
+                // The cleanup after a failed batch removes files that may not exist. That error is expected,
+                // so it must not count as a disk error that justifies a failed batch.
+                let is_expected =
+                    matches!((operation, error), (DiskOperation::Remove, Some(DiskErrorKind::NotFound)));
+                guard.has_disk_error |= error.is_some() && !is_expected;
             }
             (Self::Running(guard), _) => {
                 if let Some((_, report)) = event.reported() {
@@ -246,6 +134,24 @@ pub(super) struct Verdicts {
 }
 
 impl Verdicts {
+    /// Counts a verdict as a case, and records the coverage points that it reaches.
+    fn count_verdict(&self, node: NodeId, verdict: &Verdict, found: &mut Found<'_>) {
+        if let Err(Refused { reason: Refusal::Full { peers }, .. }) = verdict
+            && *peers == GuardLimits::default().max_peers
+        {
+            found.reached(DEFAULT_TABLE_FULL);
+        }
+        let phase = &self.phases[node.index()];
+        if let Phase::Running(guard) = phase
+            && verdict.is_ok()
+            && guard.exceeds_peer_limit()
+        {
+            found.reached(ROOM_BESIDE_DORMANT);
+        }
+        // The case counts as skipped if the node has no running model.
+        found.checked_if(matches!(phase, Phase::Running(_)));
+    }
+
     /// Applies `update` to the model of a node, and reports a mismatch.
     fn update_model(
         &mut self,
@@ -304,21 +210,8 @@ impl Judge for Verdicts {
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
         let Some(step) = value.downcast_ref::<Step>() else { return };
-        // Count the verdict as a case, and the coverage points that it reaches.
         if let Step::Decided(_, verdict) = step {
-            if let Err(Refused { reason: Refusal::Full { peers }, .. }) = verdict
-                && *peers == GuardLimits::default().max_peers
-            {
-                found.reached(DEFAULT_TABLE_FULL);
-            }
-            if let Phase::Running(guard) = &self.phases[node.index()]
-                && verdict.is_ok()
-                && guard.exceeds_peer_limit()
-            {
-                found.reached(ROOM_BESIDE_DORMANT);
-            }
-            // The case counts as skipped if the node has no running model.
-            found.checked_if(matches!(self.phases[node.index()], Phase::Running(_)));
+            self.count_verdict(node, verdict, found);
         }
         self.update_model(node, found, |phase, context| {
             let Phase::Running(guard) = phase else { return Ok(()) };

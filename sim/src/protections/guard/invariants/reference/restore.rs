@@ -113,27 +113,15 @@ impl Startup {
             _ => (record.name, None),
         };
         self.records = loaded.into_iter().map(decode).collect();
-        let lease_end = match self.records.remove(&names.lease) {
-            // A node without a lease has issued nothing yet.
-            None => Some(0),
-            Some(integers) => match integers.as_deref() {
-                Some(&[stored_version, end])
-                    if stored_version == version || stored_version == LEGACY_VERSION =>
-                {
-                    Some(end)
-                }
-                // The lease is unusable, so the node cannot send.
-                _ => None,
-            },
-        };
+        let lease_end = self.take_lease_end(names.lease, version);
         let mut peers = SortedMap::new();
-        for (name, mut records) in self.records_by_peer(names) {
-            let expected = merge(records.iter().map(|record| self.records[record].as_deref()), version);
+        for (name, mut spellings) in self.records_by_peer(names) {
+            let expected = merge(spellings.iter().map(|record| self.records[record].as_deref()), version);
             let action = format_args!("restored record {}", name.short());
             expect_equal(action, self.reported.remove(&name), Some(expected), describe_restored)
                 .map_err(|mismatch| (name, mismatch))?;
             // The remaining records are those under other spellings.
-            records.retain(|record| *record != name);
+            spellings.retain(|record| *record != name);
             let quarantine_ns = if expected.hold == Hold::Quarantine { limits.quarantine_ns() } else { 0 };
             let status = PeerStatus {
                 regime: expected.regime,
@@ -142,7 +130,7 @@ impl Startup {
                 is_unsupported: expected.hold == Hold::Unsupported,
                 is_dormant: false,
                 has_record: self.records.get(&name).is_some_and(Option::is_some),
-                aliases: records,
+                aliases: spellings,
             };
             peers.insert(name, PeerModel::new(status, expected.floor));
         }
@@ -153,6 +141,16 @@ impl Startup {
         }
         // The node may have used any sequence of its lease before the crash.
         Ok(Tables::new(limits, peers, lease_end.map(|end| Lease { used: end, end }), now_ns))
+    }
+
+    /// Removes the lease from `self.records`, and returns its end. Returns `None` if the lease is unusable,
+    /// so that the node cannot send.
+    fn take_lease_end(&mut self, lease: RecordName, version: u64) -> Option<u64> {
+        // A node without a lease has issued nothing yet.
+        let Some(integers) = self.records.remove(&lease) else { return Some(0) };
+        let Some(&[stored_version, end]) = integers.as_deref() else { return None };
+        let is_supported = stored_version == version || stored_version == LEGACY_VERSION;
+        is_supported.then_some(end)
     }
 
     /// Groups the records of a peer, which has one for each spelling of its name, under its canonical record.

@@ -1,0 +1,85 @@
+//! The facts that the history passes to the invariants when a node accepts or refuses a message.
+//!
+//! The history cannot see inside the guard, so many facts are only bounds or possibilities. A *copy* is one
+//! arrival of a message. A sequence is *overtaken* if a higher one from the same counter came first. The
+//! *legacy* release keeps its counter in memory, and an *upgrade* replaces it with the current release.
+
+use crate::protections::guard::invariants::records::GuardRecord;
+use crate::units::{Life, MessageId, NodeId, SimTime};
+
+/// A node's decision to accept or refuse a message, with the history needed to check it.
+#[derive(Clone, Copy, Debug)]
+pub struct Decision {
+    pub node: NodeId,
+    pub life: Life,
+    /// The receiver's record of the sender.
+    pub record: GuardRecord,
+    pub message: MessageId,
+    /// The refusal reason, or `None` if the message was accepted.
+    pub refusal: Option<&'static str>,
+    /// The message's sender, sequence and timestamp.
+    pub signed: Signed,
+    /// The receiver's wall clock when the latest copy arrived.
+    pub arrived_ms: u64,
+    /// When the earliest copy that is still undecided arrived.
+    pub arrived_at: SimTime,
+    /// The longest that the receiver's processors can have delayed the message.
+    pub busy_ns: u64,
+    /// Whether the receiver's wall clock was set while the message waited.
+    pub was_clock_set: bool,
+    /// Whether this boot has refused the first copy to be decided as a replay. If that was a false positive
+    /// of the filter, later copies test the same bits and are refused too.
+    pub was_refused_as_replay: bool,
+    /// The number of other senders that the receiver may remember.
+    pub other_senders: usize,
+    /// When the receiver's current incarnation became ready.
+    pub ready_at: SimTime,
+    /// The receiver's previous acceptance of this message, if any.
+    pub previous_acceptance: Option<Acceptance>,
+    /// Whether this incarnation has accepted the message, or has another copy that is still undecided.
+    pub is_accepted_or_pending: bool,
+    /// Whether this is the only copy that has arrived at the receiver so far.
+    pub is_only_copy: bool,
+    /// Whether this copy is an attacker's replay.
+    pub is_replayed: bool,
+    /// The highest sequence from the same counter that reached earlier incarnations of the receiver.
+    pub highest_before_boot: Option<u64>,
+    /// Whether a higher number has been accepted, or has arrived and its verdict is not released yet.
+    pub is_overtaken: bool,
+    /// The number of sequences from the same counter that this boot may have accepted since this one was
+    /// overtaken. They include lower sequences.
+    pub accepted_since_overtaken: usize,
+    /// Whether a disk operation has failed in the receiver's current incarnation.
+    pub disk_failed: bool,
+    /// The ready time of the latest boot that found `record` damaged by a fault.
+    pub damaged_at: Option<SimTime>,
+    /// Whether another counter of the sender has already reached this sequence, and the receiver cannot tell
+    /// the two counters apart.
+    pub overlaps_other_counter: bool,
+    /// Whether an upgrade may have quarantined the sender until all previously accepted messages are stale.
+    pub may_be_in_upgrade_quarantine: bool,
+    /// Whether the receiver may have had more dormant peers than it keeps, and so may treat the sender as
+    /// new.
+    pub may_be_evicted: bool,
+    /// The latest time at which the sender's quarantine can have begun.
+    pub quarantined_since: SimTime,
+}
+
+/// A node's acceptance of a message.
+#[derive(Clone, Copy, Debug)]
+pub struct Acceptance {
+    pub at: SimTime,
+    pub life: Life,
+    /// When the accepted copy arrived.
+    pub arrived_at: SimTime,
+}
+
+/// The sender, sequence and timestamp of a signed message.
+#[derive(Clone, Copy, Debug)]
+pub struct Signed {
+    pub sender: NodeId,
+    pub sequence: u64,
+    pub stamped_ms: u64,
+    /// The incarnation whose in-memory counter issued the sequence, or `None` for the durable counter.
+    pub legacy_boot: Option<Life>,
+}

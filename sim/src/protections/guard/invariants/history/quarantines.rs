@@ -1,0 +1,89 @@
+//! Bounds when the upgrade quarantines at one receiver have begun and ended.
+//!
+//! An *upgrade* replaces the *legacy* release, which keeps its counter in memory, with the current one. It
+//! can quarantine a sender in two ways:
+//!
+//! - A *boot quarantine* starts when a receiver boots and finds a record that its legacy release wrote.
+//! - A *migration quarantine* starts when a sender first declares that its counter is durable. The guard
+//!   ignores declarations during a boot quarantine, so this one can follow the other.
+
+use crate::invariants::ClockSpan;
+use crate::sorted::SortedMap;
+use crate::units::{NodeId, SimTime};
+
+#[derive(Debug, Default)]
+pub(super) struct UpgradeQuarantines {
+    /// The quarantine of each sender that has declared a durable counter to this boot.
+    migrations: SortedMap<NodeId, MigrationQuarantine>,
+    /// When each sender was first accepted after its upgrade quarantine.
+    ended_at: SortedMap<NodeId, SimTime>,
+}
+
+#[derive(Debug)]
+struct MigrationQuarantine {
+    /// The latest time at which the quarantine can have begun.
+    since: SimTime,
+    /// Whether the guard may have ignored the declaration at `since`, so that a later one may be the start.
+    may_restart: bool,
+}
+
+/// The true times between which a boot quarantine ends, if the boot has imposed one.
+pub(super) struct BootQuarantineEnd {
+    earliest: SimTime,
+    latest: SimTime,
+}
+
+impl BootQuarantineEnd {
+    /// `clocks` bounds the receiver's drift and pauses since it became ready.
+    pub fn new(ready_at: SimTime, quarantine_ns: u64, clocks: ClockSpan) -> Self {
+        Self {
+            earliest: ready_at.plus_ns(clocks.shortest_ns(quarantine_ns)),
+            latest: ready_at.plus_ns(clocks.longest_ns(quarantine_ns)),
+        }
+    }
+}
+
+impl UpgradeQuarantines {
+    /// Whether the sender's next declaration of a durable counter may start its migration quarantine.
+    pub fn may_start_migration(&self, sender: NodeId) -> bool {
+        self.migrations.get(&sender).is_none_or(|quarantine| quarantine.may_restart)
+    }
+
+    /// Records that a message of `sender` has declared a durable counter.
+    pub fn record_declaration(
+        &mut self,
+        sender: NodeId,
+        arrived_at: SimTime,
+        decided_at: SimTime,
+        boot_quarantine_end: BootQuarantineEnd,
+    ) {
+        // The first declaration always counts, because there may be no boot quarantine. A later one can move
+        // the start only once the boot quarantine may be over.
+        if decided_at >= boot_quarantine_end.earliest || !self.migrations.contains_key(&sender) {
+            let may_restart = arrived_at <= boot_quarantine_end.latest;
+            self.migrations.insert(sender, MigrationQuarantine { since: decided_at, may_restart });
+        }
+    }
+
+    /// The latest time at which the sender's migration quarantine can have begun, if this boot has one.
+    pub fn migration_start(&self, sender: NodeId) -> Option<SimTime> {
+        self.migrations.get(&sender).map(|quarantine| quarantine.since)
+    }
+
+    /// Records that the sender's quarantine was over at `at`, unless an earlier end is known.
+    pub fn record_end(&mut self, sender: NodeId, at: SimTime) {
+        self.ended_at.entry(sender).or_insert(at);
+    }
+
+    pub fn forget_end(&mut self, sender: NodeId) {
+        self.ended_at.remove(&sender);
+    }
+
+    pub fn had_ended_by(&self, sender: NodeId, time: SimTime) -> bool {
+        self.ended_at.get(&sender).is_some_and(|ended_at| *ended_at <= time)
+    }
+
+    pub fn record_crash(&mut self) {
+        self.migrations.clear();
+    }
+}

@@ -1,0 +1,65 @@
+//! What the model can read about a node while it checks an event: its clocks, its disk and its current call.
+//!
+//! The *subject* of a mismatch is the record, message or store that it concerns. The report lists the faults
+//! that affected the subject.
+
+use super::Mismatch;
+use super::names::RecordNames;
+use crate::invariants::View;
+use crate::ledger::subject::ViolationSubject;
+use crate::protections::guard::Config;
+use crate::protections::guard::calls::{Call, Step};
+use crate::protections::guard::invariants::records::GuardRecord;
+use crate::recovery::stored_state_subject;
+use crate::units::{NodeId, SimTime};
+use groundhog_engine::host::observe::RecordName;
+
+/// The inputs of one node at the time of an event.
+pub(super) struct Context<'a> {
+    pub node: NodeId,
+    pub at: SimTime,
+    pub view: &'a dyn View,
+    pub config: &'a Config,
+    pub names: &'a RecordNames,
+}
+
+impl Context<'_> {
+    pub fn wall_ms(&self) -> u64 {
+        self.view.wall_clock(self.node, self.at).map_or(0, |now| now.0)
+    }
+
+    pub fn monotonic_ns(&self) -> u64 {
+        self.view.monotonic_clock(self.node, self.at).map_or(0, |now| now.0)
+    }
+
+    /// The record with this name as the subject of a mismatch, or the whole store if no known record is
+    /// concerned.
+    pub fn subject(&self, name: Option<RecordName>) -> ViolationSubject {
+        let peer = self.names.peers.values().find(|known| Some(known.record) == name);
+        let record = match peer {
+            Some(known) => GuardRecord::of_peer(self.node, known.node, known.record),
+            None if name == Some(self.names.lease) => GuardRecord::lease(self.node),
+            None => return stored_state_subject(self.view, self.node),
+        };
+        let since_start_of_run = SimTime(0);
+        record.subject(self.view, since_start_of_run)
+    }
+
+    /// The subject of a mismatch in this step of a call to the guard.
+    pub fn subject_of_step(&self, step: &Step) -> ViolationSubject {
+        match step {
+            Step::Decided(call, _) => match call.provenance.message {
+                Some(message) => ViolationSubject::message(self.node, message),
+                None => self.subject(None),
+            },
+            Step::Issuing { .. } | Step::Issued { .. } => self.subject(Some(self.names.lease)),
+            Step::CleanedUp | Step::StandingRead { .. } => self.subject(None),
+        }
+    }
+
+    /// The message that the node's guard is working on.
+    pub fn current_call(&self) -> Result<Call, Mismatch> {
+        let call = Call::current(self.view, self.node);
+        call.ok_or_else(|| "reported a verdict without having received a message".to_owned())
+    }
+}

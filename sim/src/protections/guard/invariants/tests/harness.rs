@@ -1,0 +1,211 @@
+//! Turns a history of [`Step`]s between one sender and one receiver into events, and passes them to every
+//! invariant of the guard.
+
+use super::disks::FakeDisks;
+use crate::invariants::Effect;
+use crate::ledger::event::{Event, Observation};
+use crate::plan::{Crypto, Death, DiskProfile, Draw, Plan, Scenario, generate};
+use crate::program::{NodeEvent, protected};
+use crate::protections::guard::invariants::all;
+use crate::protections::guard::{Guard, Observed};
+use crate::units::{ActionId, Life, MessageId, NodeId, SimTime};
+use groundhog_engine::host::disk::DiskErrorKind;
+use groundhog_engine::units::{Sequence, WallMs};
+use std::collections::BTreeMap;
+
+const SENDER: NodeId = NodeId(0);
+const RECEIVER: NodeId = NodeId(1);
+
+/// The timestamp of every message.
+const SIGNED_AT_MS: u64 = 1_000_000;
+
+/// One step of a history. A message is identified by its ordinal, for which the tests mostly use 10 and 11.
+#[derive(Clone, Copy)]
+pub(super) enum Step {
+    /// The sender signs a message with this sequence.
+    Signs {
+        message: u32,
+        sequence: u64,
+    },
+    /// A copy of the message arrives at once and is accepted.
+    Accepts(u32),
+    /// A copy arrives `age_s` seconds after it was signed, and is refused.
+    Refuses {
+        message: u32,
+        age_s: u64,
+        reason: &'static str,
+    },
+    /// The sender receives its own message and acts on it.
+    ActsOnOwn(u32),
+    /// The receiver blames a peer for the message.
+    Blames(u32),
+    /// The receiver crashes and boots again.
+    Restarts,
+    /// A flush fails at the receiver.
+    DiskFails,
+    SecondsPass(u64),
+}
+use Step::{Accepts, ActsOnOwn, Blames, DiskFails, Refuses, Restarts, SecondsPass, Signs};
+
+/// The sender signs a message whose sequence equals its ordinal.
+pub(super) const fn signs(message: u32) -> Step {
+    Signs { message, sequence: message as u64 }
+}
+
+/// A copy of the message arrives at once and is refused.
+pub(super) const fn refuses(message: u32, reason: &'static str) -> Step {
+    Refuses { message, age_s: 0, reason }
+}
+
+/// A plan with two nodes.
+pub fn plan() -> Plan {
+    let scenario = Scenario {
+        name: "test".to_owned(),
+        about: String::new(),
+        protection: protected(Guard),
+        nodes: 2,
+        // The scenario's counts are written for two nodes, so they are not scaled.
+        counts_for: 2,
+        crypto: vec![(Crypto::KeyedHash, 1)],
+        disk: vec![(DiskProfile::Strict, 1)],
+        draws: [("load.replays", Draw::Fixed(0))].into(),
+        seeds_per_thousand: 1_000,
+        deviations: BTreeMap::new(),
+        may_rise_percent: BTreeMap::new(),
+    };
+    generate(&scenario, 0)
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) struct Findings {
+    /// The ids of the violated invariants.
+    pub violated: Vec<&'static str>,
+    /// The ids of the tolerated deviations.
+    pub tolerated: Vec<&'static str>,
+}
+
+pub(super) const NO_FAULT: Option<Effect> = None;
+
+/// Runs all invariants over a history, on disks whose records have suffered `effect`.
+pub(super) fn check_history(effect: Option<Effect>, steps: &[Step]) -> Findings {
+    let view = FakeDisks { effect };
+    let plan = plan();
+    let mut violations = Vec::new();
+    let mut tolerated = BTreeMap::new();
+    for mut invariant in all() {
+        invariant.begin(&plan);
+        let mut now = SimTime(0);
+        let mut incarnation = 0;
+        let mut emit = |now: SimTime, event: &Event<'_>| invariant.event(now, event, &view, &mut violations);
+        emit(now, &Event::Ready { node: RECEIVER, life: Life(0) });
+        for step in steps {
+            // Steps are 1 ms apart.
+            now = now.plus_ns(1_000_000);
+            let life = Life(incarnation);
+            let copy = 0;
+            let id = |ordinal| MessageId { action: ActionId(0), ordinal };
+            let mut observe = |event: &dyn Observation| emit(now, &Event::Seen { event });
+            let wall_clock_at = |age_s: u64| WallMs(SIGNED_AT_MS + age_s * 1_000);
+            let arrived = |message, node, age_s| Observed::Arrived {
+                message: id(message),
+                node,
+                life,
+                copy,
+                now: wall_clock_at(age_s),
+            };
+            let acted = |message, node| NodeEvent::Acted {
+                message: id(message),
+                node,
+                life,
+                copy,
+                intended_ns: 0,
+                sent_ns: 0,
+            };
+            match *step {
+                Signs { message, sequence } => {
+                    observe(&Observed::Signed {
+                        message: id(message),
+                        node: SENDER,
+                        life: Life(0),
+                        sequence: Sequence(sequence),
+                        stamped: wall_clock_at(0),
+                    });
+                }
+                Accepts(message) => {
+                    observe(&arrived(message, RECEIVER, 0));
+                    observe(&acted(message, RECEIVER));
+                }
+                Refuses { message, age_s, reason: why } => {
+                    observe(&arrived(message, RECEIVER, age_s));
+                    let message = id(message);
+                    observe(&NodeEvent::Refused {
+                        message,
+                        node: RECEIVER,
+                        life,
+                        copy,
+                        in_order: false,
+                        why,
+                    });
+                }
+                ActsOnOwn(message) => {
+                    observe(&arrived(message, SENDER, 0));
+                    observe(&acted(message, SENDER));
+                }
+                Blames(message) => {
+                    observe(&NodeEvent::Blamed {
+                        message: id(message),
+                        node: RECEIVER,
+                        life,
+                        copy,
+                        what: "replay",
+                    });
+                }
+                Restarts => {
+                    let death = Death::Process;
+                    emit(
+                        now,
+                        &Event::Died {
+                            node: RECEIVER,
+                            life,
+                            death,
+                            gathering: false,
+                            fault: None,
+                            during: None,
+                        },
+                    );
+                    incarnation += 1;
+                    emit(now, &Event::Ready { node: RECEIVER, life: Life(incarnation) });
+                }
+                DiskFails => emit(
+                    now,
+                    &Event::DiskAnswered {
+                        node: RECEIVER,
+                        life,
+                        number: 0,
+                        operation: crate::plan::DiskOperation::Flush,
+                        bytes: 0,
+                        error: Some(DiskErrorKind::Io),
+                        injected: true,
+                    },
+                ),
+                SecondsPass(seconds) => now = now.plus_ns(seconds * 1_000_000_000),
+            }
+        }
+        invariant.end(now, &view, &mut violations);
+        invariant.deviations(&mut tolerated);
+    }
+    Findings {
+        violated: violations.iter().map(|violation| violation.invariant).collect(),
+        tolerated: tolerated.into_keys().collect(),
+    }
+}
+
+#[track_caller]
+pub(super) fn assert_violates(invariant: &'static str, steps: &[Step]) {
+    assert!(check_history(NO_FAULT, steps).violated.contains(&invariant), "{invariant} holds");
+}
+
+#[track_caller]
+pub(super) fn assert_satisfies(invariant: &'static str, steps: &[Step]) {
+    assert!(!check_history(NO_FAULT, steps).violated.contains(&invariant), "{invariant} is violated");
+}
