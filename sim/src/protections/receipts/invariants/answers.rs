@@ -1,20 +1,13 @@
-//! Three invariants about how a receiver answers messages: it sends each receipt before the handler starts,
-//! it needs no authentication on first contact, and it counts the messages that it abandons.
+//! Checks `receipts/answered-first`: a receiver sends each receipt before it starts the handler.
 //!
-//! A *copy* is one arrival of a message: an attempt, or a duplicate of one.
-//!
-//! To *answer* a copy is to send its receipt. On *first contact*, two devices have not been introduced yet,
-//! so the sender cannot prove its identity. A handler can *defer* a message until that introduction is
-//! complete. The node *abandons* a deferred message if it stops waiting for the introduction.
+//! A *copy* is one arrival of a message: an attempt, or a duplicate of one. To *answer* a copy is to send its
+//! receipt.
 
-use super::{ReceiverStep, SECOND_NS, Step, Timing, receiver_step};
+use super::steps::{ReceiverStep, Step, receiver_step};
+use super::{SECOND_NS, Timing};
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
 use crate::words::counted;
-use crate::world::network::REPLAYED;
-use groundhog_engine::receipts::Counters;
-use groundhog_engine::receipts::events::ReceiptEvent;
-use std::any::Any;
 
 /// Checks that each accepted copy gets one receipt, before its handler starts.
 #[derive(Debug, Default)]
@@ -112,82 +105,6 @@ impl Judge for AnsweredFirst {
                 );
                 found.violation_about(ViolationSubject::message(*node, *message), description);
             }
-        }
-    }
-}
-
-/// Checks that a sender need not authenticate on first contact.
-#[derive(Debug)]
-pub struct FirstContact;
-
-impl Judge for FirstContact {
-    const ID: &'static str = "receipts/first-contact";
-    const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A node never drops a message as unauthenticated if it came from its own sender, even on first contact.";
-
-    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        // An attacker's replay (`REPLAYED`) does not come from the sender, so it may be dropped.
-        if let Some(NodeEvent::Acted { copy, .. } | NodeEvent::Refused { copy, .. }) =
-            event.seen::<NodeEvent>()
-            && copy != REPLAYED
-        {
-            found.checked();
-        }
-        // `not-bound` is the reason for dropping a message whose sender has not proved its identity.
-        let Some(NodeEvent::Refused { message, node, copy, why: "not-bound", .. }) =
-            event.seen::<NodeEvent>()
-        else {
-            return;
-        };
-        if copy != REPLAYED {
-            let description = format!(
-                "dropped message {message} as unauthenticated, although its sender cannot authenticate on first contact"
-            );
-            found.violation_about(ViolationSubject::message(node, message), description);
-        }
-    }
-}
-
-/// The coverage point for a deferred message whose handler is called again.
-pub(super) const HELD_AND_HANDLED: &str = "receipts/held-and-handled";
-
-/// Checks that each node's counter includes every message that it has abandoned.
-#[derive(Debug, Default)]
-pub struct AbandonedCounted {
-    /// The number of messages that each node has abandoned in its current boot.
-    abandoned: SortedMap<NodeId, u64>,
-}
-
-impl Judge for AbandonedCounted {
-    const ID: &'static str = "receipts/given-up-counted";
-    const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A node counts every message that it abandons after sending the receipt, because the sender is not notified.";
-    const POINTS: &'static [&'static str] = &[HELD_AND_HANDLED];
-
-    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        if let Event::Engine { event, .. } = event {
-            let event: &dyn Any = *event;
-            // Only a deferred message has a second run of its handler.
-            if let Some(ReceiptEvent::HandlerStarted { run: 2.., .. }) = event.downcast_ref() {
-                found.reached(HELD_AND_HANDLED);
-            }
-        }
-        if let Event::Died { node, .. } = event {
-            self.abandoned.remove(node);
-        }
-        let Some(ReceiverStep { step: Step::Abandoned, node, message, .. }) = receiver_step(event) else {
-            return;
-        };
-        let given_up = self.abandoned.entry(node).or_default();
-        *given_up += 1;
-        found.checked();
-        // `asked` returns the state that the node publishes, which is its engine's counters.
-        let counters = found.view.asked(node).and_then(|state| state.downcast::<Counters>().ok());
-        let reported = counters.map_or(0, |counters| counters.given_up);
-        if reported < *given_up {
-            let description =
-                format!("abandoned {given_up} messages, most recently {message}, but counted {reported}");
-            found.violation_about(ViolationSubject::message(node, message), description);
         }
     }
 }

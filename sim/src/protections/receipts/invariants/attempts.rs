@@ -1,14 +1,10 @@
-//! Two invariants about attempts: the receiver handles each one once, and the sender sends the next one on
-//! time.
+//! Checks `receipts/each-attempt-once`: a receiver handles each attempt of a message once.
 //!
-//! Events identify an attempt by its message and its `copy`, which is the attempt number counted from 0.
-//!
-//! The receiver lists recent attempts in its *seen table*, which is lost in a crash. The sender waits for the
-//! receipt of each attempt during a *window*, and retries some time after the window has closed.
+//! Events identify an attempt by its message and its `copy`, which is the attempt number counted from 0. The
+//! receiver lists recent attempts in its *seen table*. It may handle a duplicate again if the attempt was
+//! evicted from that table, or if a crash has cleared the table.
 
-use super::{
-    MAX_JITTER, RETRY_DELAYS, ReceiverStep, Step, Timing, is_early, is_overdue, note, receiver_step,
-};
+use super::steps::{ReceiverStep, Step, receiver_step};
 use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::words::counted;
@@ -43,6 +39,13 @@ struct ArrivalOrder {
 /// Replaces the arrival number of an attempt when its receiver crashes.
 const EARLIER_BOOT: u64 = 0;
 
+/// When a node last accepted a copy of the attempt that has just arrived.
+enum PreviousCopy {
+    Absent,
+    InEarlierBoot,
+    InThisBoot { other_attempts_since: usize },
+}
+
 /// The handler runs for one message at one node.
 #[derive(Debug, Default)]
 struct HandlerRuns {
@@ -57,21 +60,19 @@ struct HandlerRuns {
 }
 
 impl ArrivalOrder {
-    /// Records an accepted copy. Returns the number of other attempts accepted since its previous copy
-    /// (`usize::MAX` after a restart), or `None` if it is the first.
-    fn record_arrival(&mut self, attempt: AttemptKey) -> Option<usize> {
+    fn record_arrival(&mut self, attempt: AttemptKey) -> PreviousCopy {
         self.arrival_count += 1;
-        let previous_arrival = self.latest_arrival.insert(attempt, self.arrival_count);
-        let others_since = match previous_arrival {
-            None => None,
-            Some(EARLIER_BOOT) => Some(usize::MAX),
+        let previous_copy = match self.latest_arrival.insert(attempt, self.arrival_count) {
+            None => PreviousCopy::Absent,
+            Some(EARLIER_BOOT) => PreviousCopy::InEarlierBoot,
             Some(previous) => {
                 self.arrivals_this_boot.remove(&previous);
-                Some(self.arrivals_this_boot.range(previous + 1..).count())
+                let other_attempts_since = self.arrivals_this_boot.range(previous + 1..).count();
+                PreviousCopy::InThisBoot { other_attempts_since }
             }
         };
         self.arrivals_this_boot.insert(self.arrival_count);
-        others_since
+        previous_copy
     }
 
     fn record_crash(&mut self) {
@@ -87,11 +88,15 @@ impl EachAttemptOnce {
     }
 
     fn record_accepted(&mut self, node: NodeId, message: MessageId, copy: u32) {
-        let others_since = self.nodes.entry(node).or_default().record_arrival((message, copy));
+        let previous_copy = self.nodes.entry(node).or_default().record_arrival((message, copy));
         let runs = self.messages.entry((node, message)).or_default();
-        let is_new = others_since.is_none();
-        // The seen table evicts an attempt once `capacity` others have been seen after it.
-        let is_forgotten = others_since.is_some_and(|others| others >= self.capacity);
+        let is_new = matches!(previous_copy, PreviousCopy::Absent);
+        let is_forgotten = match previous_copy {
+            PreviousCopy::Absent => false,
+            PreviousCopy::InEarlierBoot => true,
+            // The seen table evicts an attempt once `capacity` others have been seen after it.
+            PreviousCopy::InThisBoot { other_attempts_since } => other_attempts_since >= self.capacity,
+        };
         runs.is_latest_copy_new = is_new;
         if is_new || is_forgotten {
             runs.allowed += 1;
@@ -146,130 +151,5 @@ impl Judge for EachAttemptOnce {
             }
             _ => {}
         }
-    }
-}
-
-/// Checks that unacknowledged messages are retried on time and with jitter.
-#[derive(Debug, Default)]
-pub struct Retries {
-    timing: Timing,
-    sent_at: FxHashMap<AttemptKey, SimTime>,
-    /// The number of second attempts by their exact delay after the first.
-    first_retry_gaps_ns: SortedMap<u64, u32>,
-    /// By attempt number, counted from 1.
-    stats_by_attempt: SortedMap<u64, AttemptStats>,
-}
-
-/// Statistics of all attempts with the same attempt number.
-#[derive(Debug, Default)]
-struct AttemptStats {
-    sent: u64,
-    acknowledged: u64,
-    slowest_receipt_ns: u64,
-    /// The longest time from this attempt until its send timed out.
-    slowest_timeout_ns: u64,
-}
-
-impl Retries {
-    /// More equal gaps than this are not a coincidence, because jitter has 65,536 possible values.
-    const MAX_EQUAL_GAPS: u32 = 4;
-
-    /// Describes the violation, if any, in a retry that is sent now. `earlier_attempts` have preceded it, the
-    /// last at `previous_at`.
-    fn check_retry(
-        &mut self,
-        found: &Found<'_>,
-        node: NodeId,
-        earlier_attempts: u32,
-        previous_at: SimTime,
-    ) -> Option<String> {
-        let gap_ns = found.at.0 - previous_at.0;
-        let gap_ms = gap_ns / 1_000_000;
-        let Some(delay) = self.timing.retry_index_after(earlier_attempts).map(|retry| RETRY_DELAYS[retry])
-        else {
-            return Some(format!("a message was sent {} times", earlier_attempts + 1));
-        };
-        // `is_early` and `is_overdue` allow for faults of the sender's clock.
-        let is_on_time_for = |window_ms: u64| {
-            let min_gap_ns = window_ms * 1_000_000 + delay.as_nanos() as u64;
-            let max_gap_ns = min_gap_ns + MAX_JITTER.as_nanos() as u64;
-            !is_early(found, node, previous_at, min_gap_ns)
-                && !is_overdue(found, node, previous_at, max_gap_ns)
-        };
-        // An introduction (the first contact with a peer) has its own window. The event does not show the
-        // kind of the message, so either window is accepted.
-        let Timing { introduction_window_ms, ordinary_window_ms, .. } = self.timing;
-        if !is_on_time_for(introduction_window_ms) && !is_on_time_for(ordinary_window_ms) {
-            return Some(format!("a message was sent again after {gap_ms} ms"));
-        }
-        // Without jitter, first retries all have the same gap. Among many retries some repeat a gap by
-        // chance, so the allowance grows with the number of distinct gaps.
-        const DISTINCT_GAPS_PER_EXTRA_REPEAT: u32 = 256;
-        let distinct_gaps = self.first_retry_gaps_ns.len() as u32;
-        let allowed = Self::MAX_EQUAL_GAPS + distinct_gaps / DISTINCT_GAPS_PER_EXTRA_REPEAT;
-        let equal_gaps = self.first_retry_gaps_ns.entry(gap_ns).or_default();
-        let is_first_retry = earlier_attempts == 1;
-        *equal_gaps += u32::from(is_first_retry);
-        // Report a gap as it crosses the allowance, not at every later repeat.
-        if *equal_gaps == allowed + 1 {
-            return Some(format!("{equal_gaps} messages were sent again after exactly the same {gap_ms} ms"));
-        }
-        None
-    }
-}
-
-impl Judge for Retries {
-    const ID: &'static str = "receipts/retries";
-    const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "An unacknowledged message is retried 2 s after its first window closes, and once more 5 s \
-         after the second. Each delay has up to 0.2 s of jitter.";
-
-    fn begin(&mut self, plan: &Plan) {
-        self.timing = plan.config.read_validated();
-    }
-
-    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        if let Event::FrameSent { message: Some(message), copy, from, .. } = *event {
-            self.stats_by_attempt.entry(u64::from(copy) + 1).or_default().sent += 1;
-            self.sent_at.insert((message, copy), found.at);
-
-            if copy > 0
-                && let Some(&previous_at) = self.sent_at.get(&(message, copy - 1))
-            {
-                found.checked();
-                if let Some(description) = self.check_retry(found, from, copy, previous_at) {
-                    found.violation(from, description);
-                    found.explain(ViolationSubject::message(from, message).with_clocks(previous_at));
-                }
-            }
-        }
-        // The rest only collects statistics for the report.
-        let Some(NodeEvent::Noted { message, copy, what, .. }) = event.seen::<NodeEvent>() else { return };
-        let Some(sent_at) = self.sent_at.get(&(message, copy)) else { return };
-        let took_ns = found.at.0 - sent_at.0;
-        let stats = self.stats_by_attempt.entry(u64::from(copy) + 1).or_default();
-        match what {
-            note::ACKNOWLEDGED => {
-                stats.acknowledged += 1;
-                stats.slowest_receipt_ns = stats.slowest_receipt_ns.max(took_ns);
-            }
-            note::TIMED_OUT => stats.slowest_timeout_ns = stats.slowest_timeout_ns.max(took_ns),
-            _ => {}
-        }
-    }
-
-    fn figures(&mut self) -> Vec<(&'static str, Figure)> {
-        const COLUMNS: &[&str] = &["sent", "acknowledged", "slowest receipt", "given up after"];
-        let row = |stats: &AttemptStats| {
-            vec![
-                Cell::Count(stats.sent),
-                Cell::Count(stats.acknowledged),
-                Cell::Longest { ns: stats.slowest_receipt_ns },
-                Cell::Longest { ns: stats.slowest_timeout_ns },
-            ]
-        };
-        let rows = self.stats_by_attempt.iter().map(|(number, stats)| (*number, row(stats))).collect();
-        let table = Shape::Table { columns: COLUMNS, rows };
-        vec![("attempts", Figure::new("Attempts to send", "attempt", table))]
     }
 }

@@ -9,7 +9,8 @@
 //! A sender retries if no receipt arrives within its *window*. The receiver's *seen table* remembers the
 //! attempts that it has accepted, so that it can drop duplicates.
 
-use super::{ReceiverStep, SECOND_NS, Step, Timing, note, receiver_step};
+use super::steps::{ReceiverStep, Step, receiver_step};
+use super::{SECOND_NS, Timing, note};
 use crate::invariants::ClockSpan;
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
@@ -69,6 +70,28 @@ struct NodeLoad {
 /// The smallest backlog that counts as an overload.
 const MIN_OVERLOAD: u64 = 16;
 
+impl NodeLoad {
+    /// Keeps only the backlog, because the work before the run has settled is not judged.
+    fn discard_counts(&mut self) {
+        *self = Self { backlog: self.backlog, ..Self::default() };
+    }
+
+    /// Whether a large backlog has not shrunk, although the node has started more handlers than it needed.
+    fn is_overload_sustained(&self, initial_backlog: u64) -> bool {
+        let handlers_needed = self.new_messages + initial_backlog;
+        self.handlers_started > handlers_needed && self.backlog >= initial_backlog.max(MIN_OVERLOAD)
+    }
+
+    fn report_overload(&self, node: NodeId, found: &mut Found<'_>) {
+        let Self { handlers_started, backlog, .. } = *self;
+        let description = format!(
+            "started {handlers_started} handlers, more than its backlog and new messages needed, but {backlog} \
+             copies are still queued: retries sustain the overload"
+        );
+        found.violation_about(ViolationSubject::new(node, format!("the backlog of {node}")), description);
+    }
+}
+
 impl LoadFalls {
     /// Widens the time bounds to cover a sender with these clocks.
     fn widen_bounds(&mut self, clocks: ClockSpan) {
@@ -92,18 +115,19 @@ impl LoadFalls {
         self.is_disabled |= is_late || may_handle_duplicate;
     }
 
+    fn has_settled(&self, now: SimTime) -> bool {
+        self.faults_ended_at.is_some_and(|ended_at| ended_at.plus_ns(self.longest_send_ns) < now)
+    }
+
     /// Updates the receiver's backlog, and checks it if the run has settled.
     fn check_step(&mut self, current: ReceiverStep, found: &mut Found<'_>) {
         let ReceiverStep { step, node, message, .. } = current;
-        let now = found.at;
+        let is_settled = self.has_settled(found.at);
         let load = self.nodes.entry(node).or_default();
-        let settled_at = self.faults_ended_at.map(|ended_at| ended_at.plus_ns(self.longest_send_ns));
-        let is_settled = settled_at.is_some_and(|settled_at| settled_at < now);
-        // No event marks the moment at which the run settles. So each step notes the backlog that it finds,
-        // and discards the note below if the run has not settled yet. The first note that is kept is the
-        // backlog at that moment.
+        // No event marks the moment at which the run settles. So each step saves the backlog that it finds,
+        // and `discard_counts` clears that value until the run has settled.
         let initial_backlog = *load.initial_backlog.get_or_insert(load.backlog);
-        let minute = self.minutes.entry(now.0 / (60 * SECOND_NS)).or_default();
+        let minute = self.minutes.entry(found.at.0 / (60 * SECOND_NS)).or_default();
         match step {
             // A duplicate is also accepted at first. Its step `Duplicate` removes it from the backlog again.
             Step::Accepted => {
@@ -122,27 +146,17 @@ impl LoadFalls {
         }
         if is_settled {
             found.checked_if(!self.is_disabled);
-        }
-        let did_extra_work = load.handlers_started > load.new_messages + initial_backlog;
-        let is_still_overloaded = load.backlog >= initial_backlog.max(MIN_OVERLOAD);
-        if !is_settled {
-            // Only the work after the run has settled is judged, so discard what this step has counted.
-            load.initial_backlog = None;
-            load.new_messages = 0;
-            load.handlers_started = 0;
-        } else if load.backlog == 0 && initial_backlog >= MIN_OVERLOAD {
-            found.reached(LOAD_FELL);
-            // The work on the old backlog must not count against a later burst.
-            *load = NodeLoad { initial_backlog: Some(0), ..NodeLoad::default() };
-        } else if did_extra_work && is_still_overloaded && !self.is_disabled {
-            let NodeLoad { handlers_started, backlog, .. } = *load;
-            let description = format!(
-                "started {handlers_started} handlers, more than its backlog and new messages needed, but {backlog} \
-                 copies are still queued: retries sustain the overload"
-            );
-            found.violation_about(ViolationSubject::new(node, format!("the backlog of {node}")), description);
-            // Report the violation only once.
-            self.is_disabled = true;
+            if load.backlog == 0 && initial_backlog >= MIN_OVERLOAD {
+                found.reached(LOAD_FELL);
+                // The work on the old backlog must not count against a later burst.
+                *load = NodeLoad { initial_backlog: Some(0), ..NodeLoad::default() };
+            } else if !self.is_disabled && load.is_overload_sustained(initial_backlog) {
+                load.report_overload(node, found);
+                // Report the violation only once.
+                self.is_disabled = true;
+            }
+        } else {
+            load.discard_counts();
         }
         minute.final_backlog = self.nodes.values().map(|load| load.backlog).sum();
     }

@@ -1,5 +1,5 @@
-//! Lists the invariants of receipts with their injected bugs, tolerated deviations and coverage points, and
-//! holds the helpers that they share. See `docs/receipts.md` for the rules.
+//! Lists the invariants of receipts with their injected bugs, tolerated deviations and coverage points.
+//! See `docs/receipts.md` for the rules.
 //!
 //! Most invariants read the [`note`]s that devices record. [`MatchesModel`] instead compares every call of an
 //! engine with a reference model.
@@ -8,23 +8,32 @@
 //! message, and each has a *window* in which its receipt counts. An *introduction* establishes identity on
 //! first contact. Its first message, the *opening*, waits for no receipt.
 
+mod abandoned;
 mod answers;
 mod attempts;
+mod deadlines;
+mod first_contact;
 mod load;
+mod proven;
 mod reference;
+mod retries;
 mod sends;
+mod steps;
 #[cfg(test)]
 mod tests;
 
 use super::timing::Timing;
-use crate::program::event::EventContext;
 use crate::program::prelude::*;
-use answers::{AbandonedCounted, AnsweredFirst, FirstContact, HELD_AND_HANDLED};
-use attempts::{COPY_ANSWERED, EachAttemptOnce, Retries};
+use abandoned::{AbandonedCounted, HELD_AND_HANDLED};
+use answers::AnsweredFirst;
+use attempts::{COPY_ANSWERED, EachAttemptOnce};
+use deadlines::{MAX_JITTER, RETRY_DELAYS};
+use first_contact::FirstContact;
 use load::{LOAD_FELL, LoadFalls};
+use proven::{Proven, SLOW_AND_ACKNOWLEDGED};
 use reference::MatchesModel;
-use sends::{FULL_AND_RECOVERED, Proven, SLOW_AND_ACKNOWLEDGED, SendsEnd};
-use std::time::Duration;
+use retries::Retries;
+use sends::{FULL_AND_RECOVERED, SendsEnd};
 
 /// The injected bugs, each with the invariant that detects it.
 pub(super) const BUGS: &[(Bug, &str)] = &[
@@ -148,7 +157,7 @@ pub(super) mod note {
     /// The receiver's engine accepted a copy instead of dropping it.
     pub const TAKEN: &str = "taken";
     /// The refusal reason for a duplicate of an accepted attempt.
-    pub const COPY: &str = "copy";
+    pub const DUPLICATE: &str = "copy";
     /// The receiver sent a receipt.
     pub const ANSWERED: &str = "answered";
     /// The handler succeeded.
@@ -173,96 +182,4 @@ pub(super) mod note {
     pub const ANSWER_FAILED: &str = "answer-failed";
 }
 
-/// A step in the processing of one copy of a message at its receiver.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Step {
-    /// The engine admitted the copy, as a new attempt or as a duplicate.
-    Accepted,
-    /// The device wrote a receipt, or tried to.
-    Answered,
-    /// The application acted on the copy.
-    HandlerStarted,
-    /// The handler succeeded or failed.
-    Finished,
-    /// The engine gave up on the copy without handling it.
-    Abandoned,
-    /// The copy is a duplicate of an accepted attempt.
-    Duplicate,
-}
-
-/// A [`Step`] of one copy of a message at the receiver `node`.
-struct ReceiverStep {
-    step: Step,
-    node: NodeId,
-    message: MessageId,
-    /// The attempt number, counted from 0.
-    copy: u32,
-}
-
-/// The step that an event records, if any.
-fn receiver_step(event: &Event<'_>) -> Option<ReceiverStep> {
-    let node_event = event.seen::<NodeEvent>()?;
-    let step = match node_event {
-        NodeEvent::Acted { .. } => Step::HandlerStarted,
-        NodeEvent::Refused { why: note::COPY, .. } => Step::Duplicate,
-        NodeEvent::Refused {
-            why: "introduction-abandoned" | "held-too-long" | "deferred-queue-full",
-            ..
-        } => Step::Abandoned,
-        NodeEvent::Noted { what: note::TAKEN, .. } => Step::Accepted,
-        NodeEvent::Noted { what: note::ANSWERED | note::ANSWER_FAILED, .. } => Step::Answered,
-        NodeEvent::Noted { what: note::DONE | note::FAILED, .. } => Step::Finished,
-        _ => return None,
-    };
-    let EventContext { message, node, copy, .. } = node_event.context();
-    Some(ReceiverStep { step, node, message, copy })
-}
-
 const SECOND_NS: u64 = 1_000_000_000;
-
-/// The specified delays before the second and third attempt. They are repeated here so that a change in the
-/// engine is noticed.
-const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(5)];
-
-/// The specified maximum of the random time added to each delay.
-const MAX_JITTER: Duration = Duration::from_millis(200);
-
-impl Timing {
-    /// The longest window of an attempt, in nanoseconds.
-    fn longest_window_ns(&self) -> u64 {
-        self.longest_window_ms() * 1_000_000
-    }
-
-    /// The index into [`RETRY_DELAYS`] of the delay after an attempt. `attempt` counts from 1. The last
-    /// attempt has no delay.
-    fn retry_index_after(&self, attempt: u32) -> Option<usize> {
-        if attempt >= self.attempts.get() {
-            return None;
-        }
-        // If there are more than three attempts, the last delay repeats.
-        Some((attempt as usize - 1).min(RETRY_DELAYS.len() - 1))
-    }
-
-    /// The longest time that a send may take, in nanoseconds: all windows, and the longest delays between.
-    fn longest_send_ns(&self) -> u64 {
-        let retries = (1..).map_while(|attempt| self.retry_index_after(attempt));
-        let delays: Duration = retries.map(|retry| RETRY_DELAYS[retry] + MAX_JITTER).sum();
-        u64::from(self.attempts.get()) * self.longest_window_ns() + delays.as_nanos() as u64
-    }
-}
-
-/// A deadline has a slack of its wait divided by this, for the work between a timer and the event that shows
-/// it.
-const SLACK_DIVISOR: u64 = 100;
-
-/// Whether more time has passed since `since` than a wait of `wait_ns` can have taken on the node's clock.
-fn is_overdue(found: &Found<'_>, node: NodeId, since: SimTime, wait_ns: u64) -> bool {
-    let elapsed_ns = found.at.0 - since.0;
-    elapsed_ns > found.view.clock_span(node, since, found.at).longest_ns(wait_ns + wait_ns / SLACK_DIVISOR)
-}
-
-/// Whether less time has passed since `since` than a wait of `wait_ns` must have taken on the node's clock.
-fn is_early(found: &Found<'_>, node: NodeId, since: SimTime, wait_ns: u64) -> bool {
-    let elapsed_ns = found.at.0 - since.0;
-    elapsed_ns < found.view.clock_span(node, since, found.at).shortest_ns(wait_ns - wait_ns / SLACK_DIVISOR)
-}

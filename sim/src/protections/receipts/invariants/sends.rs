@@ -1,23 +1,16 @@
-//! Two invariants about the result of a send: it is reported in time, and it claims an acknowledgement only
-//! if the attempt arrived.
+//! Checks `receipts/sends-end`: each send returns in time, and is refused only if the wait table is full.
 //!
-//! The *wait table* holds a node's sends that are waiting for a receipt. Events identify an attempt by its
-//! message and its `copy`, which is the attempt number counted from 0.
-//!
-//! A *note* is an event in which a node records one step of a message. `what` names the step. `is_overdue`
-//! returns whether a wait has lasted too long, allowing for the errors of the node's clock.
+//! The *wait table* holds a node's sends that are waiting for a receipt. A node records the result of a send
+//! as a *note*, whose `what` names the result. `is_overdue` allows for the errors of the node's clock.
 
-use super::{Timing, is_overdue, note};
+use super::deadlines::is_overdue;
+use super::{Timing, note};
 use crate::ledger::loss::LossCause;
 use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
-use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The coverage point for a node that recovers from a full wait table.
 pub(super) const FULL_AND_RECOVERED: &str = "receipts/full-and-recovered";
-
-/// The coverage point for an acknowledged message with a slow handler.
-pub(super) const SLOW_AND_ACKNOWLEDGED: &str = "receipts/slow-and-acknowledged";
 
 /// The notes that record the result of a send.
 const SEND_RESULTS: [&str; 6] =
@@ -36,8 +29,19 @@ pub struct SendsEnd {
     refusing_nodes: SortedSet<NodeId>,
 }
 
-#[cfg(test)]
 impl SendsEnd {
+    /// Checks a send that `node` has refused.
+    fn check_wait_table_is_full(&self, node: NodeId, message: MessageId, found: &mut Found<'_>) {
+        found.checked();
+        let waiting = self.started_at.keys().filter(|(owner, _)| *owner == node).count();
+        if waiting < self.max_waits {
+            let description =
+                format!("refused a send with {waiting} messages waiting; the limit is {}", self.max_waits);
+            found.violation_about(ViolationSubject::message(node, message), description);
+        }
+    }
+
+    #[cfg(test)]
     pub(super) fn with_waits(max_waits: usize) -> Self {
         Self { max_waits, ..Self::default() }
     }
@@ -83,15 +87,7 @@ impl Judge for SendsEnd {
         let is_prompt_success = what == note::ACKNOWLEDGED && took_ns < self.timing.longest_window_ns();
         if what == note::WAITS_FULL {
             self.refusing_nodes.insert(node);
-            found.checked();
-            let waiting = self.started_at.keys().filter(|(owner, _)| *owner == node).count();
-            if waiting < self.max_waits {
-                let description = format!(
-                    "refused a send with {waiting} messages waiting; the limit is {}",
-                    self.max_waits
-                );
-                found.violation_about(ViolationSubject::message(node, message), description);
-            }
+            self.check_wait_table_is_full(node, message, found);
         } else if is_prompt_success && self.refusing_nodes.remove(&node) {
             found.reached(FULL_AND_RECOVERED);
         }
@@ -109,76 +105,6 @@ impl Judge for SendsEnd {
                     description,
                 );
             }
-        }
-    }
-}
-
-/// A message and its `copy` number.
-type AttemptKey = (MessageId, u32);
-
-/// Checks that an attempt is reported as acknowledged only if it arrived, and within its window.
-#[derive(Debug, Default)]
-pub struct Proven {
-    timing: Timing,
-    sent_at: FxHashMap<AttemptKey, SimTime>,
-    /// The attempts that their receivers have accepted.
-    accepted: FxHashSet<AttemptKey>,
-    acknowledged: FxHashSet<MessageId>,
-    /// When each running handler started, by node, message and copy. Only needed for the coverage point.
-    handler_starts: FxHashMap<(NodeId, MessageId, u32), SimTime>,
-}
-
-impl Judge for Proven {
-    const ID: &'static str = "receipts/proven";
-    const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "An attempt is reported as acknowledged only if it arrived, and only within its receipt window, 10 s by default.";
-    const POINTS: &'static [&'static str] = &[SLOW_AND_ACKNOWLEDGED];
-
-    fn begin(&mut self, plan: &Plan) {
-        self.timing = plan.config.read_validated();
-    }
-
-    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let now = found.at;
-        if let Event::FrameSent { message: Some(message), copy, .. } = *event {
-            self.sent_at.insert((message, copy), now);
-        }
-        match event.seen::<NodeEvent>() {
-            Some(NodeEvent::Noted { message, copy, what: note::TAKEN, .. }) => {
-                self.accepted.insert((message, copy));
-            }
-            Some(NodeEvent::Noted { message, node, copy, what: note::ACKNOWLEDGED, .. }) => {
-                self.acknowledged.insert(message);
-                // The arrival and the deadline are one case each.
-                found.checked();
-                let attempt = copy + 1;
-                let sent_at = self.sent_at.get(&(message, copy)).copied().unwrap_or(now);
-                let subject = ViolationSubject::message(node, message);
-                let claim = format_args!("reported attempt {attempt} of message {message} as acknowledged");
-                if !self.accepted.contains(&(message, copy)) {
-                    return found.violation_about(subject, format!("{claim}, but it had not arrived"));
-                }
-                found.checked();
-                if is_overdue(found, node, sent_at, self.timing.longest_window_ns()) {
-                    let elapsed_ms = (now.0 - sent_at.0) / 1_000_000;
-                    found.violation_about(
-                        subject.with_clocks(sent_at),
-                        format!("{claim} after {elapsed_ms} ms"),
-                    );
-                }
-            }
-            Some(NodeEvent::Acted { message, node, copy, .. }) => {
-                self.handler_starts.insert((node, message, copy), now);
-            }
-            Some(NodeEvent::Noted { message, node, copy, what: note::DONE | note::FAILED, .. }) => {
-                // A handler that outlasts the window shows that the receipt did not wait for it.
-                let handler_ns =
-                    self.handler_starts.remove(&(node, message, copy)).map_or(0, |began| now.0 - began.0);
-                if handler_ns > self.timing.longest_window_ns() && self.acknowledged.contains(&message) {
-                    found.reached(SLOW_AND_ACKNOWLEDGED);
-                }
-            }
-            _ => {}
         }
     }
 }

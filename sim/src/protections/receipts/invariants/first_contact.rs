@@ -1,0 +1,32 @@
+//! Checks `receipts/first-contact`. On *first contact*, two devices have not been introduced yet, so the
+//! sender cannot prove its identity. The receiver must not drop its message for that reason.
+
+use crate::program::prelude::*;
+use crate::world::network::REPLAYED;
+
+/// Checks that a sender need not authenticate on first contact.
+#[derive(Debug)]
+pub struct FirstContact;
+
+impl Judge for FirstContact {
+    const ID: &'static str = "receipts/first-contact";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "A node never drops a message as unauthenticated if it came from its own sender, even on first contact.";
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        let Some(node_event) = event.seen::<NodeEvent>() else { return };
+        let (NodeEvent::Acted { copy, .. } | NodeEvent::Refused { copy, .. }) = node_event else { return };
+        // An attacker's replay does not come from the sender, so it may be dropped.
+        if copy == REPLAYED {
+            return;
+        }
+        found.checked();
+        // `not-bound` is the reason for dropping a message whose sender has not proved its identity.
+        if let NodeEvent::Refused { message, node, why: "not-bound", .. } = node_event {
+            let description = format!(
+                "dropped message {message} as unauthenticated, although its sender cannot authenticate on first contact"
+            );
+            found.violation_about(ViolationSubject::message(node, message), description);
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Checks `receipts/retries`, and collects the report's table of attempts.
+//!
+//! A sender waits for the receipt of each attempt during a *window*. It retries after the window, a fixed
+//! delay and a random jitter. The *gap* is the time between two attempts. Events identify an attempt by its
+//! message and its `copy`, which is the attempt number counted from 0.
+
+use super::deadlines::{MAX_JITTER, RETRY_DELAYS, is_early, is_overdue};
+use super::{Timing, note};
+use crate::program::prelude::*;
+use crate::sorted::SortedMap;
+use rustc_hash::FxHashMap;
+
+/// A message and its `copy` number.
+type AttemptKey = (MessageId, u32);
+
+/// Checks that unacknowledged messages are retried on time and with jitter.
+#[derive(Debug, Default)]
+pub struct Retries {
+    timing: Timing,
+    sent_at: FxHashMap<AttemptKey, SimTime>,
+    /// The number of second attempts by their exact delay after the first.
+    first_retry_gaps_ns: SortedMap<u64, u32>,
+    /// By attempt number, counted from 1.
+    stats_by_attempt: SortedMap<u64, AttemptStats>,
+}
+
+/// Statistics of all attempts with the same attempt number.
+#[derive(Debug, Default)]
+struct AttemptStats {
+    sent: u64,
+    acknowledged: u64,
+    slowest_receipt_ns: u64,
+    /// The longest time from this attempt until its send timed out.
+    slowest_timeout_ns: u64,
+}
+
+impl Retries {
+    /// More equal gaps than this are not a coincidence, because jitter has 65,536 possible values.
+    const MAX_EQUAL_GAPS: u32 = 4;
+
+    /// Describes the violation, if any, in a retry that is sent now. `earlier_attempts` have preceded it, the
+    /// last at `previous_at`.
+    fn check_retry(
+        &mut self,
+        found: &Found<'_>,
+        node: NodeId,
+        earlier_attempts: u32,
+        previous_at: SimTime,
+    ) -> Option<String> {
+        let gap_ns = found.at.0 - previous_at.0;
+        let gap_ms = gap_ns / 1_000_000;
+        let Some(delay) = self.timing.retry_index_after(earlier_attempts).map(|retry| RETRY_DELAYS[retry])
+        else {
+            return Some(format!("a message was sent {} times", earlier_attempts + 1));
+        };
+        // `is_early` and `is_overdue` allow for faults of the sender's clock.
+        let is_on_time_for = |window_ms: u64| {
+            let min_gap_ns = window_ms * 1_000_000 + delay.as_nanos() as u64;
+            let max_gap_ns = min_gap_ns + MAX_JITTER.as_nanos() as u64;
+            !is_early(found, node, previous_at, min_gap_ns)
+                && !is_overdue(found, node, previous_at, max_gap_ns)
+        };
+        // An introduction (the first contact with a peer) has its own window. The event does not show the
+        // kind of the message, so either window is accepted.
+        let Timing { introduction_window_ms, ordinary_window_ms, .. } = self.timing;
+        if !is_on_time_for(introduction_window_ms) && !is_on_time_for(ordinary_window_ms) {
+            return Some(format!("a message was sent again after {gap_ms} ms"));
+        }
+        let is_first_retry = earlier_attempts == 1;
+        self.check_jitter(gap_ns, is_first_retry)
+    }
+
+    /// Counts the gap before a first retry, and describes the violation if too many have had the same gap.
+    /// Some retries repeat a gap by chance, so the allowance grows with the number of distinct gaps.
+    fn check_jitter(&mut self, gap_ns: u64, is_first_retry: bool) -> Option<String> {
+        const DISTINCT_GAPS_PER_EXTRA_REPEAT: u32 = 256;
+        let distinct_gaps = self.first_retry_gaps_ns.len() as u32;
+        let allowed = Self::MAX_EQUAL_GAPS + distinct_gaps / DISTINCT_GAPS_PER_EXTRA_REPEAT;
+        let equal_gaps = self.first_retry_gaps_ns.entry(gap_ns).or_default();
+        *equal_gaps += u32::from(is_first_retry);
+        // Report a gap as it crosses the allowance, not at every later repeat.
+        if *equal_gaps == allowed + 1 {
+            let gap_ms = gap_ns / 1_000_000;
+            return Some(format!("{equal_gaps} messages were sent again after exactly the same {gap_ms} ms"));
+        }
+        None
+    }
+}
+
+impl Judge for Retries {
+    const ID: &'static str = "receipts/retries";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "An unacknowledged message is retried 2 s after its first window closes, and once more 5 s \
+         after the second. Each delay has up to 0.2 s of jitter.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.timing = plan.config.read_validated();
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::FrameSent { message: Some(message), copy, from, .. } = *event {
+            self.stats_by_attempt.entry(u64::from(copy) + 1).or_default().sent += 1;
+            self.sent_at.insert((message, copy), found.at);
+
+            if copy > 0
+                && let Some(&previous_at) = self.sent_at.get(&(message, copy - 1))
+            {
+                found.checked();
+                if let Some(description) = self.check_retry(found, from, copy, previous_at) {
+                    found.violation(from, description);
+                    found.explain(ViolationSubject::message(from, message).with_clocks(previous_at));
+                }
+            }
+        }
+        // The rest only collects statistics for the report.
+        let Some(NodeEvent::Noted { message, copy, what, .. }) = event.seen::<NodeEvent>() else { return };
+        let Some(sent_at) = self.sent_at.get(&(message, copy)) else { return };
+        let took_ns = found.at.0 - sent_at.0;
+        let stats = self.stats_by_attempt.entry(u64::from(copy) + 1).or_default();
+        match what {
+            note::ACKNOWLEDGED => {
+                stats.acknowledged += 1;
+                stats.slowest_receipt_ns = stats.slowest_receipt_ns.max(took_ns);
+            }
+            note::TIMED_OUT => stats.slowest_timeout_ns = stats.slowest_timeout_ns.max(took_ns),
+            _ => {}
+        }
+    }
+
+    fn figures(&mut self) -> Vec<(&'static str, Figure)> {
+        const COLUMNS: &[&str] = &["sent", "acknowledged", "slowest receipt", "given up after"];
+        let row = |stats: &AttemptStats| {
+            vec![
+                Cell::Count(stats.sent),
+                Cell::Count(stats.acknowledged),
+                Cell::Longest { ns: stats.slowest_receipt_ns },
+                Cell::Longest { ns: stats.slowest_timeout_ns },
+            ]
+        };
+        let rows = self.stats_by_attempt.iter().map(|(number, stats)| (*number, row(stats))).collect();
+        let table = Shape::Table { columns: COLUMNS, rows };
+        vec![("attempts", Figure::new("Attempts to send", "attempt", table))]
+    }
+}

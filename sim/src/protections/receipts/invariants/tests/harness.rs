@@ -1,0 +1,177 @@
+//! Turns a history of timed events between one sender and one receiver into the simulator's events, and
+//! passes them to one invariant.
+
+use crate::invariants::{RecordImage, StoreUse, View};
+use crate::plan::Death;
+use crate::program::prelude::*;
+use crate::units::{ActionId, FrameNumber, Lane};
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::receipts::Counters;
+use std::any::Any;
+
+const SENDER: NodeId = NodeId(0);
+const RECEIVER: NodeId = NodeId(1);
+const BOOT: Life = Life(0);
+
+/// A view with no disk, in which every node's counters report the same number of abandoned messages.
+pub(super) struct StubView {
+    pub given_up: u64,
+}
+
+pub(super) const NONE_GIVEN_UP: StubView = StubView { given_up: 0 };
+
+impl View for StubView {
+    fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
+    fn surviving_images(&self, _: NodeId, _: RecordName) -> Vec<RecordImage> {
+        Vec::new()
+    }
+    fn visible_image(&self, _: NodeId, _: RecordName) -> RecordImage {
+        RecordImage::Absent
+    }
+    fn visible_records(&self, _: NodeId) -> Vec<(RecordName, bool)> {
+        Vec::new()
+    }
+    fn visible_orphan_markers(&self, _: NodeId) -> Vec<RecordName> {
+        Vec::new()
+    }
+    fn store_use(&self, _: NodeId) -> StoreUse {
+        StoreUse::default()
+    }
+    fn asked(&self, _: NodeId) -> Option<Box<dyn Any>> {
+        Some(Box::new(Counters { given_up: self.given_up, ..Counters::default() }))
+    }
+}
+
+/// A time in milliseconds, and the event at that time.
+pub(super) type TimedEvent = (u64, TestEvent);
+
+/// A message of the workload, and one of its attempts, counted from 0.
+#[derive(Clone, Copy)]
+pub(super) struct TestAttempt {
+    pub ordinal: u32,
+    pub copy: u32,
+}
+
+impl TestAttempt {
+    const fn message(self) -> MessageId {
+        MessageId { action: ActionId(0), ordinal: self.ordinal }
+    }
+}
+
+pub(super) const fn first_attempt_of(ordinal: u32) -> TestAttempt {
+    TestAttempt { ordinal, copy: 0 }
+}
+
+// The attempts of message 0.
+pub(super) const FIRST: TestAttempt = first_attempt_of(0);
+pub(super) const SECOND: TestAttempt = TestAttempt { ordinal: 0, copy: 1 };
+pub(super) const THIRD: TestAttempt = TestAttempt { ordinal: 0, copy: 2 };
+pub(super) const FOURTH: TestAttempt = TestAttempt { ordinal: 0, copy: 3 };
+
+#[derive(Clone, Copy)]
+pub(super) enum TestEvent {
+    /// The receiver records this note.
+    ReceiverNotes(&'static str, TestAttempt),
+    StartsHandler(TestAttempt),
+    /// The receiver refuses a copy for this reason.
+    Refuses(&'static str, TestAttempt),
+    StartsSend(TestAttempt),
+    Writes(TestAttempt),
+    /// The sender records this result.
+    SendEnds(&'static str, TestAttempt),
+    ReceiverCrashes,
+    FaultsEnd,
+}
+use TestEvent::{
+    FaultsEnd, ReceiverCrashes, ReceiverNotes, Refuses, SendEnds, StartsHandler, StartsSend, Writes,
+};
+
+impl TestEvent {
+    /// Passes the corresponding event of the simulator to `emit`.
+    fn emit(self, mut emit: impl FnMut(&Event<'_>)) {
+        let noted = |node, what, attempt: TestAttempt| NodeEvent::Noted {
+            message: attempt.message(),
+            node,
+            life: BOOT,
+            copy: attempt.copy,
+            what,
+        };
+        match self {
+            ReceiverNotes(what, attempt) => emit(&Event::Seen { event: &noted(RECEIVER, what, attempt) }),
+            SendEnds(what, attempt) => emit(&Event::Seen { event: &noted(SENDER, what, attempt) }),
+            StartsHandler(attempt) => {
+                let acted = NodeEvent::Acted {
+                    message: attempt.message(),
+                    node: RECEIVER,
+                    life: BOOT,
+                    copy: attempt.copy,
+                    intended_ns: 0,
+                    sent_ns: 0,
+                };
+                emit(&Event::Seen { event: &acted });
+            }
+            Refuses(why, attempt) => {
+                let refused = NodeEvent::Refused {
+                    message: attempt.message(),
+                    node: RECEIVER,
+                    life: BOOT,
+                    copy: attempt.copy,
+                    in_order: false,
+                    why,
+                };
+                emit(&Event::Seen { event: &refused });
+            }
+            StartsSend(attempt) => emit(&Event::Intended {
+                message: attempt.message(),
+                node: SENDER,
+                to: RECEIVER,
+                lane: Lane(0),
+            }),
+            Writes(attempt) => emit(&Event::FrameSent {
+                frame: FrameNumber(0),
+                message: Some(attempt.message()),
+                copy: attempt.copy,
+                from: SENDER,
+                to: RECEIVER,
+                lane: Lane(0),
+                channel: 0,
+                bytes: 1,
+            }),
+            ReceiverCrashes => emit(&Event::Died {
+                node: RECEIVER,
+                life: BOOT,
+                death: Death::Process,
+                gathering: false,
+                fault: None,
+                during: None,
+            }),
+            FaultsEnd => emit(&Event::Quiesced),
+        }
+    }
+}
+
+/// Returns the number of violations in a run that has these events and ends a minute after the last.
+pub(super) fn count_violations(
+    invariant: &mut dyn Invariant,
+    view: &StubView,
+    events: &[TimedEvent],
+) -> usize {
+    let mut violations = Vec::new();
+    for &(ms, test_event) in events {
+        let at = SimTime(ms * 1_000_000);
+        test_event.emit(|event| invariant.event(at, event, view, &mut violations));
+    }
+    let end_ms = events.last().map_or(0, |(ms, _)| *ms) + 60_000;
+    invariant.end(SimTime(end_ms * 1_000_000), view, &mut violations);
+    violations.len()
+}
+
+#[track_caller]
+pub(super) fn assert_violates(judge: impl Judge, events: &[TimedEvent]) {
+    assert_ne!(count_violations(&mut *judged(judge), &NONE_GIVEN_UP, events), 0, "the violation is missed");
+}
+
+#[track_caller]
+pub(super) fn assert_satisfies(judge: impl Judge, events: &[TimedEvent]) {
+    assert_eq!(count_violations(&mut *judged(judge), &NONE_GIVEN_UP, events), 0, "false alarm");
+}

@@ -1,0 +1,90 @@
+//! The simulated application of a device: its message handler, and its log of abandoned messages.
+//!
+//! An *introduction* is a message that establishes its sender's identity. Every other message is deferred
+//! until an introduction of its sender has been handled, and is abandoned if that has failed.
+
+use super::{Device, random_purpose};
+use crate::program::Packet;
+use crate::protections::receipts::Config;
+use crate::protections::receipts::invariants::note;
+use crate::units::MessageId;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, ready};
+use groundhog_engine::identity::Did;
+use groundhog_engine::receipts::deferred::GaveUp;
+use groundhog_engine::receipts::{self as engine, Attempt, Cause, Handled};
+use std::time::Duration;
+
+/// A decision that is sampled once per message and node. Its value is the number of bits by which the
+/// message's random number is shifted, so that the decisions differ.
+#[derive(Clone, Copy)]
+enum Chance {
+    HandlerHangs = 0,
+    HandlerFails = 20,
+    AuditFails = 40,
+}
+
+impl Device {
+    pub(super) fn start_handler(&self, from: Did, message: engine::Message) -> BoxFuture<'static, Handled> {
+        let is_introduction = message.kind.is_introduction();
+        let introduction_succeeded = self.state().introductions.get(&from).copied();
+        if !is_introduction {
+            match introduction_succeeded {
+                None => return ready(Handled::NotYet).boxed(),
+                Some(false) => return ready(Handled::Abandoned).boxed(),
+                Some(true) => {}
+            }
+        }
+        match self.take_packet(from, message.id) {
+            Some(packet) => self.clone().run_handler(from, packet, is_introduction).boxed(),
+            None => ready(Handled::Failed).boxed(),
+        }
+    }
+
+    /// Acts on a packet, and then succeeds, fails or hangs as the scenario specifies.
+    async fn run_handler(self, from: Did, packet: Packet, is_introduction: bool) -> Handled {
+        let Config { handler_ms, handlers, failing_per_mille, hanging_per_mille, .. } = self.config;
+        let id = packet.id();
+        let copy = packet.copy;
+        self.peer.act(packet);
+        // Under a limit on concurrent handlers, hanging ones would eventually block all others.
+        let are_handlers_unlimited = handlers == 0;
+        if are_handlers_unlimited && self.sample_chance(Chance::HandlerHangs, hanging_per_mille, id) {
+            self.peer.hang().await;
+        }
+        self.peer.host().sleep(Duration::from_millis(handler_ms)).await;
+        let succeeded = !self.sample_chance(Chance::HandlerFails, failing_per_mille, id);
+        if is_introduction {
+            *self.state().introductions.entry(from).or_default() |= succeeded;
+        }
+        self.peer.note(id, copy, if succeeded { note::DONE } else { note::FAILED });
+        if succeeded { Handled::Done } else { Handled::Failed }
+    }
+
+    /// Logs that the engine has abandoned a message. Writing the log fails with the same probability as a
+    /// handler.
+    pub(super) fn log_abandoned(
+        &self,
+        attempt: Attempt,
+        reason: GaveUp,
+    ) -> BoxFuture<'static, Result<(), Cause>> {
+        let Some(packet) = self.take_packet(attempt.peer, attempt.message) else {
+            return ready(Ok(())).boxed();
+        };
+        let is_written = !self.sample_chance(Chance::AuditFails, self.config.failing_per_mille, packet.id());
+        self.peer.refuse(packet, reason.id());
+        ready(if is_written { Ok(()) } else { Err("the log took no record".into()) }).boxed()
+    }
+
+    /// Takes the message's next packet whose handler has not started.
+    fn take_packet(&self, from: Did, message: engine::MessageId) -> Option<Packet> {
+        self.state().arrived.get_mut(&(from, message))?.unhandled.pop_front()
+    }
+
+    /// Whether something with a probability of `per_mille` happens. The result is fixed for this message at
+    /// this node.
+    fn sample_chance(&self, chance: Chance, per_mille: u64, message: MessageId) -> bool {
+        let random = self.peer.random(random_purpose(message)) >> (chance as u32);
+        random % 1_000 < per_mille
+    }
+}

@@ -1,0 +1,137 @@
+//! Runs one boot of a device: the receipts engine, and a simulated application and connections around it.
+//!
+//! Messages travel as packets, which attackers can replay. A packet is the sender's node id in two big-endian
+//! bytes, followed by the frame. Receipts and the notices of openings travel as control messages, which
+//! attackers cannot replay.
+//!
+//! A message has two ids: the workload's [`MessageId`], and the engine's *wire id*. The simulator counts a
+//! message's copies from 0 and the engine counts its attempts from 1, so `copy` is `attempt - 1`.
+//!
+//! An *introduction* is a message that establishes its sender's identity: an *opening* or a *reply*. An
+//! opening gets no receipt, only a notice that it arrived. All other messages are *ordinary*.
+//!
+//! This file starts the device and routes the engine's callbacks. `sending`, `receiving` and `handling`
+//! implement the stages of a message, and record each step as a [`note`] for the invariants.
+
+mod handling;
+mod receiving;
+mod sending;
+
+use super::calls::{CopyTag, Instance, ObservedReceipts, Observer};
+use super::faults::FaultInjector;
+use super::invariants::note;
+use super::{Config, probes};
+use crate::program::{Message, Packet, Peer, Work};
+use crate::protections::probes::PROBER;
+use crate::units::{MessageId, NodeId};
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, ready};
+use groundhog_engine::identity::Did;
+use groundhog_engine::receipts::deferred::GaveUp;
+use groundhog_engine::receipts::frame::Frame;
+use groundhog_engine::receipts::{self as engine, Attempt, Cause, Handled};
+use rustc_hash::FxHashMap;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Runs the device until it crashes.
+pub(super) async fn run(peer: Peer) {
+    let config: Config = peer.config();
+    let faults = Arc::new(FaultInjector::new(peer.clone(), config.faults));
+    let device = Device { peer: peer.clone(), config, faults, state: Arc::default() };
+    let observer = Observer::new(&peer, Instance::Workload);
+    let receipts = Arc::new(ObservedReceipts::new(
+        peer.host(),
+        observer,
+        device.clone(),
+        config.engine_config(&peer),
+        config.timing.attempts,
+    ));
+    peer.start("listener", device.clone().receive_control_messages(receipts.clone()));
+    // Report that the node is ready, and let the invariants read the engine's counters.
+    let published = receipts.clone();
+    peer.ready_to_say(move || published.counters());
+    let floods_enabled = config.faults.probe_floods == 1;
+    if peer.id() == PROBER && (config.faults.probes > 0 || floods_enabled) {
+        peer.start("prober", probes::run(peer.clone(), config));
+    }
+    let mut packet_count = 0;
+    loop {
+        match peer.next().await {
+            Work::Send(message) => {
+                peer.start("sender", device.clone().send_message(receipts.clone(), message))
+            }
+            Work::Packet(packet) => {
+                packet_count += 1;
+                device.receive(&receipts, packet, CopyTag(packet_count));
+            }
+        }
+    }
+}
+
+/// The application and connections of one boot of a device.
+#[derive(Clone)]
+struct Device {
+    peer: Peer,
+    config: Config,
+    faults: Arc<FaultInjector>,
+    state: Arc<Mutex<AppState>>,
+}
+
+/// The application's state.
+#[derive(Default)]
+struct AppState {
+    /// Sent messages, by wire id.
+    sent: FxHashMap<engine::MessageId, Message>,
+    /// Received messages, by sender and wire id.
+    arrived: FxHashMap<(Did, engine::MessageId), ArrivedMessage>,
+    /// The peers whose introduction has been handled, and whether it succeeded.
+    introductions: FxHashMap<Did, bool>,
+}
+
+struct ArrivedMessage {
+    /// The node that the first packet named as its sender. Receipts go there.
+    sender: NodeId,
+    workload_id: MessageId,
+    /// The packets whose handlers have not started.
+    unhandled: VecDeque<Packet>,
+}
+
+impl Device {
+    fn state(&self) -> MutexGuard<'_, AppState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The argument of [`Peer::random`] that is unique to a message.
+fn random_purpose(MessageId { action, ordinal }: MessageId) -> u64 {
+    (u64::from(action.0) << 32) | u64::from(ordinal)
+}
+
+impl engine::Device for Device {
+    fn send(&self, to: Did, frame: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
+        match Frame::decode(&frame) {
+            Ok(Frame::Message { message, attempt }) => self.write_attempt(message.id, attempt - 1, &frame),
+            Ok(Frame::Receipt { id, attempt }) => self.write_answer(to, id, attempt - 1, frame),
+            Ok(Frame::OpeningArrived { id }) => self.write_answer(to, id, 0, frame),
+            Err(malformed) => ready(Err(malformed.into())).boxed(),
+        }
+    }
+
+    fn handle(&self, from: Did, message: engine::Message) -> BoxFuture<'static, Handled> {
+        self.start_handler(from, message)
+    }
+
+    fn opening_arrived(&self, _: Did, message: engine::MessageId) {
+        let sent = self.state().sent.get(&message).copied();
+        // After a restart, a device no longer knows the messages that it sent before.
+        if let Some(sent) = sent {
+            self.peer.note(sent.id, 0, note::SIGNALLED);
+        }
+    }
+
+    fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
+        self.log_abandoned(attempt, reason)
+    }
+}

@@ -1,0 +1,91 @@
+//! The receiving side of a device: passes packets to the engine, and writes the receipts that it asks for.
+//!
+//! A packet is the sender's node id, followed by the frame. The engine counts a message's attempts from 1,
+//! and the simulator's `copy` is the attempt counted from 0.
+//!
+//! A *note* is an event that records one step of a message for the invariants. `note::TAKEN` means that the
+//! engine has accepted a packet, as a new attempt or as a duplicate.
+
+use super::{ArrivedMessage, Device};
+use crate::ledger::alias::AliasKind;
+use crate::program::Packet;
+use crate::protections::receipts::calls::{CopyTag, ObservedReceipts};
+use crate::protections::receipts::invariants::note;
+use crate::protections::receipts::wire;
+use crate::units::NodeId;
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use groundhog_engine::host::Work as CpuWork;
+use groundhog_engine::identity::Did;
+use groundhog_engine::receipts::frame::Frame;
+use groundhog_engine::receipts::{self as engine, Cause, Kind, Received, Sender};
+use std::collections::VecDeque;
+
+/// The length of the node id at the start of a packet.
+const SENDER_BYTES: usize = 2;
+
+impl Device {
+    /// Passes a packet to the engine, and keeps it for the handler if the engine records it as a new attempt.
+    /// `tag` lets the reference model distinguish it from other copies of its message.
+    pub(super) fn receive(&self, receipts: &ObservedReceipts, packet: Packet, tag: CopyTag) {
+        let claimed_node = NodeId(u16::from_be_bytes([packet.bytes[0], packet.bytes[1]]));
+        let claimed_account = self.peer.account_of(claimed_node);
+        // A message's body extends to the end of its frame, so the tag decodes as a part of the body.
+        let frame = tag.appended_to(&packet.bytes[SENDER_BYTES..]);
+        let Some(Frame::Message { message, attempt }) = wire::decode(&frame) else {
+            return self.peer.refuse(packet, "malformed");
+        };
+        // The sender is proven only if the packet came over the claimed node's own connection, which an
+        // attacker's replay need not do. An introduction is never proven, because it is the first contact.
+        let connected_node = packet.from;
+        let is_proven = message.kind == Kind::Ordinary && connected_node == claimed_node;
+        let sender =
+            if is_proven { Sender::Bound(claimed_account) } else { Sender::Claimed(claimed_account) };
+        let id = packet.id();
+        let key = (claimed_account, message.id);
+        self.peer.alias(id, AliasKind::WireId, |_| message.id.to_string());
+        self.state().arrived.entry(key).or_insert_with(|| ArrivedMessage {
+            sender: claimed_node,
+            workload_id: id,
+            unhandled: VecDeque::new(),
+        });
+        match receipts.receive(sender, &frame) {
+            Err(dropped) => self.peer.refuse(packet, dropped.id()),
+            Ok(received) => {
+                self.peer.note(id, attempt - 1, note::TAKEN);
+                if received == Received::Recorded {
+                    let mut state = self.state();
+                    let arrived = state.arrived.get_mut(&key).expect("the entry was just inserted");
+                    arrived.unhandled.push_back(packet);
+                } else {
+                    self.peer.refuse(packet, note::DUPLICATE);
+                }
+            }
+        }
+    }
+
+    /// Sends a receipt or a notice after the time that its signature takes, unless the write is made to fail.
+    pub(super) fn write_answer(
+        &self,
+        to: Did,
+        id: engine::MessageId,
+        copy: u32,
+        frame: Bytes,
+    ) -> BoxFuture<'static, Result<(), Cause>> {
+        let ArrivedMessage { sender, workload_id, .. } = self.state().arrived[&(to, id)];
+        if let Some(failure) = self.faults.failed_write() {
+            self.peer.note(workload_id, copy, note::ANSWER_FAILED);
+            return failure;
+        }
+        let peer = self.peer.clone();
+        async move {
+            peer.host().charge(CpuWork { signatures: 1, ..CpuWork::default() }).await;
+            peer.note(workload_id, copy, note::ANSWERED);
+            // `tell` sends a control message.
+            peer.tell(sender, frame);
+            Ok(())
+        }
+        .boxed()
+    }
+}
