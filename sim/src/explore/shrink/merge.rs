@@ -4,10 +4,11 @@
 //! Each protection defines its own actions, so the passes edit an action's JSON (`Action::act`). The field
 //! `do` holds its kind, and `act.number(name)` is 0 for a missing field.
 
-use super::nodes::nodes_of_action;
+use super::node_ids::nodes_of_action;
 use super::search::Search;
 use super::{OutOfTime, times};
 use crate::plan::{Action, Entry, Plan};
+use serde_json::{Map, Value};
 
 /// The maximum number of bursts to pair up. Larger plans are reduced by removal first.
 const MAX_BURSTS: usize = 24;
@@ -36,8 +37,7 @@ pub(super) fn merge_bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
             let slower: Vec<Plan> = candidates.iter().map(times::with_doubled_times).collect();
             candidates.extend(slower);
         }
-        // `try_any` keeps the first candidate that still fails, and returns `None` if there is none.
-        if search.try_any(candidates)?.is_none() {
+        if search.accept_first_failing(candidates)?.is_none() {
             return Ok(());
         }
     }
@@ -56,7 +56,7 @@ pub(super) fn absorb_into_bursts(search: &mut Search<'_>) -> Result<(), OutOfTim
             candidates.extend(with_action_absorbed(plan, burst_index, other_index));
         }
     }
-    search.try_any(candidates).map(drop)
+    search.accept_first_failing(candidates).map(drop)
 }
 
 /// The plan without the action at `other_index`, in which the burst sends one more message at that action's
@@ -93,13 +93,7 @@ fn merge_candidates(plan: &Plan, earlier_index: usize, later_index: usize) -> Ve
     if !is_same_kind || nodes_of_action(plan, earlier) != nodes_of_action(plan, later) {
         return Vec::new();
     }
-    for (field, value) in fields.iter_mut().filter(|(_, value)| value.is_u64()) {
-        if let Some(later_value) = later_fields.get(field)
-            && later_value.as_u64() > value.as_u64()
-        {
-            value.clone_from(later_value);
-        }
-    }
+    raise_numbers(&mut fields, &later_fields);
     let earlier_count = earlier.act.number("count");
     fields.insert("count".to_owned(), earlier_count.saturating_add(later.act.number("count")).into());
 
@@ -114,6 +108,17 @@ fn merge_candidates(plan: &Plan, earlier_index: usize, later_index: usize) -> Ve
         plan
     });
     candidates.collect()
+}
+
+/// Raises each number in `fields` to the same field's value in `other_fields`, if that is larger.
+fn raise_numbers(fields: &mut Map<String, Value>, other_fields: &Map<String, Value>) {
+    for (field, value) in fields.iter_mut().filter(|(_, value)| value.is_u64()) {
+        if let Some(other_value) = other_fields.get(field)
+            && other_value.as_u64() > value.as_u64()
+        {
+            value.clone_from(other_value);
+        }
+    }
 }
 
 #[cfg(all(test, feature = "streams"))]

@@ -1,9 +1,9 @@
 //! Shrinks a failing plan for as long as it violates the same invariant and keeps the original's assumptions,
 //! such as that its clocks stay within the tolerance.
 //!
-//! A *pass* is a function that proposes simpler plans (*candidates*) of one kind to a [`Search`], which keeps
-//! the best plan so far. The passes are in `remove`, `merge`, `nodes`, `times` and `values`; this file
-//! decides their order. [`shrink`] is the entry point, and the caller's [`Runner`] executes the candidates.
+//! A *pass* is a function that proposes simpler plans (*candidates*) of one kind to a `Search`, which keeps
+//! the best plan so far. The passes are in `remove`, `merge`, `nodes`, `times`, `triggers` and `values`, and
+//! this file decides their order. [`shrink`] is the entry point. The caller's [`Runner`] runs the candidates.
 //!
 //! The result is confirmed by two more runs with equal fingerprints, and does not depend on the number of
 //! cores.
@@ -12,162 +12,38 @@
 //! runs. A *schedule seed* decides the order in which tasks are polled. A removal can change that order and
 //! hide the failure, so the last passes try each candidate under several schedule seeds.
 
+mod assumptions;
+mod confirm;
+mod items;
 mod merge;
+mod node_ids;
 mod nodes;
+mod numbers;
 mod observed;
+mod plan_json;
 mod remove;
+mod runner;
 mod search;
+mod size;
 mod times;
+mod triggers;
 mod values;
+mod weight;
 
 #[doc(hidden)]
 pub use crate::compat::renamed::shrink::*;
 
+pub use confirm::{Flaky, ShrinkError, Stage};
 pub use observed::shrink_observed;
-pub use values::Size;
+pub use runner::{CandidateResult, OutOfTime, Plans, Runner};
+pub use size::Size;
 
 #[doc(hidden)]
 pub use super::{SCHEDULE_SEEDS, schedule_seeds};
-use crate::outcome::{Cut, Outcome, Violation};
+use crate::outcome::Violation;
 use crate::plan::Plan;
-use crate::run::RunError;
-use crate::units::{FaultId, SimTime};
+use confirm::{CONFIRMATION_RUNS, confirm_failure};
 use search::Search;
-use std::collections::BTreeMap;
-
-/// A lazy sequence of plans to run.
-pub type Plans<'a> = dyn Iterator<Item = Plan> + Send + 'a;
-
-/// Runs plans for the shrinker.
-pub trait Runner {
-    /// Runs plans and returns the index and result of the first, in iteration order, that violates
-    /// `invariant`. The result must not depend on how many run in parallel.
-    ///
-    /// # Errors
-    /// [`OutOfTime`] if the deadline passes before the result is known.
-    fn first_broken(
-        &mut self,
-        invariant: &str,
-        plans: &mut Plans<'_>,
-    ) -> Result<Option<(usize, CandidateResult)>, OutOfTime>;
-
-    /// Runs one plan and computes its fingerprint, even after the deadline.
-    ///
-    /// # Errors
-    /// [`RunError`] if the run has no outcome.
-    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError>;
-
-    /// Reports progress after every step: the size of the smallest failing plan and the number of runs so
-    /// far.
-    fn at(&mut self, _smallest: Size, _runs: u64) {}
-}
-
-/// The deadline has passed, or the search was interrupted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OutOfTime;
-
-/// The plan that turned out to be nondeterministic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stage {
-    /// The plan that was to be shrunk.
-    Original,
-    /// The result of shrinking.
-    Shrunk,
-}
-
-/// Why there is no shrunk plan.
-#[derive(Debug, thiserror::Error)]
-pub enum ShrinkError {
-    /// The plan does not violate the invariant.
-    #[error("the plan does not violate {invariant}")]
-    NotBroken {
-        /// The invariant.
-        invariant: String,
-    },
-    /// Two runs of one plan differed.
-    #[error("not deterministic: {0}")]
-    Flaky(Box<Flaky>),
-    /// A run of the plan ended early.
-    #[error(
-        "a run of the plan stopped early ({0:?}), so it is unknown whether the plan violates the invariant"
-    )]
-    Cut(Cut),
-    /// The plan could not be run.
-    #[error("{0}")]
-    Run(#[from] RunError),
-}
-
-/// Two differing runs of the same plan, which indicate nondeterminism.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Flaky {
-    /// The invariant.
-    pub invariant: String,
-    /// Which plan.
-    pub stage: Stage,
-    /// The fingerprint of the first run.
-    pub first: [u8; 32],
-    /// The fingerprint of the second run.
-    pub again: [u8; 32],
-    /// Whether the first run violated the invariant.
-    pub broke_first: bool,
-    /// Whether the second did.
-    pub broke_again: bool,
-}
-
-impl std::fmt::Display for Flaky {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let plan = match self.stage {
-            Stage::Original => "the plan",
-            Stage::Shrunk => "the shrunk plan",
-        };
-        let first = self.describe_run(self.first, self.broke_first);
-        let again = self.describe_run(self.again, self.broke_again);
-        write!(formatter, "{plan} gave fingerprint {first}, then {again}")
-    }
-}
-
-impl Flaky {
-    /// Describes one of the runs.
-    fn describe_run(&self, fingerprint: [u8; 32], violated: bool) -> String {
-        let hex: String = fingerprint.iter().map(|byte| format!("{byte:02x}")).collect();
-        format!("{hex} and {} {}", if violated { "violated" } else { "did not violate" }, self.invariant)
-    }
-}
-
-/// What the shrinker needs to know of one run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CandidateResult {
-    /// SHA-256 over all events. Runs in a batch may skip hashing, and then have the fingerprint of an empty
-    /// run.
-    pub fingerprint: [u8; 32],
-    /// The first violation of the target invariant.
-    pub broken: Option<Violation>,
-    /// When each fault that took effect first did so.
-    pub began: BTreeMap<FaultId, SimTime>,
-    /// Simulated time covered.
-    pub covered: SimTime,
-    /// Why the run ended early, if it did. Violations in such a run do not count.
-    pub cut: Option<Cut>,
-}
-
-impl CandidateResult {
-    /// Summarises an outcome with respect to one invariant.
-    pub fn of(outcome: &Outcome, invariant: &str) -> Self {
-        Self {
-            fingerprint: outcome.fingerprint,
-            broken: outcome.violations.iter().find(|violation| violation.invariant == invariant).cloned(),
-            // Reversed, so that the first span of each fault wins.
-            began: outcome.fault_spans.iter().rev().map(|span| (span.fault, span.from)).collect(),
-            covered: outcome.covered,
-            cut: outcome.cut.clone(),
-        }
-    }
-
-    /// Whether the run completed and violated the invariant.
-    pub fn breaks(&self) -> bool {
-        self.broken.is_some() && self.cut.is_none()
-    }
-}
 
 /// The result of shrinking.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -210,13 +86,7 @@ pub fn shrink(
     // If the passes finish before the deadline, no single removal is left to try.
     let one_minimal = reduce(&mut search).is_ok();
     if one_minimal && may_be_local_minimum(&search) {
-        // The first attempt removed the latest actions and faults first. Start again from the original with
-        // the opposite order, and keep the simpler result. This attempt also tries to apply to every message
-        // what applied to every Nth, because the failure may then need fewer messages.
-        search.retry_earliest_first(start, |search| {
-            search.run_pass(values::set_periods_to_one)?;
-            reduce(search)
-        });
+        search.retry_earliest_first(start, second_attempt);
     }
     let minimal = search.best.clone();
     let search_runs = search.runs;
@@ -236,51 +106,6 @@ pub fn shrink(
     })
 }
 
-/// The number of runs that [`confirm_failure`] compares.
-const CONFIRMATION_RUNS: u64 = 2;
-
-/// Checks that two runs of a plan violate the invariant with equal fingerprints. If `known_fingerprint` is
-/// given, it belongs to an earlier failing run, which counts as the first.
-fn confirm_failure(
-    plan: &Plan,
-    invariant: &str,
-    runner: &mut dyn Runner,
-    stage: Stage,
-    known_fingerprint: Option<[u8; 32]>,
-) -> Result<CandidateResult, ShrinkError> {
-    let (first_fingerprint, broke_first) = match known_fingerprint {
-        Some(fingerprint) => (fingerprint, true),
-        None => {
-            let result = run_to_end(plan, invariant, runner)?;
-            if !result.breaks() && stage == Stage::Original {
-                return Err(ShrinkError::NotBroken { invariant: invariant.to_owned() });
-            }
-            (result.fingerprint, result.breaks())
-        }
-    };
-    let second_run = run_to_end(plan, invariant, runner)?;
-    if first_fingerprint == second_run.fingerprint && broke_first && second_run.breaks() {
-        return Ok(second_run);
-    }
-    Err(ShrinkError::Flaky(Box::new(Flaky {
-        invariant: invariant.to_owned(),
-        stage,
-        first: first_fingerprint,
-        again: second_run.fingerprint,
-        broke_first,
-        broke_again: second_run.breaks(),
-    })))
-}
-
-/// Runs a plan, and fails if the run stopped early.
-fn run_to_end(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<CandidateResult, ShrinkError> {
-    let result = runner.run(invariant, plan)?;
-    match result.cut {
-        Some(cut) => Err(ShrinkError::Cut(cut)),
-        None => Ok(result),
-    }
-}
-
 /// The number of schedule seeds under which merges and removals of several items are tried. Single removals
 /// get [`SCHEDULE_SEEDS`].
 const COMPOUND_SCHEDULE_SEEDS: usize = 3;
@@ -292,6 +117,13 @@ const TYPICAL_ITEMS: usize = 3;
 /// only an elaborate one.
 fn may_be_local_minimum(search: &Search<'_>) -> bool {
     search.best.actions.len() + search.best.faults.len() > TYPICAL_ITEMS && !search.is_costly()
+}
+
+/// Shrinks the original plan again, while the search removes the earliest actions and faults first. What
+/// applied to every Nth message is first applied to all, because the failure may then need fewer messages.
+fn second_attempt(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+    search.run_pass(values::set_periods_to_one)?;
+    reduce(search)
 }
 
 /// Makes large removals first, then repeats all passes until none makes progress.
@@ -333,7 +165,7 @@ fn remove_parts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 fn refine(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     times::end_after_failure(search)?;
     remove_parts(search)?;
-    times::simplify_triggers(search)?;
+    triggers::simplify_triggers(search)?;
     times::shorten_gaps(search)?;
     values::simplify_all(search)
 }

@@ -1,61 +1,23 @@
-//! The state of shrinking: holds the smallest failing plan so far, and replaces it with candidates that
-//! violate the same invariant. The *passes* in the sibling modules propose the candidates.
-//!
-//! An accepted candidate has a lower [`Weight`] than its predecessor and keeps the original's assumptions:
-//! its clocks stay within the tolerance, and its run does not end too early.
+//! The state of shrinking. A `Search` holds the simplest failing plan so far, and runs the candidates that
+//! the passes propose. A candidate replaces that plan if it violates the same invariant, has a lower `Weight`
+//! and keeps the original's `Assumptions`.
 //!
 //! A plan *needs its bugs* if it violates the invariant only with its injected bugs enabled. If the original
 //! needs them, the minimal case must too, because it would otherwise show an unrelated failure.
 //!
-//! A candidate can be tried with several *schedule seeds*, which decide the order in which tasks are polled.
-//! One that did not fail is not run again with the same seed.
+//! A *trial* is a run of one candidate with one schedule seed, which decides the order in which tasks are
+//! polled. A trial that did not violate the invariant is never repeated.
 
-use super::values::{Size, Weight};
-use super::{CONFIRMATION_RUNS, CandidateResult, OutOfTime, Runner, SCHEDULE_SEEDS, schedule_seeds};
+use super::assumptions::Assumptions;
+use super::confirm::CONFIRMATION_RUNS;
+use super::weight::Weight;
+use super::{CandidateResult, OutOfTime, Runner, SCHEDULE_SEEDS, Size, schedule_seeds};
 use crate::plan::Plan;
 use crate::sorted::{SortedMap, SortedSet};
-use crate::units::SimTime;
-use crate::world::clock;
 use sha2::{Digest, Sha256};
 
 /// A plan with more messages than this is costly: it takes as long as a hundred typical minimal cases.
 const COSTLY_MESSAGES: u64 = 5_000;
-
-const NS_PER_MS: u128 = 1_000_000;
-
-/// How much time a plan leaves for the nodes to finish their work.
-#[derive(Clone, Copy)]
-struct EndMargins {
-    after_faults_us: u64,
-    after_last_message_us: u64,
-}
-
-impl EndMargins {
-    fn of(plan: &Plan) -> Self {
-        let action_ends_us = plan.actions.iter().map(|action| {
-            // An action sends `count` messages, `every_us` apart. Each protection has its own action type, so
-            // the fields are read by name.
-            let intervals = action.act.number("count").saturating_sub(1);
-            action.at_us.saturating_add(action.act.number("every_us").saturating_mul(intervals))
-        });
-        let last_message_us = action_ends_us.max().unwrap_or(0);
-        Self {
-            after_faults_us: plan.end_us - plan.quiesce_us,
-            after_last_message_us: plan.end_us.saturating_sub(last_message_us),
-        }
-    }
-
-    fn are_at_least(self, minimum: Self) -> bool {
-        self.after_faults_us >= minimum.after_faults_us
-            && self.after_last_message_us >= minimum.after_last_message_us
-    }
-}
-
-/// Whether no two wall clocks ever differ by more than the protection tolerates.
-fn clocks_within_tolerance(plan: &Plan) -> bool {
-    let spread_ns = clock::spread(&plan.nodes, &plan.faults, SimTime::from_us(plan.quiesce_us));
-    spread_ns <= u128::from(plan.config.number("clock_tolerance_ms")) * NS_PER_MS
-}
 
 /// A plan and its run, to which a search can return.
 pub(super) struct Checkpoint {
@@ -72,11 +34,7 @@ pub(super) struct Search<'r> {
     weight: Weight,
     /// The result of running the best plan.
     pub(super) best_run: CandidateResult,
-    /// Whether the original's clocks always differ by at most the tolerance.
-    clocks_within_tolerance: bool,
-    /// The original's margins, which candidates must not go below. Set if the violation was found at the end
-    /// of the run and needs no injected bug, because merely ending a run too early could then cause it.
-    min_margins: Option<EndMargins>,
+    assumptions: Assumptions,
     /// Whether the original has injected bugs and passes without them.
     pub(super) needs_bugs: bool,
     /// Whether actions and faults are removed from the start of the run, and not from its end.
@@ -112,8 +70,7 @@ impl<'r> Search<'r> {
             runner,
             best: plan.clone(),
             weight: Weight::of(plan),
-            clocks_within_tolerance: clocks_within_tolerance(plan),
-            min_margins: None,
+            assumptions: Assumptions::new(plan),
             needs_bugs: false,
             removes_earliest_first: false,
             schedule_count: 1,
@@ -129,15 +86,13 @@ impl<'r> Search<'r> {
         // Drop the notes about settings that the plan's generator had to change. They do not affect a run.
         search.best.clear_adjustments();
         search.needs_bugs = !plan.bugs.is_empty() && search.fails_without_bugs(plan) == Ok(false);
-        // `covered` is the simulated time that the run reached, and `broken` is its violation.
-        let run_end = search.best_run.covered;
-        let fails_at_end = search.best_run.broken.as_ref().is_some_and(|violation| violation.at >= run_end);
         // A violation at the end of a run, such as an undelivered message, can also come from ending the run
-        // too early. If the original needs its bugs, each candidate is also run without them, and a pass then
-        // shows that the candidate leaves enough time. Otherwise there is no such comparison, so candidates
-        // must keep the original's margins.
+        // too early. If the original needs its bugs, each candidate is also run without them. If that run
+        // passes, the candidate leaves enough time. Otherwise there is no such comparison, so candidates must
+        // leave as much time as the original.
+        let fails_at_end = is_violated_at_end(&search.best_run);
         if fails_at_end && !search.needs_bugs {
-            search.min_margins = Some(EndMargins::of(plan));
+            search.assumptions.require_end_margins(plan);
         }
         search.checks_bugs_each_step = fails_at_end;
         search
@@ -210,33 +165,21 @@ impl<'r> Search<'r> {
         self.best.protection.is_external() || Size::of(&self.best).messages > COSTLY_MESSAGES
     }
 
-    /// Whether times have been minimised. That is so in the last phase, the only one that tries several
-    /// schedules.
+    /// Whether the plan's times have already been minimised. Only the passes after that step try several
+    /// schedule seeds, so the number of seeds identifies them.
     pub(super) const fn has_tight_times(&self) -> bool {
         self.schedule_count > 1
     }
 
-    /// Tries one candidate.
-    pub(super) fn try_one(&mut self, candidate: Plan) -> Result<(), OutOfTime> {
-        self.try_any(vec![candidate]).map(drop)
+    /// Makes the candidate the best plan if it violates the invariant.
+    pub(super) fn accept_if_failing(&mut self, candidate: Plan) -> Result<(), OutOfTime> {
+        self.accept_first_failing(vec![candidate]).map(drop)
     }
 
-    /// Accepts the first candidate that violates the invariant, and returns its index. All candidates are
-    /// tried with the plan's own schedule before any is tried with another.
-    pub(super) fn try_any(&mut self, candidates: Vec<Plan>) -> Result<Option<usize>, OutOfTime> {
-        // The index and digest of each eligible candidate, without duplicates.
-        let mut digests = SortedSet::new();
-        let mut distinct = Vec::new();
-        for (index, plan) in candidates.iter().enumerate().filter(|(_, plan)| self.is_eligible(plan)) {
-            let digest = digest(plan);
-            if digests.insert(digest) {
-                distinct.push((index, digest));
-            }
-        }
-        let mut trials = Vec::new();
-        for schedule_seed in schedule_seeds(self.best.schedule_seed).take(self.schedule_count) {
-            trials.extend(distinct.iter().map(|&(index, digest)| Trial { index, digest, schedule_seed }));
-        }
+    /// Makes the first candidate that violates the invariant the best plan, and returns its index. All
+    /// candidates are tried with the plan's own schedule seed before any is tried with another.
+    pub(super) fn accept_first_failing(&mut self, candidates: Vec<Plan>) -> Result<Option<usize>, OutOfTime> {
+        let mut trials = self.trials_for(&candidates);
         let plan_of =
             |trial: &Trial| Plan { schedule_seed: trial.schedule_seed, ..candidates[trial.index].clone() };
         // Repeat if the violating candidate turns out not to need the injected bugs.
@@ -250,11 +193,29 @@ impl<'r> Search<'r> {
             self.non_violating_trials.extend(trials[..non_violating_count].iter().map(Trial::key));
             let Some((position, run)) = violating else { return Ok(None) };
             let trial = &trials[position];
-            if self.try_accept(plan_of(trial), run)? {
+            if self.accept_unless_unrelated(plan_of(trial), run)? {
                 return Ok(Some(trial.index));
             }
             self.unrelated_failures.insert(trial.digest);
         }
+    }
+
+    /// One trial for each distinct eligible candidate and each schedule seed in use, ordered by seed.
+    fn trials_for(&self, candidates: &[Plan]) -> Vec<Trial> {
+        // The index and digest of each eligible candidate, without duplicates.
+        let mut digests = SortedSet::new();
+        let mut distinct = Vec::new();
+        for (index, plan) in candidates.iter().enumerate().filter(|(_, plan)| self.is_eligible(plan)) {
+            let digest = digest(plan);
+            if digests.insert(digest) {
+                distinct.push((index, digest));
+            }
+        }
+        let mut trials = Vec::new();
+        for schedule_seed in schedule_seeds(self.best.schedule_seed).take(self.schedule_count) {
+            trials.extend(distinct.iter().map(|&(index, digest)| Trial { index, digest, schedule_seed }));
+        }
+        trials
     }
 
     /// Searches `count` candidates that are ordered from the largest change to the smallest, and returns
@@ -271,9 +232,9 @@ impl<'r> Search<'r> {
         // accepted, the bisection narrows the range between these two indices.
         let Some((mut rejected, largest_change)) = (0..count).find_map(eligible) else { return Ok(false) };
         let Some((mut accepted, smallest_change)) = (rejected + 1..count).rev().find_map(eligible) else {
-            return Ok(self.try_any(vec![largest_change])?.is_some());
+            return Ok(self.accept_first_failing(vec![largest_change])?.is_some());
         };
-        match self.try_any(vec![largest_change, smallest_change])? {
+        match self.accept_first_failing(vec![largest_change, smallest_change])? {
             None => return Ok(false),
             // The largest change was accepted, so nothing is left to gain.
             Some(0) => return Ok(true),
@@ -281,7 +242,7 @@ impl<'r> Search<'r> {
         }
         while accepted - rejected > 1 {
             let middle = rejected.midpoint(accepted);
-            match self.try_any(candidate(middle).into_iter().collect())? {
+            match self.accept_first_failing(candidate(middle).into_iter().collect())? {
                 Some(_) => accepted = middle,
                 None => rejected = middle,
             }
@@ -297,7 +258,7 @@ impl<'r> Search<'r> {
         let best = self.best.clone();
         let with_seed = |seed: usize| Plan { schedule_seed: seed as u64, ..best.clone() };
         if let Some((seed, run)) = self.first_violating((0..SCHEDULE_SEEDS).map(with_seed))? {
-            self.try_accept(with_seed(seed), run)?;
+            self.accept_unless_unrelated(with_seed(seed), run)?;
         }
         Ok(())
     }
@@ -309,8 +270,7 @@ impl<'r> Search<'r> {
         !drops_needed_bugs
             && candidate.check().is_ok()
             && self.weight.is_heavier_than(candidate)
-            && self.min_margins.is_none_or(|minimum| EndMargins::of(candidate).are_at_least(minimum))
-            && (!self.clocks_within_tolerance || clocks_within_tolerance(candidate))
+            && self.assumptions.hold_for(candidate)
     }
 
     /// Runs `plans` up to the first that violates the invariant, and returns its position and result.
@@ -346,7 +306,7 @@ impl<'r> Search<'r> {
 
     /// Accepts a violating candidate, unless it is found not to need the injected bugs that the original
     /// needs.
-    fn try_accept(&mut self, candidate: Plan, run: CandidateResult) -> Result<bool, OutOfTime> {
+    fn accept_unless_unrelated(&mut self, candidate: Plan, run: CandidateResult) -> Result<bool, OutOfTime> {
         if self.needs_bugs && self.checks_bugs_each_step && self.fails_without_bugs(&candidate)? {
             return Ok(false);
         }
@@ -365,9 +325,14 @@ impl<'r> Search<'r> {
     }
 }
 
+/// Whether the violation was found only at the end of the simulated time that the run covered.
+fn is_violated_at_end(run: &CandidateResult) -> bool {
+    run.broken.as_ref().is_some_and(|violation| violation.at >= run.covered)
+}
+
 /// One run of a candidate.
 struct Trial {
-    /// The candidate's index in the list that was passed to [`Search::try_any`].
+    /// The candidate's index in the list that was passed to `accept_first_failing`.
     index: usize,
     digest: PlanDigest,
     schedule_seed: u64,

@@ -1,101 +1,27 @@
 //! Crashes a node at a range of points in its first incarnation (boot), and sweeps the recoveries that
-//! follow.
+//! follow. *Depth* 0 has the first added crash, and each further depth adds one crash during the recovery
+//! from the previous one.
 //!
 //! The search is breadth-first. A run with a [`Probe`] lists crash points and the disk states (*images*) that
-//! a crash at each can leave. Each state becomes a [`Branch`], whose own run probes the recovery for the
-//! branches of the next depth. In the field names of the public types, `death` means a crash and `life` an
-//! incarnation.
+//! a crash at each can leave. Each state becomes a `Branch`, whose own run probes the recovery for the
+//! branches of the next depth. The result for a point depends neither on the other points nor on threads.
 //!
-//! The result for a point depends neither on the other points explored with it nor on threads. A plan with
-//! added crashes is an ordinary plan, which can be run, shrunk and stored without the sweep.
-//!
-//! *Depth* 0 has the first added crash. Each further depth adds one crash during the recovery from the
-//! previous one. The [`Survey`] is the result of running the plan without added crashes.
+//! In the field names of the public types, `death` means a crash and `life` an incarnation.
 
+use super::crash::{SweptCrash, first_free_id, struck};
 use super::survey::{Survey, probe_first_incarnation, require_complete};
 use super::{Job, JobResult, Probe, ProbedIncarnation, Runner, Settings, SweepError, SweepFinding, Tally};
-use crate::outcome::Cut;
-use crate::plan::{Death, Fault, FaultKind, Phase, Plan, Survivors, When};
+use crate::outcome::{Cut, Violation};
+use crate::plan::{Death, Plan};
 use crate::run::RunError;
 use crate::sorted::SortedSet;
 use crate::units::{FaultId, Life, NodeId};
 use crate::world::disk::State;
 use crate::world::probe::{CrashImages, ObservedCrash, Point};
-use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::ops::Range;
 
 /// The number of runs in one batch: enough for any number of cores, while bounding memory use.
 const JOBS_AT_ONCE: usize = 1_024;
-
-/// How long a node stays down after a crash that a sweep adds, in microseconds.
-pub const DOWN_US: u64 = 20_000;
-
-/// A crash that a sweep adds to a plan.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SweptCrash {
-    /// Where it strikes.
-    pub at: When,
-    /// The kind of crash.
-    pub death: Death,
-    /// The number of unflushed disk changes, and which of them survive.
-    pub survivors: Survivors,
-    /// The disk state that the probe predicted.
-    pub state: State,
-    /// The plan's own crashes at the same point, which this one replaces.
-    pub instead_of: Vec<FaultId>,
-}
-
-impl SweptCrash {
-    /// The node and incarnation that it ends.
-    fn incarnation(&self) -> (NodeId, Life) {
-        self.at.life().expect("a swept crash has a trigger in an incarnation")
-    }
-}
-
-impl fmt::Display for SweptCrash {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (node, Life(boot)) = self.incarnation();
-        let kind = self.death.id().replace('-', " ");
-        write!(f, "{kind} of {node} in boot {boot} ")?;
-        match self.at {
-            When::Operation { operation, phase, .. } => {
-                let phase = match phase {
-                    Phase::Before => "before",
-                    Phase::Partly => "within",
-                    Phase::After => "after",
-                };
-                write!(f, "{phase} operation {operation}")?;
-            }
-            When::Step { step, count, .. } => write!(f, "at step {} {count}", step.id())?,
-            When::Time { .. } | When::Poll { .. } => unreachable!("a sweep strikes at operations and steps"),
-        }
-        // `of` is the number of unflushed changes, and `kept` lists those that survive.
-        match self.survivors.of {
-            0 => Ok(()),
-            total => write!(f, ", keeping {} of {total} changes", self.survivors.kept.len()),
-        }
-    }
-}
-
-/// Returns the plan with these crashes added.
-pub fn struck(plan: &Plan, crashes: &[SweptCrash]) -> Plan {
-    let ids = first_free_id(plan)..;
-    let mut plan = plan.clone();
-    plan.faults.retain(|fault| !crashes.iter().any(|crash| crash.instead_of.contains(&fault.id)));
-    for (crash, id) in crashes.iter().zip(ids) {
-        let (node, _) = crash.incarnation();
-        let survivors = Some(crash.survivors.clone());
-        let kind = FaultKind::Crash { node, death: crash.death, down_us: DOWN_US, survivors };
-        plan.faults.push(Fault { id: FaultId(id), at: crash.at, until_us: None, kind });
-    }
-    plan
-}
-
-/// An id above those of all faults in the plan.
-fn first_free_id(plan: &Plan) -> u32 {
-    plan.faults.iter().map(|fault| fault.id.0.saturating_add(1)).max().unwrap_or(0)
-}
 
 /// A sequence of crashes to run.
 #[derive(Clone, Debug)]
@@ -106,6 +32,13 @@ struct Branch {
     /// none. Two branches with the same disk state can still differ in what other nodes have seen.
     output_digest: u128,
     crashes: Vec<SweptCrash>,
+}
+
+impl Branch {
+    /// A finding that has this branch as its example, and has counted no run yet.
+    fn new_finding(&self, description: String) -> SweepFinding {
+        SweepFinding { runs: 0, deaths: self.crashes.clone(), saw: description }
+    }
 }
 
 /// Branches with equal keys behave alike, so only one of them needs to run. The key includes the first point,
@@ -120,6 +53,7 @@ struct BranchKey {
 
 struct Explorer<'a> {
     plan: &'a Plan,
+    /// The result of running the plan without added crashes.
     survey: &'a Survey,
     settings: &'a Settings,
     runner: &'a mut dyn Runner,
@@ -212,39 +146,44 @@ impl Explorer<'_> {
         branch: &Branch,
         result: Result<JobResult, RunError>,
     ) -> Vec<Point> {
-        let is_mispredicted =
-            result.as_ref().is_ok_and(|result| !self.crashes_match_prediction(branch, &result.probed.deaths));
-        let tally = &mut self.tally;
-        let finding =
-            |description: String| SweepFinding { runs: 0, deaths: branch.crashes.clone(), saw: description };
         let JobResult { violations, cut, probed } = match result {
             Ok(result) => result,
             Err(error) => {
-                // `failed` counts runs in which the simulator itself went wrong. Violations go to `broken`.
-                tally.failed.get_or_insert_with(|| finding(error.to_string())).runs += 1;
+                self.tally.failed.get_or_insert_with(|| branch.new_finding(error.to_string())).runs += 1;
                 return Vec::new();
             }
         };
-        // Count the run once per invariant, except for those that the plan violates without added crashes.
-        let mut violated = SortedSet::new();
-        for violation in &violations {
-            if self.survey.breaks(violation.invariant) || !violated.insert(violation.invariant) {
+        let is_mispredicted = !self.crashes_match_prediction(branch, &probed.deaths);
+        let has_new_violation = self.tally_violations(branch, &violations);
+        if let Some(cut) = cut {
+            self.tally.cut.get_or_insert_with(|| branch.new_finding(describe_cut(&cut))).runs += 1;
+            return Vec::new();
+        }
+        if is_mispredicted {
+            let description = "a planned crash did not occur, or left an unexpected disk image".to_owned();
+            self.tally.failed.get_or_insert_with(|| branch.new_finding(description)).runs += 1;
+            return Vec::new();
+        }
+        if has_new_violation {
+            return Vec::new();
+        }
+        // `late` means that the recovery outlasted the period with faults, so its end cannot be swept.
+        self.tally.level_mut(depth).late += u64::from(probed.late);
+        probed.points
+    }
+
+    /// Counts a run once for each invariant that it violated, and returns whether there was one. Invariants
+    /// that the plan violates without added crashes are ignored.
+    fn tally_violations(&mut self, branch: &Branch, violations: &[Violation]) -> bool {
+        let mut counted = SortedSet::new();
+        for violation in violations {
+            if self.survey.breaks(violation.invariant) || !counted.insert(violation.invariant) {
                 continue;
             }
-            let entry = tally.broken.entry(violation.invariant.to_owned());
-            entry.or_insert_with(|| finding(format!("{} at {}", violation.saw, violation.at))).runs += 1;
+            let new_finding = || branch.new_finding(format!("{} at {}", violation.saw, violation.at));
+            self.tally.broken.entry(violation.invariant.to_owned()).or_insert_with(new_finding).runs += 1;
         }
-        if let Some(cut) = cut {
-            tally.cut.get_or_insert_with(|| finding(describe_cut(&cut))).runs += 1;
-        } else if is_mispredicted {
-            let description = "a planned crash did not occur, or left an unexpected disk image".to_owned();
-            tally.failed.get_or_insert_with(|| finding(description)).runs += 1;
-        } else if violated.is_empty() {
-            // `late` means that the recovery outlasted the period with faults, so its end cannot be swept.
-            tally.level_mut(depth).late += u64::from(probed.late);
-            return probed.points;
-        }
-        Vec::new()
+        !counted.is_empty()
     }
 
     /// Whether every crash occurred and left the predicted state.

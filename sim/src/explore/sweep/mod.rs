@@ -25,15 +25,19 @@
 //! The two runs therefore differ only in when the node is up again, which cannot violate an invariant. First
 //! crashes are never skipped: every state of every point is run.
 
+mod crash;
 mod explore;
 mod survey;
+mod tally;
 
 #[doc(hidden)]
 pub use crate::compat::renamed::sweep::*;
 
 pub use crate::world::probe::{Point, Probe, ProbedIncarnation};
-pub use explore::{DOWN_US, SweptCrash, explore, struck};
+pub use crash::{DOWN_US, SweptCrash, struck};
+pub use explore::explore;
 pub use survey::{Survey, SweptNode};
+pub use tally::{Level, SweepFinding, Tally};
 
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::Plan;
@@ -41,8 +45,6 @@ use crate::run::{RunError, RunOptions, run_probed};
 use crate::tested::Tested;
 use crate::units::{NodeId, SimTime};
 use crate::world::probe::Probed;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The default limit on the disk states that are run for one crash.
@@ -139,86 +141,4 @@ pub enum SweepError {
     /// The settings name a node that is not in the plan.
     #[error("there is no {0}")]
     NoNode(NodeId),
-}
-
-/// The counts for one depth. Depth 0 holds the first crashes, and the others hold crashes during recovery.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Level {
-    /// The number of crash points.
-    pub points: u64,
-    /// The total number of distinct states that their crashes could leave.
-    pub images: u64,
-    /// The number of runs. At depth 0 there is one per state. At greater depths, states that were already run
-    /// from the same first point are skipped.
-    pub runs: u64,
-    /// The number of crashes that could leave more states than the limit.
-    pub beyond: u64,
-    /// The number of runs whose recovery outlasted the period with faults, after which it cannot be crashed.
-    pub late: u64,
-}
-
-/// A problem that a sweep found, with the number of runs that had it and one example.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SweepFinding {
-    /// The number of runs.
-    pub runs: u64,
-    /// The crashes of the first such run.
-    pub deaths: Vec<SweptCrash>,
-    /// A one-line description of what that run showed.
-    pub saw: String,
-}
-
-/// The results of all or part of a sweep. Partial tallies can be added in any order, which affects only the
-/// example that is kept for each finding.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tally {
-    /// By depth.
-    pub levels: Vec<Level>,
-    /// The violated invariants, by id.
-    pub broken: BTreeMap<String, SweepFinding>,
-    /// Runs that a limit cut short.
-    pub cut: Option<SweepFinding>,
-    /// Runs in which Groundhog itself failed, or a crash did not occur as predicted.
-    pub failed: Option<SweepFinding>,
-}
-
-impl Tally {
-    /// The counts of one depth, which are created if they are missing.
-    fn level_mut(&mut self, depth: usize) -> &mut Level {
-        self.levels.resize(self.levels.len().max(depth + 1), Level::default());
-        &mut self.levels[depth]
-    }
-
-    /// Adds the tally of a later part of the same sweep.
-    pub fn add(&mut self, later: Tally) {
-        for (depth, counts) in later.levels.into_iter().enumerate() {
-            let level = self.level_mut(depth);
-            level.points += counts.points;
-            level.images += counts.images;
-            level.runs += counts.runs;
-            level.beyond += counts.beyond;
-            level.late += counts.late;
-        }
-        // Each finding keeps its earlier example, and the numbers of runs add up.
-        for (invariant, finding) in later.broken {
-            let runs = finding.runs;
-            self.broken.entry(invariant).or_insert(SweepFinding { runs: 0, ..finding }).runs += runs;
-        }
-        for (own_finding, later_finding) in [(&mut self.cut, later.cut), (&mut self.failed, later.failed)] {
-            if let Some(finding) = later_finding {
-                let runs = finding.runs;
-                own_finding.get_or_insert(SweepFinding { runs: 0, ..finding }).runs += runs;
-            }
-        }
-    }
-
-    /// The total number of runs.
-    pub fn runs(&self) -> u64 {
-        self.levels.iter().map(|level| level.runs).sum()
-    }
-
-    /// Whether every run completed as predicted and without a violation.
-    pub fn held(&self) -> bool {
-        self.broken.is_empty() && self.cut.is_none() && self.failed.is_none()
-    }
 }

@@ -1,0 +1,107 @@
+//! Decides which of two plans is simpler. The plan with fewer parts, such as actions and nodes, is simpler.
+//! If the counts are equal, the plan whose values are easier to read is simpler.
+
+use super::numbers::{cost, is_repetition_field};
+use super::plan_json::{Defaults, as_integer, to_tree, visit_values};
+use crate::plan::{Fault, FaultKind, Phase, Plan, When};
+
+/// The measure that shrinking minimises. A lighter plan is simpler to read. Every accepted step reduces the
+/// weight, which is bounded below, so shrinking terminates.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Weight {
+    parts: PartCounts,
+    details: DetailCosts,
+}
+
+impl Weight {
+    pub(super) fn of(plan: &Plan) -> Self {
+        Self { parts: part_counts(plan), details: detail_costs(plan) }
+    }
+
+    /// Whether `plan` is lighter than this weight. The expensive `details` are computed only to break a tie.
+    pub(super) fn is_heavier_than(&self, plan: &Plan) -> bool {
+        let parts = part_counts(plan);
+        self.parts > parts || (self.parts == parts && self.details > detail_costs(plan))
+    }
+}
+
+/// How many parts a plan has. The fields are compared in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct PartCounts {
+    actions_and_faults: usize,
+    nodes: usize,
+    links: usize,
+    bugs: usize,
+}
+
+fn part_counts(plan: &Plan) -> PartCounts {
+    PartCounts {
+        actions_and_faults: plan.actions.len() + plan.faults.len(),
+        nodes: plan.nodes.len(),
+        links: plan.links.len(),
+        bugs: plan.bugs.len(),
+    }
+}
+
+/// How hard a plan's values are to read. The fields are compared in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct DetailCosts {
+    /// The number of values, plus the non-numeric ones that differ from their defaults, plus `penalties`.
+    values: u64,
+    /// The total of the repetition counts.
+    repetitions: u64,
+    /// The total [`cost`] of the numbers.
+    numbers: u64,
+}
+
+/// The cost of ids out of sequence, deviation ceilings, triggers and replays after a crash, counted as a
+/// number of extra values in the plan.
+fn penalties(plan: &Plan) -> u64 {
+    let ids_out_of_sequence =
+        plan.actions.iter().zip(0..).filter(|(action, index)| action.id.0 != *index).count()
+            + plan.faults.iter().zip(0..).filter(|(fault, index)| fault.id.0 != *index).count();
+    let triggers: u64 = plan.faults.iter().map(trigger_cost).sum();
+    let replays_after_crash = u64::from(plan.crash_model().recent_replays);
+    (ids_out_of_sequence + plan.deviations.len()) as u64 + triggers + replays_after_crash
+}
+
+fn detail_costs(plan: &Plan) -> DetailCosts {
+    let mut costs = DetailCosts { values: penalties(plan), repetitions: 0, numbers: 0 };
+    let defaults = Defaults::for_plan(plan);
+    visit_values(&mut to_tree(plan), plan.protection.vocabulary(), &mut |field, value| {
+        let default = defaults.default_of(field, value);
+        costs.values += u64::from(!value.is_null());
+        match (as_integer(value), as_integer(&default)) {
+            (Some(number), Some(default)) => {
+                costs.numbers += cost(number, default);
+                if is_repetition_field(default)
+                    && let Some(count) = value.as_u64()
+                {
+                    // A `count` of 0 can mean "without limit". That is not fewer repetitions than 1, so the
+                    // shrinker must not see it as progress.
+                    costs.repetitions = costs.repetitions.saturating_add(count.max(1));
+                }
+            }
+            _ => costs.values += u64::from(*value != default),
+        }
+    });
+    costs
+}
+
+/// The cost of a fault's trigger, counted as a number of extra values in the plan. A crash is easiest to
+/// understand if it strikes at a step of the engine, and any other fault if it starts at a time. Operation
+/// and poll numbers mean little to a reader, so they cost more.
+fn trigger_cost(fault: &Fault) -> u64 {
+    let is_crash = matches!(fault.kind, FaultKind::Crash { .. });
+    match fault.at {
+        // A crash with both a start time and a deadline can strike at any time between them, so the plan does
+        // not show the reader when it happens.
+        When::Time { .. } if fault.can_have_trigger() => 25,
+        When::Time { .. } if is_crash => 14,
+        When::Time { .. } => 0,
+        When::Step { .. } if is_crash => 0,
+        When::Step { .. } => 10,
+        When::Operation { phase, .. } => 20 + u64::from(phase == Phase::Partly),
+        When::Poll { .. } => 30,
+    }
+}
