@@ -14,15 +14,16 @@ use crate::executor::Runtime;
 use crate::invariants::Explanation;
 use crate::outcome::Outcome;
 use crate::plan::{Plan, PlanError};
-use crate::world::World;
 use crate::world::nondeterminism::InjectedNondeterminism;
 #[doc(hidden)]
 pub use crate::world::nondeterminism::Nondeterminism;
 pub use crate::world::options::{POLL_BUDGET, RunOptions};
 use crate::world::panics::{THREAD_NAME, install_panic_hook, last_panic};
 use crate::world::probe::{Probe, Probed};
+use crate::world::{Shared, World};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 /// Why a plan could not be run to an outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -128,31 +129,10 @@ fn simulate(
     // All nodes run on this thread, so they can share the results of repeated cryptographic work.
     groundhog_engine::identity::memo::enable_on_this_thread();
     let runtime = Runtime::new(plan.schedule_seed);
-    // The caller can stop the run through `stop`, and follow its progress through `reached_us`.
     let stop = Arc::clone(&options.stop);
     let reached_us = Arc::clone(&options.reached_us);
-    // `shared` is a handle to the world, and `with` borrows the world through it.
-    let shared = World::begin(plan, runtime.handle(), options, nondeterminism, probe)?;
-    // `driver` takes ownership of `shared`, so keep a second handle.
-    let world = shared.clone();
-    let driver = async move {
-        let early_end_reason = crate::world::drive(&shared, &stop, &reached_us).await;
-        // A `failure` aborts the run. Unlike a violation, it means that the run could not be simulated.
-        if let Some(failure) = shared.with(|world| world.failure.take()) {
-            return Err(RunError::Simulator(failure));
-        }
-        let finished = shared.with(|world| {
-            let outcome = world.outcome(early_end_reason);
-            FinishedRun { explanations: world.explain(&outcome), probed: world.probed(), outcome }
-        });
-        // The protection's final checks can still abort the run.
-        let failure = shared.with(|world| world.failure.take());
-        crate::world::stop_all_nodes(&shared).await;
-        match failure {
-            Some(failure) => Err(RunError::Simulator(failure)),
-            None => Ok(finished),
-        }
-    };
+    let world = World::begin(plan, runtime.handle(), options, nondeterminism, probe)?;
+    let driver = drive_to_outcome(world.clone(), stop, reached_us);
     let finished = match logs {
         Logs::Ignored => runtime.block_on(driver),
         Logs::Captured => crate::world::logs::capture(world.clone(), || runtime.block_on(driver)),
@@ -160,4 +140,32 @@ fn simulate(
     // Free the world even if node code has leaked a handle to it.
     world.release();
     Ok(finished)
+}
+
+/// The main task of a run: drives the world to its end, collects the results, and stops the nodes.
+///
+/// The caller can interrupt the run through `stop`, and follow its progress through `reached_us`.
+async fn drive_to_outcome(
+    shared: Shared,
+    stop: Arc<AtomicBool>,
+    reached_us: Arc<AtomicU64>,
+) -> Result<FinishedRun, RunError> {
+    let early_end_reason = crate::world::drive(&shared, &stop, &reached_us).await;
+    check_not_aborted(&shared)?;
+    let finished = shared.with(|world| {
+        let outcome = world.outcome(early_end_reason);
+        FinishedRun { explanations: world.explain(&outcome), probed: world.probed(), outcome }
+    });
+    // The protection's final checks can still abort the run.
+    let final_check = check_not_aborted(&shared);
+    crate::world::stop_all_nodes(&shared).await;
+    final_check.map(|()| finished)
+}
+
+/// Fails if the world has aborted the run. Unlike a violation, that means that it could not be simulated.
+fn check_not_aborted(shared: &Shared) -> Result<(), RunError> {
+    match shared.with(|world| world.failure.take()) {
+        Some(failure) => Err(RunError::Simulator(failure)),
+        None => Ok(()),
+    }
 }

@@ -7,22 +7,23 @@
 //! its plans. The second prepares a run. The rest are callbacks from the world, which simulates the network,
 //! disks and clocks.
 
+mod vocabulary;
+
 #[doc(hidden)]
 pub use crate::compat::modules::protection::*;
 
-use crate::invariants::{About, Deviation, InvariantSelection, Point};
+#[doc(hidden)]
+pub use vocabulary::{Detectors, Vocabulary};
+
+use crate::invariants::InvariantSelection;
 use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
 use crate::metrics::Instrument;
-use crate::plan::generator::crash_replays::CrashReplayKeys;
-use crate::plan::generator::disk_model::DiskModelKeys;
-use crate::plan::{Draft, Entry, Fault, FaultDescription, Key, LinkPlan, Plan, PlanError, Scenario, Section};
-use crate::recovery::READY;
+use crate::plan::{Draft, Entry, Fault, FaultDescription, LinkPlan, Plan, PlanError, Scenario};
 use crate::units::{NodeId, SimTime};
 use crate::world::network::{Connection, Frame, Outgoing};
 use crate::world::{Node, World};
 use futures_util::future::BoxFuture;
-use groundhog_engine::bugs::{Bug, Bugs};
 use groundhog_engine::host::disk::DiskPath;
 use serde::{Serialize, Serializer};
 use std::any::Any;
@@ -46,20 +47,23 @@ pub struct Setup {
 /// Generates and validates a protection's plans, runs its nodes, and receives the world's callbacks.
 #[doc(hidden)]
 pub trait Protection: Send + Sync + 'static {
+    // Describing the protection, and generating and validating its plans.
+
     /// The protection's name in plans and scenarios.
     fn id(&self) -> &str;
 
     /// Its scenario keys, plan fields, invariants and bugs.
     fn vocabulary(&self) -> &Vocabulary;
 
-    /// Whether its nodes are real processes. Their runs are slow, and the bytes that they write may differ between runs.
-    /// Shrinking therefore tries fewer schedules, and sweeps sample disk images.
+    /// Whether its nodes are real processes. Their runs are slow, and the bytes that they write may differ
+    /// between runs. Shrinking therefore tries fewer schedules, and sweeps sample disk images.
     #[doc(hidden)]
     fn is_external(&self) -> bool {
         false
     }
 
-    /// The node that keeps the state of all others, if the plan has one. No action names it, but every run needs it.
+    /// The node that keeps the state of all others, if the plan has one. No action names it, but every run
+    /// needs it.
     #[doc(hidden)]
     fn server(&self, _plan: &Plan) -> Option<NodeId> {
         None
@@ -99,6 +103,17 @@ pub trait Protection: Send + Sync + 'static {
     /// The first problem found.
     fn check(&self, plan: &Plan) -> Result<(), PlanError>;
 
+    /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
+    fn conflict(&self, _scenario: &Scenario) -> Option<(&'static str, String)> {
+        None
+    }
+
+    /// Whether the protection reads and validates this action's `options` itself. If it does not, and the
+    /// protection has an instrument, the options must be a traffic schedule.
+    fn reads_options(&self, _action: &Entry) -> bool {
+        false
+    }
+
     /// Describes an action, such as `node 0 joins the ring`.
     fn told(&self, node: NodeId, action: &Entry) -> String {
         format!("{node}: {action:?}")
@@ -115,27 +130,21 @@ pub trait Protection: Send + Sync + 'static {
         None
     }
 
+    // Preparing a run.
+
     /// Prepares a run of `plan` that checks the selected invariants.
     ///
     /// # Errors
     /// If the plan is invalid.
     fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError>;
 
-    /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
-    fn conflict(&self, _scenario: &Scenario) -> Option<(&'static str, String)> {
-        None
-    }
-
-    /// Measures a run of a checked plan. Without an instrument there are no throughput metrics and no steady traffic.
+    /// Measures a run of a checked plan. Without an instrument there are no throughput metrics and no steady
+    /// traffic.
     fn instrument(&self, _plan: &Plan) -> Option<Box<dyn Instrument>> {
         None
     }
 
-    /// Whether the protection reads and validates this action's `options` itself. Otherwise, in a protection with an
-    /// instrument, they must be a traffic schedule.
-    fn reads_options(&self, _action: &Entry) -> bool {
-        false
-    }
+    // Callbacks from the world during a run.
 
     /// Runs one incarnation of a node, from boot to crash. It must report when the node is ready.
     fn live(&self, node: Node) -> BoxFuture<'static, ()>;
@@ -218,91 +227,6 @@ pub trait Protection: Send + Sync + 'static {
 
     /// Called at the end of the run, to record final events.
     fn over(&self, _world: &mut World) {}
-}
-
-/// The ids of the invariants that detect an injected bug: an outcome invariant, which reads only observed
-/// events and the disk, and optionally a mechanism invariant, which also reads the engine's reports.
-#[doc(hidden)]
-pub type Detectors = (&'static str, Option<&'static str>);
-
-/// Describes a protection to scenario readers, the shrinker and reports.
-///
-/// The simulator sees a protection's actions and configuration only as JSON objects. These optional fields
-/// have fixed meanings. In an action, `do` is its kind, `count` its repetitions and `every_us` their
-/// interval. Any field ending in `_us` holds microseconds. In the configuration, `clock_tolerance_ms` is the
-/// maximum clock skew.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default)]
-pub struct Vocabulary {
-    /// All scenario sections, including the common ones.
-    pub sections: Vec<Section>,
-    /// The JSON fields that hold node ids.
-    pub nodes: &'static [&'static str],
-    /// The JSON fields that hold instants. All other times are durations.
-    pub instants: &'static [&'static str],
-    /// The value that the shrinker aims at for each field, if it is not 0.
-    pub usual: &'static [(&'static str, u64)],
-    /// The default configuration.
-    pub config: Entry,
-    /// Fields of `config` that the shrinker may reset to their defaults but must not reduce.
-    pub settings: Vec<&'static str>,
-    /// The bugs that can be injected into its engine.
-    pub bugs: Vec<Bug>,
-    /// Returns the invariants that detect a bug.
-    pub detected_by: Option<fn(Bug) -> Detectors>,
-    /// Its invariants, most severe first.
-    pub invariants: Vec<About>,
-    /// The deviations that its invariants tolerate.
-    pub deviations: Vec<Deviation>,
-    /// Its coverage points.
-    pub coverage: Vec<Point>,
-}
-
-impl Vocabulary {
-    /// Every key of its sections, in order. `[machines]` and `[crashes]` include the keys that extend them.
-    pub fn keys(&self) -> impl Iterator<Item = &'static Key> {
-        // A released section cannot gain fields, so its newer keys are in a second section with the same
-        // name.
-        self.sections.iter().flat_map(|section| {
-            let extensions = [DiskModelKeys::SECTION, CrashReplayKeys::SECTION].into_iter();
-            let own_extensions = extensions.filter(|extension| extension.name == section.name);
-            let added_keys = own_extensions.flat_map(|extension| extension.keys);
-            section.keys.iter().chain(added_keys).copied()
-        })
-    }
-
-    /// Every invariant that a run checks: the listed ones, and `recovery/ready` even if it is not listed.
-    pub fn all_invariants(&self) -> Vec<About> {
-        let mut all = self.invariants.clone();
-        if !all.contains(&READY) {
-            all.push(READY);
-        }
-        all
-    }
-
-    /// Finds an injected bug by id.
-    pub fn bug(&self, id: &str) -> Option<Bug> {
-        self.bugs.iter().copied().find(|bug| bug.id() == id)
-    }
-
-    /// The invariants that detect `bug`, if it belongs to this protection and they are declared.
-    pub fn detectors(&self, bug: Bug) -> Option<Detectors> {
-        let detected_by = self.detected_by?;
-        self.bugs.contains(&bug).then(|| detected_by(bug))
-    }
-
-    /// Converts bug ids to a set.
-    ///
-    /// # Errors
-    /// A message naming the first unknown id.
-    pub fn bugs(&self, ids: &[String]) -> Result<Bugs, String> {
-        let mut bugs = Bugs::NONE;
-        for id in ids {
-            let bug = self.bug(id).ok_or_else(|| format!("no injected bug is called {id:?}"))?;
-            bugs = bugs.with(bug);
-        }
-        Ok(bugs)
-    }
 }
 
 /// A copyable handle to a protection. It is compared and serialized by id, and the protection is never freed.

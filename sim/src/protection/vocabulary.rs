@@ -1,0 +1,93 @@
+//! What a protection declares about itself: its scenario keys, plan fields, invariants and injected bugs.
+
+use crate::invariants::{About, Deviation, Point};
+use crate::plan::generator::crash_replays::CrashReplayKeys;
+use crate::plan::generator::disk_model::DiskModelKeys;
+use crate::plan::{Entry, Key, Section};
+use crate::recovery::READY;
+use groundhog_engine::bugs::{Bug, Bugs};
+
+/// The ids of the invariants that detect an injected bug: an outcome invariant, which reads only observed
+/// events and the disk, and optionally a mechanism invariant, which also reads the engine's reports.
+#[doc(hidden)]
+pub type Detectors = (&'static str, Option<&'static str>);
+
+/// Describes a protection to scenario readers, the shrinker and reports.
+///
+/// The simulator sees a protection's actions and configuration only as JSON objects. These optional fields
+/// have fixed meanings. In an action, `do` is its kind, `count` its repetitions and `every_us` their
+/// interval. Any field ending in `_us` holds microseconds. In the configuration, `clock_tolerance_ms` is the
+/// maximum clock skew.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Vocabulary {
+    /// All scenario sections, including the common ones.
+    pub sections: Vec<Section>,
+    /// The JSON fields that hold node ids.
+    pub nodes: &'static [&'static str],
+    /// The JSON fields that hold instants. All other times are durations.
+    pub instants: &'static [&'static str],
+    /// The value that the shrinker aims at for each field, if it is not 0.
+    pub usual: &'static [(&'static str, u64)],
+    /// The default configuration.
+    pub config: Entry,
+    /// Fields of `config` that the shrinker may reset to their defaults but must not reduce.
+    pub settings: Vec<&'static str>,
+    /// The bugs that can be injected into its engine.
+    pub bugs: Vec<Bug>,
+    /// Returns the invariants that detect a bug.
+    pub detected_by: Option<fn(Bug) -> Detectors>,
+    /// Its invariants, most severe first.
+    pub invariants: Vec<About>,
+    /// The deviations that its invariants tolerate.
+    pub deviations: Vec<Deviation>,
+    /// Its coverage points.
+    pub coverage: Vec<Point>,
+}
+
+impl Vocabulary {
+    /// Every key of its sections, in order. `[machines]` and `[crashes]` include the keys that extend them.
+    pub fn keys(&self) -> impl Iterator<Item = &'static Key> {
+        // A released section cannot gain fields, so its newer keys are in a second section with the same
+        // name.
+        self.sections.iter().flat_map(|section| {
+            let extensions = [DiskModelKeys::SECTION, CrashReplayKeys::SECTION].into_iter();
+            let own_extensions = extensions.filter(|extension| extension.name == section.name);
+            let added_keys = own_extensions.flat_map(|extension| extension.keys);
+            section.keys.iter().chain(added_keys).copied()
+        })
+    }
+
+    /// Every invariant that a run checks: the listed ones, and `recovery/ready` even if it is not listed.
+    pub fn all_invariants(&self) -> Vec<About> {
+        let mut all = self.invariants.clone();
+        if !all.contains(&READY) {
+            all.push(READY);
+        }
+        all
+    }
+
+    /// Finds an injected bug by id.
+    pub fn bug(&self, id: &str) -> Option<Bug> {
+        self.bugs.iter().copied().find(|bug| bug.id() == id)
+    }
+
+    /// The invariants that detect `bug`, if it belongs to this protection and they are declared.
+    pub fn detectors(&self, bug: Bug) -> Option<Detectors> {
+        let detected_by = self.detected_by?;
+        self.bugs.contains(&bug).then(|| detected_by(bug))
+    }
+
+    /// Converts bug ids to a set.
+    ///
+    /// # Errors
+    /// A message naming the first unknown id.
+    pub fn bugs(&self, ids: &[String]) -> Result<Bugs, String> {
+        let mut bugs = Bugs::NONE;
+        for id in ids {
+            let bug = self.bug(id).ok_or_else(|| format!("no injected bug is called {id:?}"))?;
+            bugs = bugs.with(bug);
+        }
+        Ok(bugs)
+    }
+}
