@@ -11,7 +11,7 @@ mod metrics;
 mod node;
 mod probes;
 
-pub use node::server::Observed;
+pub use node::observed::Observed;
 
 use crate::metrics::Instrument;
 use crate::plan::Scenario;

@@ -8,177 +8,30 @@
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::checkers::*;
 
-use super::conformance::{Audit, AuditResult};
+mod adapter;
+
+use super::Plan;
+use super::conformance::Audit;
 use super::coverage;
-use super::invariants::at_most_once::AtMostOnce;
-use super::invariants::catalogue::INVARIANTS;
-use super::invariants::markers::Markers;
-use super::invariants::old_or_new::OldOrNew;
-use super::invariants::origin_rate::OriginRate;
-use super::invariants::prelude::*;
-use super::invariants::refusal_ends::RefusalEnds;
-use super::invariants::refusal_true::RefusalTrue;
-use super::invariants::refusals_change_nothing::RefusalsChangeNothing;
-use super::invariants::slots::Slots;
-use super::invariants::store_limits::StoreLimits;
-use super::invariants::verdict::Verdict;
+use super::event::Event;
 use super::metrics::{self, Collector};
 use super::model::SharedModel;
 use super::model::deliveries::DeliveryStatus;
+use super::model::prelude::Names;
 use super::model::reference_quota::DueCharge;
 use super::model::store_budget::OpenedWithBudget;
-use crate::cases::{CHECKED, CaseCounts};
-use crate::invariants::checker::{Checker, CheckerCounts, Checkers};
-use crate::invariants::{About, InvariantSelection};
+use super::monitor::{Monitor, Now};
+use crate::cases::CHECKED;
+use crate::invariants::checker::Checkers;
+use crate::invariants::{About, InvariantSelection, View};
 use crate::ledger;
 use crate::ledger::event::Event as LedgerEvent;
-use crate::ledger::mask::EventMask;
 use crate::ledger::totals::CRASHES;
 use crate::outcome::{Outcome, Violation};
+use crate::units::{NodeId, SimTime};
+use adapter::MonitorChecker;
 use std::any::Any;
 use std::sync::Arc;
-
-/// The invariants of durable windows. They skip messages decided by a connection's in-memory window, which
-/// `streams/link-local` checks.
-const DURABLE_WINDOW_INVARIANTS: &[&str] = &[
-    AtMostOnce::ID,
-    OldOrNew::ID,
-    Verdict::ID,
-    RefusalTrue::ID,
-    RefusalsChangeNothing::ID,
-    Markers::ID,
-    StoreLimits::ID,
-    Slots::ID,
-    RefusalEnds::ID,
-];
-
-/// The invariant id of a monitor that only counts metrics or coverage points.
-const NO_INVARIANT: &str = "";
-
-/// Adapts a [`Monitor`] to [`Checker`].
-struct MonitorChecker {
-    monitor: Box<dyn Monitor>,
-    /// The kinds of events that the monitor receives.
-    event_kinds: EventMask,
-    /// Whether events of link-local transactions are withheld from the monitor.
-    skips_link_local: bool,
-    /// What the monitor has found: its cases, deviations, coverage points and unreported violations.
-    findings: Found,
-}
-
-impl MonitorChecker {
-    fn new(plan: &Plan, invariant: &'static str, mut monitor: Box<dyn Monitor>) -> Self {
-        // A namespace that limits its own message rate is exempt from the quota for link-local traffic.
-        let namespace_limits_rate =
-            plan.config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
-        let skips_link_local = DURABLE_WINDOW_INVARIANTS.contains(&invariant)
-            || (namespace_limits_rate && invariant == OriginRate::ID);
-        let applies_to_plan = monitor.begin(plan);
-        let event_kinds = if applies_to_plan { monitor.reads() } else { EventMask::NONE };
-        Self { monitor, event_kinds, skips_link_local, findings: Found::new(invariant) }
-    }
-
-    /// Reports the violations that the monitor has just found. Each gets an explanation from the history of
-    /// its *subject*, the record that it concerns. `checked_before` is the number of checked cases before the
-    /// event.
-    #[cold]
-    fn report(&mut self, checked_before: u64, now: &Now<'_>, violations: &mut Vec<Violation>) {
-        // A case that ended in a tolerated deviation is *excused*, and counts as skipped instead of checked.
-        // A monitor can also tolerate a deviation without having counted a case. The minimum keeps such a
-        // deviation from uncounting the case of an earlier event.
-        let cases = &mut self.findings.cases;
-        let checked_in_this_event = cases.checked - checked_before;
-        let excused = std::mem::take(&mut self.findings.excused).min(checked_in_this_event);
-        cases.checked -= excused;
-        cases.skipped += excused;
-        for (violation, subject) in std::mem::take(&mut self.findings.pending) {
-            let subject = subject.or_else(|| subject_of_event(violation.node?, now));
-            if let Some(subject) = subject {
-                let explanation = subject.explain(now, now.view, now.at);
-                now.view.explain(&violation, explanation);
-            }
-            violations.push(violation);
-        }
-    }
-}
-
-/// The default subject of a violation: the record that the current event refers to. Its history includes the
-/// previous boot, whose crash decided what the current boot read from disk.
-fn subject_of_event(node: NodeId, now: &Now<'_>) -> Option<Subject> {
-    let record = now.numbers.named_record()?;
-    Some(Subject::in_current_boot(node, record, now).since_previous_boot())
-}
-
-impl Checker for MonitorChecker {
-    type Event<'a> = Event<'a>;
-    /// The time of the event, and the shared model.
-    type Context<'a> = Now<'a>;
-    type Observation<'a> = AuditResult;
-
-    #[inline]
-    fn kind(event: &Event<'_>) -> u8 {
-        event.number()
-    }
-
-    fn event_kinds(&self) -> EventMask {
-        self.event_kinds
-    }
-
-    #[inline]
-    fn check(&mut self, event: &Event<'_>, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
-        // `now.link` is set if the event is about a transaction that a connection's in-memory window decides.
-        let is_link_local = now.link.is_some();
-        if self.skips_link_local && is_link_local {
-            return;
-        }
-        self.findings.at = now.at;
-        let checked_before = self.findings.cases.checked;
-        self.monitor.event(event, now, &mut self.findings);
-        if !self.findings.pending.is_empty() || self.findings.excused > 0 {
-            self.report(checked_before, now, violations);
-        }
-    }
-
-    /// Takes over the results of the audit that belong to this invariant.
-    fn observe(&mut self, result: &AuditResult, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
-        match *result {
-            AuditResult::Mismatch { invariant, node, ref description }
-                if invariant == self.findings.invariant =>
-            {
-                violations.push(Violation {
-                    invariant,
-                    at: now.at,
-                    node: Some(node),
-                    saw: description.clone(),
-                });
-            }
-            AuditResult::Compared { invariant, count } if invariant == self.findings.invariant => {
-                self.findings.cases.checked += count;
-            }
-            _ => {}
-        }
-    }
-
-    fn check_end(&mut self, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
-        self.findings.at = now.at;
-        let checked_before = self.findings.cases.checked;
-        self.monitor.end(now, &mut self.findings);
-        self.report(checked_before, now, violations);
-    }
-
-    fn counts(&mut self, now: &Self::Context<'_>) -> CheckerCounts {
-        let Found { invariant, cases, .. } = self.findings;
-        // Built-in invariants all count their cases, so a count of zero is meaningful for them.
-        let is_built_in = INVARIANTS.iter().any(|entry| entry.about.id == invariant);
-        CheckerCounts {
-            invariant,
-            deviations: self.findings.deviations.clone(),
-            coverage: self.findings.coverage().chain(self.monitor.coverage()).collect(),
-            cases: (is_built_in || cases != CaseCounts::default()).then_some(cases),
-            figures: self.monitor.figures(now),
-        }
-    }
-}
 
 /// Receives the events of a streams run from the ledger, and produces its outcome.
 pub struct StreamsMonitor {
@@ -200,7 +53,7 @@ impl StreamsMonitor {
         let invariants = invariants.into_iter().filter(|(about, _)| selection.takes(about.id, about.kind));
         let invariants = invariants.map(|(about, monitor)| MonitorChecker::new(plan, about.id, monitor));
         let counters = metrics::monitors().into_iter().chain(coverage::monitors());
-        let counters = counters.map(|monitor| MonitorChecker::new(plan, NO_INVARIANT, monitor));
+        let counters = counters.map(|monitor| MonitorChecker::without_invariant(plan, monitor));
         Self {
             model: SharedModel::new(Arc::clone(plan), names.clone()),
             collector: Collector::default(),
@@ -218,9 +71,8 @@ impl StreamsMonitor {
 
 impl ledger::Monitor for StreamsMonitor {
     fn backlog(&self) -> u64 {
-        // The backlog is the number of messages that are neither dispatched nor lost for a known cause.
-        // `fates` tracks the delivery of each message, and `endings` gives the status that each would have if
-        // the run ended now. The status of a message in the backlog would be `Unexplained`.
+        // `endings` gives the status that each message would have if the run ended now. A message that is
+        // neither dispatched nor lost for a known cause would be `Unexplained`, and so is in the backlog.
         let statuses = self.model.fates.endings().map(|(_, status)| status);
         statuses.filter(|status| *status == DeliveryStatus::Unexplained).count() as u64
     }
@@ -275,14 +127,18 @@ impl ledger::Monitor for StreamsMonitor {
             self.checkers.observe(&result, &now, violations);
         }
         self.checkers.finish(&now.plan, &now, is_complete, violations, &mut outcome);
-        // Reports show metrics in order. The crashes belong after the monitors' metrics, just before the
-        // counts of checked cases.
-        if let Some(crashes_index) = outcome.figures.get_index_of(CRASHES)
-            && let Some(checked_index) = outcome.figures.get_index_of(CHECKED)
-        {
-            outcome.figures.move_index(crashes_index, checked_index - 1);
-        }
+        move_crashes_before_case_counts(&mut outcome);
         outcome
+    }
+}
+
+/// Reports show metrics in order. The crashes belong after the monitors' metrics, just before the counts of
+/// checked cases.
+fn move_crashes_before_case_counts(outcome: &mut Outcome) {
+    if let Some(crashes_index) = outcome.figures.get_index_of(CRASHES)
+        && let Some(checked_index) = outcome.figures.get_index_of(CHECKED)
+    {
+        outcome.figures.move_index(crashes_index, checked_index - 1);
     }
 }
 

@@ -1,28 +1,27 @@
 //! The limits of the streams engines in a run: the `[config]` scenario keys, and the plan's `config` that is
 //! sampled from them.
 //!
-//! The released [`Config`] cannot gain fields, so later settings are stored beside it in `config.options`.
+//! The released [`Config`] cannot gain fields, so the `options` module holds later settings.
 //!
 //! A `draft` is a plan that is being generated. `draft.dice(purpose, index)` returns a seeded random stream,
 //! and `draft.roll` samples a scenario key from it.
 
+mod options;
+
+pub(super) use options::{nodes_without_store, read_tuning, to_plan_entry};
+
 // `specified` holds the production values, as the manual specifies them.
 use super::model::specified;
-// The prelude supplies `plan`, which is `crate::plan`. `plan::Draft` and `plan::Plan` are the types that all
-// protections share, in which the settings of streams are still JSON.
-use super::workload::draft::prelude::*;
 use super::workload::{link_features, mail};
 use super::{LinksPlan, MailPlan};
-use crate::plan::check::ensure_in_range;
 use crate::plan::generator::clocks::TOLERANCE_MS;
-use crate::plan::{Entry, PlanError, is_default};
-use groundhog_engine::streams::Tuning;
+use crate::plan::scenario::COUNT;
+use crate::plan::{Draft, is_default};
+use crate::section;
 use groundhog_engine::streams::lanes::MAX_LANE_WINDOW;
 use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig, ZeroLimit};
 use groundhog_engine::streams::slots::SlotLimits;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
-use std::num::NonZero;
 
 /// The limits of streams. A plan stores all of them, so changing a default does not affect existing plans.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -164,7 +163,7 @@ section! {
 }
 
 /// Samples the limits of one seed.
-pub(super) fn sample(draft: &plan::Draft) -> Config {
+pub(super) fn sample(draft: &Draft) -> Config {
     let mut dice = draft.dice("engines", 0);
     Config {
         network_id: draft.roll(&CONFIG.network_id, &mut dice),
@@ -180,88 +179,8 @@ pub(super) fn sample(draft: &plan::Draft) -> Config {
     }
 }
 
-/// The settings that a plan stores under `config.options`.
-#[derive(PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Options {
-    lease_length: NonZero<u64>,
-    custody_entries: NonZero<usize>,
-    #[serde(skip_serializing_if = "is_default_lane_window")]
-    lane_window: NonZero<u64>,
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    nodes_without_store: BTreeSet<NodeId>,
-}
-
-fn is_default_lane_window(window: &NonZero<u64>) -> bool {
-    *window == specified::tuning().lane_window
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        let Tuning { lease_length, custody_entries, lane_window, .. } = specified::tuning();
-        Self { lease_length, custody_entries, lane_window, nodes_without_store: BTreeSet::new() }
-    }
-}
-
-impl Options {
-    fn read(plan: &plan::Plan) -> Result<Self, PlanError> {
-        let options = plan.config.options().map_err(|error| PlanError::wrong("config.options", error))?;
-        Ok(options.unwrap_or_default())
-    }
-}
-
-/// Samples the options, and serializes them with `config` as the plan's `config` field. They are omitted if
-/// they are the defaults.
-pub(super) fn to_plan_entry(draft: &plan::Draft, config: &Config) -> Entry {
-    let mut dice = draft.dice("tuning", 0);
-    let options = Options {
-        lease_length: NonZero::new(draft.roll(&CONFIG.lease_length, &mut dice))
-            .expect("its range excludes 0"),
-        custody_entries: NonZero::new(draft.roll(&CONFIG.custody_entries, &mut dice))
-            .expect("its range excludes 0"),
-        lane_window: NonZero::new(draft.roll(&LANES.lane_window, &mut dice)).expect("its range excludes 0"),
-        nodes_without_store: pick_nodes_without_store(draft),
-    };
-    let entry = Entry::of(config);
-    if options == Options::default() { entry } else { entry.with_options(&options) }
-}
-
-/// Picks the requested number of nodes at random.
-fn pick_nodes_without_store(draft: &plan::Draft) -> BTreeSet<NodeId> {
-    let key = &CONFIG.nodes_without_store;
-    let mut dice = draft.dice(key.path, 0);
-    let requested = draft.roll(key, &mut dice);
-    if requested == 0 {
-        return BTreeSet::new();
-    }
-    let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
-    dice.shuffle(&mut nodes);
-    // Cap the request at the number of nodes. If it was higher, the report suggests more nodes.
-    let count = draft.limit_and_report(key, requested, nodes.len() as u64, MORE_NODES);
-    nodes.into_iter().take(count as usize).collect()
-}
-
-/// Reads and validates a plan's lease length, custody size and lane window.
-pub(super) fn read_tuning(plan: &plan::Plan) -> Result<Tuning, PlanError> {
-    let Options { lease_length, custody_entries, lane_window, .. } = Options::read(plan)?;
-    // Each value must be from 1 to the maximum of its scenario key.
-    let check_range = |key: &Key, value| ensure_in_range(key.path, value, 1, key.range.end().unsigned_abs());
-    check_range(&CONFIG.lease_length, lease_length.get())?;
-    check_range(&CONFIG.custody_entries, custody_entries.get() as u64)?;
-    check_range(&LANES.lane_window, lane_window.get())?;
-    let mut tuning = Tuning::default();
-    tuning.lane_window = lane_window;
-    tuning.lease_length = lease_length;
-    tuning.custody_entries = custody_entries;
-    Ok(tuning)
-}
-
-pub(super) fn nodes_without_store(plan: &plan::Plan) -> Result<BTreeSet<NodeId>, PlanError> {
-    Ok(Options::read(plan)?.nodes_without_store)
-}
-
 /// Samples the limits of slots. Returns `None` if every limit has its production value.
-fn sample_slot_limits(draft: &plan::Draft) -> Option<SlotLimits> {
+fn sample_slot_limits(draft: &Draft) -> Option<SlotLimits> {
     let mut dice = draft.dice("slots", 0);
     // By default, a node has two slots for each neighbour that it can have in the Chord ring. The neighbours
     // include its successors, so their number determines the number of slots.
@@ -282,7 +201,7 @@ fn sample_slot_limits(draft: &plan::Draft) -> Option<SlotLimits> {
 }
 
 /// Samples the quota. Returns `None` if the message rate is 0, which disables it.
-fn sample_quota(draft: &plan::Draft) -> Option<Quota> {
+fn sample_quota(draft: &Draft) -> Option<Quota> {
     let mut dice = draft.dice("quota", 0);
     let quota = Quota {
         messages_per_s: draft.roll(&CONFIG.quota_messages_per_s, &mut dice),

@@ -153,32 +153,15 @@ impl Plan {
     /// # Errors
     /// [`PlanError`] for the first entry that is not valid for streams.
     pub fn of(plan: &Arc<crate::plan::Plan>) -> Result<Self, PlanError> {
-        // `actions` and `own_faults` are lazy iterators, and are collected below. Errors in the ring and the
-        // configuration are therefore reported first.
-        let actions = plan.actions.iter().map(|action| {
-            let to_plan_error = |error| PlanError::wrong(format_args!("action {}", action.id.0), error);
-            let act = action.act.read_cached().map_err(to_plan_error)?;
-            Ok::<_, PlanError>(Action { id: action.id, at_us: action.at_us, node: action.node, act })
-        });
-        let own_faults = plan.faults.iter().filter_map(|fault| {
-            let FaultKind::Own(entry) = &fault.kind else { return None };
-            // If parsing fails because the kind is unknown, report that instead, with the list of valid
-            // kinds.
-            let to_plan_error = |error| match check_fault_kind(fault.id, entry, &OwnFault::KINDS) {
-                Ok(()) => PlanError::wrong(format_args!("fault {}", fault.id.0), error),
-                Err(unknown_kind) => unknown_kind,
-            };
-            Some(entry.read().map(|parsed| (fault.id, parsed)).map_err(to_plan_error))
-        });
         let Own { ring } = plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
         let config = plan.config.read_cached().map_err(|error| PlanError::wrong("config", error))?;
-        let actions: Vec<_> = actions.collect::<Result<_, _>>()?;
+        let actions = parse_actions(plan)?;
         Ok(Self {
             hostilities: workload::hostile::read_hostilities(plan, &actions, &config)?,
             config,
             ring,
             actions,
-            own_faults: own_faults.collect::<Result<_, _>>()?,
+            own_faults: parse_own_faults(plan)?,
             tuning: config::read_tuning(plan)?,
             nodes_without_store: config::nodes_without_store(plan)?,
             plan: Arc::clone(plan),
@@ -198,4 +181,27 @@ impl Plan {
             OwnFault::StallHandler { .. } => None,
         })
     }
+}
+
+fn parse_actions(plan: &crate::plan::Plan) -> Result<Vec<Action>, PlanError> {
+    let actions = plan.actions.iter().map(|action| {
+        let to_plan_error = |error| PlanError::wrong(format_args!("action {}", action.id.0), error);
+        let act = action.act.read_cached().map_err(to_plan_error)?;
+        Ok::<_, PlanError>(Action { id: action.id, at_us: action.at_us, node: action.node, act })
+    });
+    actions.collect()
+}
+
+/// Parses the faults that are specific to streams, and skips those that all protections share.
+fn parse_own_faults(plan: &crate::plan::Plan) -> Result<SortedMap<FaultId, OwnFault>, PlanError> {
+    let own_faults = plan.faults.iter().filter_map(|fault| {
+        let FaultKind::Own(entry) = &fault.kind else { return None };
+        // If parsing fails because the kind is unknown, report that instead, with the list of valid kinds.
+        let to_plan_error = |error| match check_fault_kind(fault.id, entry, &OwnFault::KINDS) {
+            Ok(()) => PlanError::wrong(format_args!("fault {}", fault.id.0), error),
+            Err(unknown_kind) => unknown_kind,
+        };
+        Some(entry.read().map(|parsed| (fault.id, parsed)).map_err(to_plan_error))
+    });
+    own_faults.collect()
 }

@@ -2,10 +2,9 @@
 //!
 //! The node runs an extra instance of the engine for this, so that the workload's instance is not disturbed.
 //!
-//! A *probe* is one random call: a message, a send, a receipt or a malformed frame. Peers, ids and attempt
-//! numbers often differ from recent ones in a single bit. The prober only chooses the input, and the
-//! reference model checks the engine's response. After the random probes, scripted cases test introduction
-//! replies and the limits.
+//! This file sets up that engine and has the basic calls to it. `random` chooses the *probes*, which are
+//! random calls, and `flood` exceeds the default limits. The reference model checks the engine's response to
+//! both. `introduction` and `backlog` run scripted cases, which bring their own expected results.
 //!
 //! An *attempt* is one transmission of a message, and its *window* is the time that the sender waits for the
 //! receipt. An *introduction* establishes identity on first contact. Its first message, the *opening*, is
@@ -16,6 +15,7 @@ mod backlog;
 mod device;
 mod flood;
 mod introduction;
+mod random;
 
 use super::Config;
 use super::calls::{CopyTag, Instance, ObservedReceipts, Observer};
@@ -23,10 +23,10 @@ use super::wire::{self, KINDS};
 use crate::plan::Dice;
 use crate::program::Peer;
 use crate::protections::probe_host::probe_host;
-use crate::protections::probes::{self, flip_bit, near_integer_limit, numbered_id, one_of};
+use crate::protections::probes::{self, numbered_id, one_of};
 use crate::sorted::SortedSet;
 use bytes::Bytes;
-use device::{ProbeDevice, SCRIPTS, Script, WrittenAttempt};
+use device::{ProbeDevice, Script};
 use futures_util::future::pending;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
@@ -103,7 +103,7 @@ fn kind_of(id: MessageId) -> Kind {
     KINDS[usize::from(id.0[KIND_BYTE]) % KINDS.len()]
 }
 
-/// Chooses the probes of one boot and passes them to the extra engine.
+/// Makes the calls of one boot to the extra engine. The modules `random` and `flood` add methods to it.
 struct Prober {
     /// The simulated node that the prober runs on. In contrast, the `peer` of an `Attempt` is the made-up
     /// identity of a remote device.
@@ -124,37 +124,6 @@ struct Prober {
 }
 
 impl Prober {
-    /// Makes one random call and then pauses. Of 20 calls, 8 deliver a message, 5 start a send, 5 answer a
-    /// send, one delivers a malformed frame, and one reads the counters.
-    async fn probe(&mut self) {
-        match self.dice.below(20) {
-            0..8 => {
-                let attempt = self.next_attempt();
-                let binding = self.sample_binding();
-                let script = one_of(&mut self.dice, &SCRIPTS);
-                self.deliver_message(attempt, binding, script);
-            }
-            8..13 => {
-                let attempt = self.next_attempt();
-                let cancelled_per_mille = 150;
-                let cancel_after = self
-                    .dice
-                    .per_mille(cancelled_per_mille)
-                    .then(|| Duration::from_millis(self.dice.below(20_000)));
-                self.send(attempt.peer, attempt.message, cancel_after);
-            }
-            13..18 => self.deliver_receipts().await,
-            18 => self.deliver_malformed(),
-            _ => self.receipts.report_counters(),
-        }
-        let pause_ms = one_of(&mut self.dice, &[0, 0, 0, 20, 125, 2_000]);
-        self.sleep(Duration::from_millis(pause_ms)).await;
-    }
-
-    fn sample_binding(&mut self) -> Binding {
-        if self.dice.per_mille(800) { Binding::Proven } else { Binding::Claimed }
-    }
-
     async fn sleep(&self, duration: Duration) {
         self.peer.host().sleep(duration.max(MIN_PAUSE)).await;
     }
@@ -174,38 +143,6 @@ impl Prober {
             message.0[KIND_BYTE] += 1;
         }
         Attempt { peer: Did(numbered_id(0)), message, number: 1 }
-    }
-
-    /// A new attempt, a recent one, or one that differs from a recent one in a single component.
-    fn next_attempt(&mut self) -> Attempt {
-        const RECENT_COUNT: usize = 4;
-        let first_recent = self.earlier_attempts.len().saturating_sub(RECENT_COUNT);
-        let recent = self.dice.pick(&self.earlier_attempts[first_recent..]).copied();
-        let attempt = match (recent, self.dice.below(10)) {
-            (Some(recent), 0..3) => recent,
-            (Some(recent), 3..8) => self.vary(recent),
-            _ => {
-                let kind = one_of(&mut self.dice, &KINDS);
-                self.fresh_attempt(kind)
-            }
-        };
-        self.earlier_attempts.push(attempt);
-        attempt
-    }
-
-    /// Changes the peer, the id or the number of an attempt slightly.
-    fn vary(&mut self, mut attempt: Attempt) -> Attempt {
-        let dice = &mut self.dice;
-        match dice.below(7) {
-            0..2 => flip_bit(dice, &mut attempt.peer.0),
-            2..4 => flip_bit(dice, &mut attempt.message.0),
-            // One more or one less.
-            4 => attempt.number = attempt.number.wrapping_add(one_of(dice, &[1, u32::MAX])),
-            // A bit that a narrower or signed integer would lose.
-            5 => attempt.number ^= 1 << one_of(dice, &[8, 16, 31]),
-            _ => attempt.number = near_integer_limit(dice, u32::BITS) as u32,
-        }
-        attempt
     }
 
     /// Passes a copy of a message to the engine. Its payload makes the handler follow `script`.
@@ -279,55 +216,5 @@ impl Prober {
             }
         }
         self.wait_until_idle().await;
-    }
-
-    /// Answers a recent attempt, sometimes as its window closes, and often first with a receipt that is
-    /// almost right.
-    async fn deliver_receipts(&mut self) {
-        let Some(WrittenAttempt { attempt, written_at }) = self.device.recent_attempt(&mut self.dice) else {
-            return;
-        };
-        if self.dice.per_mille(200) {
-            // The receipt arrives as the window closes, or one nanosecond before.
-            let margin = Duration::from_nanos(self.dice.below(2));
-            let due = written_at.plus(self.config.timing.window(kind_of(attempt.message)) - margin);
-            self.sleep(due.since(self.peer.host().monotonic_now())).await;
-        }
-        let near_miss = self.vary(attempt);
-        // Deliver up to three receipts: the near miss, the correct one, and a duplicate of the correct one.
-        // Each is left out 4 times in 10, and is replaced by an opening's notice once in 10.
-        for Attempt { peer, message: id, number } in [near_miss, attempt, attempt] {
-            let frame = match self.dice.below(10) {
-                0..4 => continue,
-                4 => Frame::OpeningArrived { id },
-                _ => Frame::Receipt { id, attempt: number },
-            };
-            let binding = self.sample_binding();
-            self.receive(peer, binding, &wire::encode(&frame));
-        }
-    }
-
-    /// Delivers a frame that is truncated, has an unknown type or kind, or has a trailing byte.
-    fn deliver_malformed(&mut self) {
-        const TYPE_OFFSET: usize = 0;
-        const KIND_OFFSET: usize = 1;
-        let Attempt { peer, message: id, number } = self.next_attempt();
-        let message = Message { kind: kind_of(id), id, body: Bytes::new() };
-        let frames = [
-            Frame::Message { message, attempt: number },
-            Frame::Receipt { id, attempt: number },
-            Frame::OpeningArrived { id },
-        ];
-        let frame = &frames[self.dice.below(frames.len() as u64) as usize];
-        let mut bytes = wire::encode(frame).to_vec();
-        // The first number that is neither a type nor a kind.
-        let unknown_tag = 3;
-        match (self.dice.below(3), frame) {
-            (0, _) => bytes.truncate(self.dice.below(bytes.len() as u64) as usize),
-            (1, _) => bytes[TYPE_OFFSET] = unknown_tag,
-            (_, Frame::Message { .. }) => bytes[KIND_OFFSET] = unknown_tag,
-            _ => bytes.push(0),
-        }
-        self.receive(peer, Binding::Proven, &bytes.into());
     }
 }

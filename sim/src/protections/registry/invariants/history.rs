@@ -72,8 +72,8 @@ impl Decision {
         self.highest_clock_s > self.now_s
     }
 
-    /// Whether the message had expired by the node's clock before, so that the registry may have forgotten
-    /// it.
+    /// Whether the node's clock has passed the message's expiry at any decision of this incarnation. The
+    /// registry may then have forgotten the id, even if the clock was set back afterwards.
     pub const fn may_be_forgotten(&self) -> bool {
         self.highest_clock_s > self.expires_at_s
     }
@@ -85,11 +85,15 @@ impl Decision {
     }
 }
 
-/// One invariant's handle to a shared [`History`]. The first handle to read an event applies it, so any
-/// subset of the invariants can be selected.
+/// One invariant's handle to a shared [`History`].
+///
+/// Each event must be applied to the history once, but a run may select any subset of the invariants, so no
+/// particular one can do that. Instead, the first handle to read an event applies it, and the others get the
+/// stored decision.
 #[derive(Clone, Debug, Default)]
 pub struct SharedHistory {
     history: Arc<Mutex<History>>,
+    /// The number of observed events that this handle has read.
     events_read: u64,
 }
 
@@ -109,7 +113,8 @@ impl SharedHistory {
         let Event::Seen { .. } = event else { return None };
         self.events_read += 1;
         let mut history = self.lock();
-        if history.events_applied < self.events_read {
+        let is_first_reader = history.events_applied < self.events_read;
+        if is_first_reader {
             history.events_applied = self.events_read;
             history.latest_decision = history.apply(at, event);
         }
@@ -121,7 +126,7 @@ impl SharedHistory {
 /// rejected ids.
 #[derive(Debug, Default)]
 struct History {
-    /// The number of observed events so far. A handle that has read more must apply its event.
+    /// The number of observed events that have been applied.
     events_applied: u64,
     /// The decision in the last event.
     latest_decision: Option<Decision>,
@@ -154,7 +159,26 @@ struct RegistryHistory {
     newest_certificates: SortedMap<NodeId, u64>,
 }
 
+impl RegistryHistory {
+    /// Forgets what the registry no longer has to hold, now that it decides in boot `life` at second `now_s`.
+    fn advance_to(&mut self, life: Life, now_s: u64) {
+        let has_restarted = self.life != life;
+        if has_restarted {
+            let handled = std::mem::take(&mut self.handled);
+            *self = Self { life, handled, ..Self::default() };
+        }
+        self.highest_clock_s = self.highest_clock_s.max(now_s);
+        while let Some(&(expiry_s, _)) = self.held_ids.first()
+            && u64::from(expiry_s) < self.highest_clock_s
+        {
+            self.held_ids.pop_first();
+        }
+    }
+}
+
 impl History {
+    /// Applies an observed event, and returns a decision if the event is the handling or refusal of a
+    /// message.
     fn apply(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
         if let Some(observed) = event.seen::<Observed>() {
             match observed {
@@ -188,23 +212,7 @@ impl History {
             unreachable!("only `Checked` events are stored")
         };
         let history = self.registries.entry(RegistryKey { node, releases }).or_default();
-        // A restart empties the registry.
-        if history.life != life {
-            *history = RegistryHistory {
-                life,
-                handled: std::mem::take(&mut history.handled),
-                ..RegistryHistory::default()
-            };
-        }
-        history.highest_clock_s = history.highest_clock_s.max(now_s);
-        // Drop the ids that have expired by the highest clock reading so far.
-        while history
-            .held_ids
-            .first()
-            .is_some_and(|(expiry_s, _)| u64::from(*expiry_s) < history.highest_clock_s)
-        {
-            history.held_ids.pop_first();
-        }
+        history.advance_to(life, now_s);
         let is_held = history.held_ids.contains(&(expires_at_s, message));
         let decision = Decision {
             node,

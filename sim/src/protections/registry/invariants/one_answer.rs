@@ -27,6 +27,15 @@ struct ResultsByPolicy {
     releasing: HandlerResults,
 }
 
+impl ResultsByPolicy {
+    /// Counts an answer if it is the result of a handler. `releases` selects the registry.
+    fn count(&mut self, releases: bool, answer: &str) {
+        let results = if releases { &mut self.releasing } else { &mut self.keeping };
+        results.accepted += u64::from(answer == "accept");
+        results.rejected += u64::from(answer == "rejected");
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default)]
 struct HandlerResults {
     accepted: u64,
@@ -35,6 +44,18 @@ struct HandlerResults {
 
 /// How much longer a handler may take than it sleeps.
 const SLACK_NS: u64 = 2_000_000_000;
+
+impl OneAnswer {
+    /// Checks that an answer belongs to a submission that has none yet.
+    fn check_answer(&mut self, node: NodeId, message: MessageId, answer: &str, found: &mut Found<'_>) {
+        found.checked();
+        let answered_submission = self.unanswered.get_mut(&(node, message)).and_then(Vec::pop);
+        if answered_submission.is_none() {
+            let description = format!("gave an extra answer, {answer}, to message {message}");
+            found.violation_about(ViolationSubject::message(node, message), description);
+        }
+    }
+}
 
 impl Judge for OneAnswer {
     const ID: &'static str = "registry/one-answer";
@@ -55,22 +76,13 @@ impl Judge for OneAnswer {
         {
             self.unanswered.entry((node, message)).or_default().push(found.at);
         }
-        let Some(Observed::Answered { message, node, releases, answer, .. }) = event.seen::<Observed>()
-        else {
-            return;
-        };
-        found.checked();
-        let answered_submission = self.unanswered.get_mut(&(node, message)).and_then(Vec::pop);
-        if answered_submission.is_none() {
-            let description = format!("gave an extra answer, {answer}, to message {message}");
-            found.violation_about(ViolationSubject::message(node, message), description);
+        if let Some(Observed::Answered { message, node, releases, answer, .. }) = event.seen::<Observed>() {
+            self.check_answer(node, message, answer, found);
+            self.results.entry((node, message)).or_default().count(releases, answer);
         }
-        let by_policy = self.results.entry((node, message)).or_default();
-        let results = if releases { &mut by_policy.releasing } else { &mut by_policy.keeping };
-        results.accepted += u64::from(answer == "accept");
-        results.rejected += u64::from(answer == "rejected");
     }
 
+    /// Reports the first submission that has no answer although its handler must have ended.
     fn end(&mut self, found: &mut Found<'_>) {
         let mut first_overdue = None;
         for (&(node, message), submissions) in &self.unanswered {

@@ -1,7 +1,8 @@
 //! Passing and violating histories for each invariant of the registry.
 //!
 //! A history is a list of [`Step`]s at one server. Messages are identified by their ordinals, and all have
-//! the same author and expiry.
+//! the same author and expiry. The server's registry holds two ids. Its policy, `Keep` or `Release`, is what
+//! it does with the id of a message that the handler rejects.
 
 use super::{BUGS, all};
 use crate::ledger::event::{Event, Observation};
@@ -94,6 +95,41 @@ struct Findings {
     tolerated: Vec<&'static str>,
 }
 
+/// Passes to `emit` the events that a server records for one step. `releases` is true if its registry
+/// releases the ids of rejected messages.
+fn emit_events(step: Step, releases: bool, mut emit: impl FnMut(&dyn Observation)) {
+    let id = |ordinal| MessageId { action: ActionId(0), ordinal };
+    let node = SERVER;
+    match step {
+        Submits(Submission { message, life, now_s, certificate, authentic, refused }) => {
+            let message = id(message);
+            let life = Life(life);
+            emit(&Observed::Checked {
+                node,
+                life,
+                // Messages are told apart by `message`, so this id is only a placeholder.
+                id: groundhog_engine::registry::MessageId([0; 32]),
+                releases,
+                expires_at_s: EXPIRES_AT_S,
+                now_s,
+                author: AUTHOR,
+                certificate,
+                authentic,
+            });
+            // Every submission counts as the original copy.
+            let copy = 0;
+            let decision = match refused {
+                None => NodeEvent::Acted { message, node, life, copy, intended_ns: 0, sent_ns: 0 },
+                Some(why) => NodeEvent::Refused { message, node, life, copy, in_order: false, why },
+            };
+            emit(&decision);
+        }
+        Answers(message, answer) => {
+            emit(&Observed::Answered { message: id(message), node, life: Life(0), releases, answer });
+        }
+    }
+}
+
 /// Runs all invariants over a history of a registry with this policy for the ids of rejected messages.
 fn check_history(policy: WhenRejected, steps: &[Step]) -> Findings {
     let plan = plan();
@@ -106,58 +142,10 @@ fn check_history(policy: WhenRejected, steps: &[Step]) -> Findings {
     let mut tolerated = BTreeMap::new();
     for mut invariant in all() {
         invariant.begin(&plan);
-        let mut observe = |at_us, observation: &dyn Observation| {
-            invariant.event(
-                SimTime::from_us(at_us),
-                &Event::Seen { event: observation },
-                &view,
-                &mut violations,
-            );
-        };
-        let id = |ordinal| MessageId { action: ActionId(0), ordinal };
-        let node = SERVER;
-        // Every submission counts as the original copy.
-        let copy = 0;
         for (step, at_us) in steps.iter().zip(1..) {
-            match *step {
-                Submits(Submission { message, life, now_s, certificate, authentic, refused }) => {
-                    let message = id(message);
-                    let life = Life(life);
-                    observe(
-                        at_us,
-                        &Observed::Checked {
-                            node,
-                            life,
-                            // Messages are told apart by `message`, so this id is only a placeholder.
-                            id: groundhog_engine::registry::MessageId([0; 32]),
-                            releases,
-                            expires_at_s: EXPIRES_AT_S,
-                            now_s,
-                            author: AUTHOR,
-                            certificate,
-                            authentic,
-                        },
-                    );
-                    observe(
-                        at_us,
-                        &match refused {
-                            None => {
-                                NodeEvent::Acted { message, node, life, copy, intended_ns: 0, sent_ns: 0 }
-                            }
-                            Some(why) => {
-                                NodeEvent::Refused { message, node, life, copy, in_order: false, why }
-                            }
-                        },
-                    );
-                }
-                Answers(message, answer) => {
-                    let life = Life(0);
-                    observe(
-                        at_us,
-                        &Observed::Answered { message: id(message), node, life, releases, answer },
-                    );
-                }
-            }
+            emit_events(*step, releases, |event| {
+                invariant.event(SimTime::from_us(at_us), &Event::Seen { event }, &view, &mut violations);
+            });
         }
         // The run ends after an hour, when every answer is overdue.
         invariant.end(SimTime::from_us(3_600_000_000), &view, &mut violations);
@@ -209,11 +197,15 @@ fn a_full_registry_handles_another_message_only_after_its_ids_expire() {
 }
 
 #[test]
-fn a_refusal_needs_a_true_reason() {
+fn only_a_handled_message_is_refused_as_a_duplicate() {
     let invariant = "registry/true-refusal";
     assert_violates(invariant, Keep, &[refused(0, "already-received")]);
     assert_satisfies(invariant, Keep, &[FIRST, refused(0, "already-received")]);
+}
 
+#[test]
+fn only_a_new_message_at_a_full_registry_is_refused_as_full() {
+    let invariant = "registry/true-refusal";
     // The registry is full with two ids, not with one.
     assert_violates(invariant, Keep, &[FIRST, refused(1, "full")]);
     assert_satisfies(invariant, Keep, &[FIRST, SECOND, refused(2, "full")]);
@@ -221,11 +213,19 @@ fn a_refusal_needs_a_true_reason() {
     // A duplicate is refused as such even if the registry is full.
     assert_violates(invariant, Keep, &[FIRST, SECOND, refused(0, "full")]);
     assert_satisfies(invariant, Keep, &[FIRST, SECOND, refused(0, "already-received")]);
+}
 
+#[test]
+fn only_an_expired_message_is_refused_as_expired() {
+    let invariant = "registry/true-refusal";
     assert_violates(invariant, Keep, &[refused(0, "expired")]);
     let expired = Submission { now_s: EXPIRED_S, refused: Some("expired"), ..handled(0) };
     assert_satisfies(invariant, Keep, &[Submits(expired)]);
+}
 
+#[test]
+fn only_an_older_certificate_is_refused_as_old() {
+    let invariant = "registry/true-refusal";
     assert_violates(invariant, Keep, &[FIRST, refused(1, "old-certificate")]);
     let outdated =
         Submission { certificate: CERTIFICATE - 1, refused: Some("old-certificate"), ..handled(1) };

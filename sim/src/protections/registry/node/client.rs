@@ -13,14 +13,21 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+/// Identifies the submission of one message to one registry.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SubmissionKey {
+    number: u64,
+    releases_rejected: bool,
+}
+
 pub(crate) struct Client {
     peer: Peer,
     config: Config,
     keys: KeyPair,
     /// The number of the next message.
     next_number: AtomicU64,
-    /// The submissions that have a final answer, as the message number and `releases_rejected`.
-    settled: Mutex<SortedSet<(u64, bool)>>,
+    /// The submissions that have a final answer.
+    settled: Mutex<SortedSet<SubmissionKey>>,
 }
 
 impl Client {
@@ -41,7 +48,10 @@ impl Client {
                 after_number.split_first().expect("an answer names its registry");
             // A message refused as `full` or `rejected` may be accepted later. Every other answer is final.
             if !matches!(verdict, b"full" | b"rejected") {
-                let submission = (u64::from_be_bytes(*number), *releases_rejected == 1);
+                let submission = SubmissionKey {
+                    number: u64::from_be_bytes(*number),
+                    releases_rejected: *releases_rejected == 1,
+                };
                 self.settled.lock().expect("no task panics while holding the lock").insert(submission);
             }
         }
@@ -59,12 +69,12 @@ impl Client {
         self.settled
             .lock()
             .expect("no task panics while holding the lock")
-            .contains(&(number, releases_rejected))
+            .contains(&SubmissionKey { number, releases_rejected })
     }
 
     /// Signs a message and submits it to one registry, until the answer is final or the tries are used up.
     async fn submit(self: Arc<Self>, message: Message, number: u64, releases_rejected: bool) {
-        let Config { valid_for_s, certificate_messages, tries, again_ms, late_copies, .. } = self.config;
+        let Config { valid_for_s, certificate_messages, tries, again_ms, .. } = self.config;
         let host = self.peer.host();
         let expires_at_s = host.wall_now().0 / 1_000 + valid_for_s;
         // Spend the simulated CPU time of one signature.
@@ -93,8 +103,13 @@ impl Client {
                 self.peer.send(&message, Submission { connection, ..signed }.encode(message.bytes));
             }
         }
-        // Send duplicates from the message's last valid second on, to race with its expiry.
-        for copy in 0..late_copies {
+        self.send_late_copies(message, signed, expires_at_s).await;
+    }
+
+    /// Sends duplicates from the message's last valid second on, so that they race with its expiry.
+    async fn send_late_copies(&self, message: Message, signed: Submission, expires_at_s: u64) {
+        let host = self.peer.host();
+        for copy in 0..self.config.late_copies {
             let due_at_ms = expires_at_s * 1_000 + copy * LATE_COPY_INTERVAL_MS;
             let wait_ms = due_at_ms.saturating_sub(host.wall_now().0);
             host.sleep(Duration::from_millis(wait_ms)).await;

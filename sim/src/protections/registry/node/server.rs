@@ -5,74 +5,18 @@
 //! `releases_rejected` identifies the one concerned. The application's delays and rejections are
 //! pseudo-random, and derive from the message's id.
 
+use super::observed::Observed;
 use super::submission::{IdWord, Submission};
 use crate::ledger::alias::AliasKind;
-use crate::ledger::event::{MessageSuffix, Observation};
 use crate::program::{Packet, Peer};
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{self, RegistryId, Verdict, wall_s};
 use crate::sorted::SortedMap;
-use crate::units::{self, Life, NodeId};
+use crate::units::{self, NodeId};
 use groundhog_engine::host::Work;
-use groundhog_engine::host::observe::{NodeLookup, Reported};
 use groundhog_engine::registry::{Certificate, MessageId, Registry, RegistryConfig, Rejection, WhenRejected};
-use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-
-groundhog_engine::events! {
-    /// A server's decisions and answers, as observed outside the engine.
-    #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
-    Observed,
-    /// The kind of an [`Observed`] event.
-    ObservedKind;
-
-    /// A node is about to handle or refuse a submission. `releases` identifies the registry by whether it
-    /// releases rejected ids. `authentic` is true if the author signed the message.
-    Checked = 44 "check" {
-        node: NodeId,
-        life: Life,
-        id: MessageId,
-        releases: bool,
-        expires_at_s: u32,
-        now_s: u64,
-        author: NodeId,
-        certificate: u64,
-        authentic: bool,
-    };
-    /// A node answers a submission, after its handler has ended if one ran.
-    Answered = 45 "answer" { message: units::MessageId, node: NodeId, life: Life, releases: bool, answer: &'static str, };
-}
-
-impl Observation for Observed {
-    /// The node and the boot in which the event happened.
-    fn place(&self) -> (Option<NodeId>, Option<Life>) {
-        match *self {
-            Self::Checked { node, life, .. } | Self::Answered { node, life, .. } => (Some(node), Some(life)),
-        }
-    }
-}
-
-impl Reported for Observed {
-    /// Writes the event's text in the timeline.
-    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
-        match *self {
-            Self::Checked { id, expires_at_s, now_s, author, authentic, .. } => {
-                let attribution = if authentic { "of" } else { "forged in the name of" };
-                let left_s = i128::from(expires_at_s) - i128::from(now_s);
-                write!(out, "{id} {attribution} n{}, ", author.0)?;
-                match left_s {
-                    ..0 => write!(out, "expired {} s ago", -left_s),
-                    0 => out.write_str("in its last second"),
-                    _ => write!(out, "valid for {left_s} s more"),
-                }
-            }
-            Self::Answered { message, answer, .. } => {
-                write!(out, "{answer} to{}", MessageSuffix(Some(message)))
-            }
-        }
-    }
-}
 
 /// Identifies a client's connection to one registry.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -164,15 +108,25 @@ impl Application {
             self.record_check(&submission, message.id);
             self.peer.refuse(packet, answer);
         }
+        self.send_answer(from, workload_id, &submission, answer);
+    }
+
+    /// Records the answer to a submission for the invariants, and sends it to the client.
+    fn send_answer(
+        &self,
+        client: NodeId,
+        workload_id: units::MessageId,
+        submission: &Submission,
+        answer: &'static str,
+    ) {
         let node = self.peer.id();
         let life = self.peer.life();
         let releases = submission.releases_rejected;
-        // `see` records an event for the invariants.
         self.peer.see(&Observed::Answered { message: workload_id, node, life, releases, answer });
         let number = submission.number.to_be_bytes();
         // The answer travels as a control message, which the client reads in `read_answers`.
         let encoded_answer = [&number[..], &[releases.into()], answer.as_bytes()].concat();
-        self.peer.tell(from, encoded_answer.into());
+        self.peer.tell(client, encoded_answer.into());
     }
 
     /// Whether this submission is one of the pseudo-random share that are cancelled while their handler runs.

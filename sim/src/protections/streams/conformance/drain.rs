@@ -15,8 +15,8 @@ use groundhog_engine::units::WallMs;
 /// The result of a pass's attempt to deliver one mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Attempt {
-    /// The pass has not tried to deliver it.
-    None,
+    /// The pass has not tried to deliver the mail.
+    NotTried,
     /// It was delivered, or may be delivered by a later pass.
     Keep,
     /// It can never be delivered.
@@ -36,7 +36,13 @@ pub struct DrainedMail {
 
 impl DrainedMail {
     pub const fn new(bytes: Bytes, awaits_application: bool) -> Self {
-        Self { bytes, awaits_application, attempt: Attempt::None, is_deleted: false }
+        Self { bytes, awaits_application, attempt: Attempt::NotTried, is_deleted: false }
+    }
+
+    /// Whether a pass that has not ended yet must try to deliver this mail. It may skip a mail that awaits
+    /// the application, and one whose holder may have stored it at a time that is ahead of the node's clock.
+    fn must_be_attempted(&self, clock_at_start: Option<WallMs>) -> bool {
+        !self.awaits_application && clock_at_start.is_some_and(|now| !is_held_ahead(&self.bytes, now))
     }
 
     /// Records the result of a step that the engine reports for this mail.
@@ -71,15 +77,11 @@ pub fn check_pass<'a>(
 ) {
     let mut has_ended = false;
     for mail in mails {
-        let is_attempted = mail.attempt != Attempt::None;
-        // Until the pass ends, it may skip a mail for two reasons only. Either the mail awaits the
-        // application, or its hold time (when its holder stored it) may be ahead of the node's clock.
+        let is_attempted = mail.attempt != Attempt::NotTried;
         // `compare` takes a subject, the actual value and the expected one, and reports any difference.
         if has_ended {
             auditor.compare("an attempt to deliver mail after custody was full", is_attempted, false);
-        } else if !mail.awaits_application
-            && clock_at_start.is_some_and(|now| !is_held_ahead(&mail.bytes, now))
-        {
+        } else if mail.must_be_attempted(clock_at_start) {
             auditor.compare("an attempt to deliver a waiting mail", is_attempted, true);
         }
         auditor.compare("deletion of a mail", mail.is_deleted, mail.attempt == Attempt::Delete);
@@ -108,8 +110,8 @@ mod tests {
 
     #[test]
     fn mail_is_skipped_only_after_custody_is_full() {
-        assert!(!is_violation(&[left(Attempt::EndPass), left(Attempt::None)]));
-        assert!(is_violation(&[left(Attempt::Keep), left(Attempt::None)]));
+        assert!(!is_violation(&[left(Attempt::EndPass), left(Attempt::NotTried)]));
+        assert!(is_violation(&[left(Attempt::Keep), left(Attempt::NotTried)]));
         assert!(is_violation(&[left(Attempt::EndPass), left(Attempt::Keep)]));
     }
 

@@ -28,11 +28,29 @@ const CHUNK_SIZES: RangeInclusive<usize> = 1_024..=64_512;
 /// Identifies a message by its origin and transaction id.
 type MessageKey = (Did, TransactionId);
 
+/// The fields on which all chunks of a message must agree.
+#[derive(PartialEq, Eq)]
+struct Header {
+    sequence: Sequence,
+    total_chunks: u32,
+    issued: WallMs,
+    expires: WallMs,
+}
+
+impl Header {
+    const fn from_envelope(envelope: &Envelope) -> Self {
+        Self {
+            sequence: envelope.sequence,
+            total_chunks: envelope.chunk.total,
+            issued: envelope.issued,
+            expires: envelope.issued.plus_ms(envelope.lifetime_ms),
+        }
+    }
+}
+
 /// A message of which only some chunks have arrived.
 struct PartialMessage {
-    /// The sequence, number of chunks and issue time, on which all chunks must agree.
-    header: (Sequence, u32, WallMs),
-    expires: WallMs,
+    header: Header,
     /// The positions of the chunks that have arrived.
     positions: SortedSet<u32>,
     bytes: usize,
@@ -55,11 +73,10 @@ impl PeerModel {
             .sum()
     }
 
-    /// Removes the expired messages and tombstones. Returns whether anything remains.
-    fn expire(&mut self, now: WallMs) -> bool {
-        self.partial.retain(|_, message| message.expires >= now);
+    /// Removes the expired messages and tombstones.
+    fn remove_expired(&mut self, now: WallMs) {
+        self.partial.retain(|_, message| message.header.expires >= now);
         self.completed.retain(|(_, expires)| *expires >= now);
-        self.has_entries_to_keep(now)
     }
 
     /// Whether the peer has a partial message or an unexpired tombstone.
@@ -70,8 +87,10 @@ impl PeerModel {
 
 /// The reassembly state of one incarnation.
 ///
-/// Expiry is lazy. A peer's entries expire when it sends a chunk, and everyone's when a chunk does not fit. A
-/// new peer displaces those that have only expired tombstones.
+/// Expired entries are removed only at these times:
+/// - A peer's own are removed when it sends a chunk.
+/// - Those of all peers are removed when a chunk would exceed the limit on the total cost.
+/// - Peers that have nothing but expired tombstones are removed when a new peer is added.
 pub struct ReassemblyModel {
     /// Reports each difference between the engine and the model as a violation.
     auditor: Auditor,
@@ -127,14 +146,13 @@ impl ReassemblyModel {
         // Take the peer out of the map, so that `self.peers` holds only the others until it is put back.
         let mut model = self.peers.remove(&peer).unwrap_or_default();
         let mut cost_of_others = self.cost_bytes - model.cost_bytes(&limits);
-        let has_entries = model.expire(now);
+        model.remove_expired(now);
         // A peer whose entries have all expired counts as new.
-        let is_new_peer = !has_entries;
+        let is_new_peer = !model.has_entries_to_keep(now);
         let peer_cost_with_chunk =
             model.cost_bytes(&limits) + envelope.chunk.data.len() + limits.slot_cost_bytes;
         if cost_of_others + peer_cost_with_chunk > limits.cost_bytes {
-            // The chunk does not fit, so try to free memory at the other peers.
-            self.peers.retain(|_, other| other.expire(now));
+            self.remove_all_expired(now);
             cost_of_others = self.peers.values().map(|other| other.cost_bytes(&limits)).sum();
         }
         let refusal = self.conflict(&model, envelope).or(first_unmet([
@@ -144,14 +162,22 @@ impl ReassemblyModel {
         let outcome = refusal.unwrap_or_else(|| self.store(&mut model, envelope));
         self.cost_bytes = cost_of_others + model.cost_bytes(&limits);
         // A new peer is added only if its chunk was accepted.
+        if is_new_peer && refusal.is_some() {
+            return outcome;
+        }
         if is_new_peer {
-            if refusal.is_some() {
-                return outcome;
-            }
             self.peers.retain(|_, other| other.has_entries_to_keep(now));
         }
         self.peers.insert(peer, model);
         outcome
+    }
+
+    /// Removes the expired entries of every peer in the map, and the peers that then have none left.
+    fn remove_all_expired(&mut self, now: WallMs) {
+        self.peers.retain(|_, peer| {
+            peer.remove_expired(now);
+            peer.has_entries_to_keep(now)
+        });
     }
 
     /// Why the peer's earlier chunks rule this one out, if they do.
@@ -163,7 +189,7 @@ impl ReassemblyModel {
         let message = existing.unwrap_or(&empty);
         first_unmet([
             (model.completed.iter().all(|(completed, _)| *completed != key), "already-complete"),
-            (message.header == empty.header && message.expires == empty.expires, "chunk-mismatch"),
+            (message.header == empty.header, "chunk-mismatch"),
             (!message.positions.contains(&envelope.chunk.position), "duplicate"),
             (existing.is_some() || model.partial.len() < self.limits.pending_messages, "too-many-messages"),
             (message.bytes + envelope.chunk.data.len() <= self.limits.message_bytes, "message-too-long"),
@@ -179,7 +205,7 @@ impl ReassemblyModel {
         if message.positions.len() != envelope.chunk.total as usize {
             return "waits";
         }
-        model.completed.push_front((key, message.expires));
+        model.completed.push_front((key, message.header.expires));
         model.completed.truncate(self.limits.tombstones);
         model.partial.remove(&key);
         "complete"
@@ -187,15 +213,11 @@ impl ReassemblyModel {
 }
 
 const fn empty_message(envelope: &Envelope) -> PartialMessage {
-    PartialMessage {
-        header: (envelope.sequence, envelope.chunk.total, envelope.issued),
-        expires: envelope.issued.plus_ms(envelope.lifetime_ms),
-        positions: SortedSet::new(),
-        bytes: 0,
-    }
+    PartialMessage { header: Header::from_envelope(envelope), positions: SortedSet::new(), bytes: 0 }
 }
 
-/// Returns the outcome that belongs to the first requirement that is not met.
+/// Takes pairs of a requirement and the refusal for a chunk that fails it. Returns the refusal of the first
+/// requirement that is not met.
 fn first_unmet<const N: usize>(requirements: [(bool, &'static str); N]) -> Option<&'static str> {
     requirements.into_iter().find(|(is_met, _)| !is_met).map(|(_, outcome)| outcome)
 }

@@ -42,8 +42,7 @@ pub struct HandlerModel {
     running: SortedMap<CopyTag, Job>,
     /// The number of jobs in the deferred queue, including those whose handlers are running again.
     deferred_count: usize,
-    /// The last time at which a handler ended while all slots were in use. No queued job had to start before
-    /// this time.
+    /// The last time at which a handler ended while all slots were in use.
     saturated_until: Duration,
     /// The highest `earliest_start` among the jobs that have started. A job that was due before this time and
     /// starts only now has been overtaken.
@@ -58,6 +57,11 @@ impl HandlerModel {
     /// Whether the number of running handlers is at its limit. A limit of 0 means unlimited.
     fn is_saturated(&self, config: &Config) -> bool {
         config.handlers > 0 && self.running.len() == config.handlers as usize
+    }
+
+    /// The time by which a job's handler must start. A job may wait for as long as all slots are in use.
+    fn start_deadline(&self, job: &Job) -> Duration {
+        job.latest_start.max(self.saturated_until)
     }
 
     /// Queues a newly recorded copy.
@@ -81,7 +85,8 @@ impl HandlerModel {
     }
 
     /// Called when the write of a receipt has ended. The handlers of the copies that it answers become due.
-    /// If other writes for the same copies are still in progress, the handlers may start but need not.
+    /// Duplicates get identical receipts, so the model cannot tell which copy a write belongs to. Until all
+    /// of those writes have ended, the handlers therefore may start but need not.
     pub fn mark_answered(&mut self, answered: &AnsweredCopies, now: Duration) {
         for copy in &answered.copies {
             if let Some(job) = self.queued.get_mut(copy)
@@ -108,9 +113,7 @@ impl HandlerModel {
         if self.is_saturated(config) {
             return Err(format!("exceeded its handler limit of {} with message {id}", config.handlers));
         }
-        // A job may wait for as long as all handler slots are in use.
-        let deadline = job.latest_start.max(self.saturated_until);
-        if let Some(error) = timing_error(now, job.earliest_start, deadline) {
+        if let Some(error) = timing_error(now, job.earliest_start, self.start_deadline(&job)) {
             return Err(format!("started the handler of message {id} {error}"));
         }
         self.check_order(config, &job)?;
@@ -150,25 +153,29 @@ impl HandlerModel {
         if job.deferred_until.is_some() {
             self.deferred_count -= 1;
         }
+        match result {
+            Handled::Done | Handled::Failed => {}
+            Handled::Abandoned => self.pending_audit = Some((job.attempt, GaveUp::Abandoned)),
+            Handled::NotYet => self.defer_or_abandon(config, copy, job, now),
+        }
+    }
+
+    /// Queues a job again, unless the deferred queue is full or the job has reached its time limit.
+    fn defer_or_abandon(&mut self, config: &Config, copy: CopyTag, job: Job, now: Duration) {
         let capacity = config.deferred_capacity;
         let ceiling = Duration::from_millis(config.timing.deferred_ceiling_ms);
+        // The time limit counts from the job's first deferral.
         let deadline = job.deferred_until.unwrap_or(now + ceiling);
-        let reason = match result {
-            Handled::Done | Handled::Failed => return,
-            Handled::Abandoned => GaveUp::Abandoned,
-            Handled::NotYet if self.deferred_count == capacity => GaveUp::QueueFull { capacity },
-            Handled::NotYet if now >= deadline => GaveUp::Expired { ceiling },
-            Handled::NotYet => {
-                let due = deadline.min(now + DEFERRED_RETRY);
-                self.queued.insert(
-                    copy,
-                    Job { earliest_start: due, latest_start: due, deferred_until: Some(deadline), ..job },
-                );
-                self.deferred_count += 1;
-                return;
-            }
-        };
-        self.pending_audit = Some((job.attempt, reason));
+        if self.deferred_count == capacity {
+            self.pending_audit = Some((job.attempt, GaveUp::QueueFull { capacity }));
+        } else if now >= deadline {
+            self.pending_audit = Some((job.attempt, GaveUp::Expired { ceiling }));
+        } else {
+            let due = deadline.min(now + DEFERRED_RETRY);
+            let job = Job { earliest_start: due, latest_start: due, deferred_until: Some(deadline), ..job };
+            self.queued.insert(copy, job);
+            self.deferred_count += 1;
+        }
     }
 
     /// Checks that the engine audits the expected abandonment.
@@ -203,8 +210,7 @@ impl HandlerModel {
             return Ok(());
         }
         for job in self.queued.values() {
-            let deadline = job.latest_start.max(self.saturated_until);
-            if now > deadline + TIMER_SLACK {
+            if now > self.start_deadline(job) + TIMER_SLACK {
                 return Err(format!("never started the handler of message {}", job.message.id));
             }
         }

@@ -66,8 +66,19 @@ impl ActiveSend {
         self.due_at = due_at;
     }
 
+    /// The time from the close of the previous window to a retry. `retry` is 0 for the first one.
+    fn delay_before(&self, retry: usize) -> Duration {
+        // The send's random number scales the jitter from none at 0 to the maximum at `u16::MAX`.
+        let jitter = MAX_JITTER * u32::from(self.jitter.0[retry]) / u32::from(u16::MAX);
+        RETRY_DELAYS[retry] + jitter
+    }
+
     fn describe_missing_step(&self) -> String {
         format!("did not produce {} for message {}", self.next_step, self.message.id)
+    }
+
+    fn is_overdue(&self, now: Duration) -> bool {
+        now > self.due_at + TIMER_SLACK
     }
 
     /// Checks that `step` is the expected one, and that it is due now.
@@ -116,22 +127,36 @@ impl SenderModel {
     ) -> Result<(), String> {
         self.check_no_refusal_pending()?;
         // The message that opens an introduction is confirmed by a separate notice, not by a receipt.
-        let is_waiting = self.reads_receipts && message.kind != Kind::Opening;
-        let next_step = SendStep::Write { attempt: 1 };
-        let send =
-            ActiveSend { message: message.clone(), jitter, is_waiting, window: None, next_step, due_at: now };
-        let refusal = if is_waiting && self.sends.contains_key(&(to, message.id)) {
-            WaitRefusal::AlreadyWaiting { message: message.id }
-        } else if is_waiting && self.waiting == config.waits {
-            WaitRefusal::WaitsFull { limit: config.waits }
-        } else {
-            self.waiting += usize::from(is_waiting);
-            self.sends.insert((to, message.id), send);
-            return Ok(());
+        let needs_wait_table = self.reads_receipts && message.kind != Kind::Opening;
+        let send = ActiveSend {
+            message: message.clone(),
+            jitter,
+            is_waiting: false,
+            window: None,
+            next_step: SendStep::Write { attempt: 1 },
+            due_at: now,
         };
-        let next_step = SendStep::Return(SendResult::Refused(refusal));
-        self.pending_refusal = Some(ActiveSend { is_waiting: false, next_step, ..send });
+        let key = (to, message.id);
+        if needs_wait_table && let Some(refusal) = self.wait_table_refusal(config, key) {
+            let next_step = SendStep::Return(SendResult::Refused(refusal));
+            self.pending_refusal = Some(ActiveSend { next_step, ..send });
+            return Ok(());
+        }
+        self.waiting += usize::from(needs_wait_table);
+        self.sends.insert(key, ActiveSend { is_waiting: needs_wait_table, ..send });
         Ok(())
+    }
+
+    /// The reason why a new send cannot enter the wait table, or `None` if it can.
+    fn wait_table_refusal(&self, config: &Config, key: SendKey) -> Option<WaitRefusal> {
+        let (_, message) = key;
+        if self.sends.contains_key(&key) {
+            Some(WaitRefusal::AlreadyWaiting { message })
+        } else if self.waiting == config.waits {
+            Some(WaitRefusal::WaitsFull { limit: config.waits })
+        } else {
+            None
+        }
     }
 
     /// Starts a send that asks for no receipt. Its only write has the special attempt number `NO_RECEIPT`.
@@ -159,7 +184,8 @@ impl SenderModel {
         now: Duration,
     ) -> Result<(), String> {
         let id = message.id;
-        // If a refusal is pending, this write fails the comparison with it.
+        // A pending refusal must be returned before anything is written. It is therefore looked up first, and
+        // `check_step` then reports this write as the wrong step.
         let Some(send) = self.pending_refusal.as_mut().or_else(|| self.sends.get_mut(&(to, id))) else {
             return Err(format!("wrote message {id}, which its application is not sending to that device"));
         };
@@ -174,12 +200,11 @@ impl SenderModel {
             return Ok(());
         }
         send.window = Some(ReceiptWindow { attempt, closes_at });
+        // Schedule what must happen if no receipt arrives: the next attempt, or a timeout after the last one.
         match config.timing.retry_index_after(attempt) {
             Some(retry) => {
-                let delay = RETRY_DELAYS[retry];
-                // The random number scales the jitter from none at 0 to the maximum at `u16::MAX`.
-                let jitter = MAX_JITTER * u32::from(send.jitter.0[retry]) / u32::from(u16::MAX);
-                send.schedule(SendStep::Write { attempt: attempt + 1 }, closes_at + delay + jitter);
+                let retry_at = closes_at + send.delay_before(retry);
+                send.schedule(SendStep::Write { attempt: attempt + 1 }, retry_at);
             }
             None => send.schedule(SendStep::Return(SendResult::TimedOut { attempts: attempt }), closes_at),
         }
@@ -229,7 +254,7 @@ impl SenderModel {
         self.waiting -= usize::from(send.is_waiting);
         // A cancellation does not excuse a refusal that is missing or a step that is overdue.
         let must_refuse = matches!(send.next_step, SendStep::Return(SendResult::Refused(_)));
-        if result == SendResult::Cancelled && !must_refuse && now <= send.due_at + TIMER_SLACK {
+        if result == SendResult::Cancelled && !must_refuse && !send.is_overdue(now) {
             return Ok(Some(SEND_CANCELLED));
         }
         send.check_step(SendStep::Return(result), now)?;
@@ -249,7 +274,7 @@ impl SenderModel {
     /// Checks that no step of any send is overdue.
     pub fn check_progress(&self, now: Duration) -> Result<(), String> {
         self.check_no_refusal_pending()?;
-        let overdue = self.sends.values().find(|send| now > send.due_at + TIMER_SLACK);
+        let overdue = self.sends.values().find(|send| send.is_overdue(now));
         overdue.map_or(Ok(()), |send| Err(send.describe_missing_step()))
     }
 }

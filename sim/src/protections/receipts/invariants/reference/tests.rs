@@ -8,11 +8,18 @@
 //! the kind `Opening` or `Reply`; these are rate-limited. A handler can *defer* its message to run again
 //! later. The engine writes an *audit* record when it gives up on a deferred message.
 
-use super::*;
-use crate::protections::receipts::calls::SendResult;
+use super::device::DeviceModel;
+use crate::protections::receipts::Config;
+use crate::protections::receipts::calls::{Call, CopyTag, SendResult, WriteResult};
+use crate::units::NodeId;
+use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::deferred::GaveUp;
+use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::waits::NoPlace;
-use groundhog_engine::receipts::{Jitter, Message};
+use groundhog_engine::receipts::{
+    Attempt, Counters, Dropped, Handled, Jitter, Kind, Message, MessageId, Received, Sender,
+};
+use std::time::Duration;
 
 const PEER: Did = Did([1; 20]);
 const RECORDED: Result<Received, Dropped> = Ok(Received::Recorded);
@@ -35,7 +42,7 @@ fn config() -> Config {
 fn message(number: u8) -> Message {
     Message {
         kind: Kind::Ordinary,
-        id: engine::MessageId([number; 16]),
+        id: MessageId([number; 16]),
         body: CopyTag(number.into()).appended_to(&[]),
     }
 }

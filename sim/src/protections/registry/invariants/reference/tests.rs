@@ -5,7 +5,10 @@
 //!
 //! A signer's certificates are numbered. Once the registry has seen one, it refuses those with lower numbers.
 
-use super::*;
+use super::model::{Comparison, RegistryModel};
+use crate::protections::registry::Config;
+use crate::protections::registry::calls::{Admission, Authentication, Call, RegistryId, Step, Verdict};
+use groundhog_engine::registry::{Certificate, Message, MessageId, NotReserved, Rejection};
 
 /// The certificate number of the messages that [`admitted_at`] admits.
 const CERTIFICATE: u64 = 5;
@@ -21,8 +24,8 @@ fn call(expiry_s: u8, step: Step, StoredIds(stored_ids): StoredIds) -> Call {
 /// Labels the last argument of [`call`].
 struct StoredIds(usize);
 
-fn message_id(expiry_s: u8) -> engine::MessageId {
-    engine::MessageId([expiry_s; 32])
+fn message_id(expiry_s: u8) -> MessageId {
+    MessageId([expiry_s; 32])
 }
 
 fn signed_with(certificate: u64) -> Authentication {

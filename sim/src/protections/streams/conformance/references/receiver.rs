@@ -11,7 +11,7 @@ use crate::protections::streams::conformance::Auditor;
 use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use crate::words::counted;
-use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
+use groundhog_engine::streams::references::{Answer, DelegationDigest, Resolution, Resolver};
 use groundhog_engine::units::MonotonicNs;
 use smallvec::SmallVec;
 
@@ -105,42 +105,61 @@ impl ResolverModel {
         frame: &[u8],
         now: MonotonicNs,
     ) -> ResolutionSummary {
-        let mut summary = ResolutionSummary::default();
         // Only a link frame can refer to delegations. Any other frame passes unchanged.
         if !frame.starts_with(MARKER) {
-            return summary;
+            return ResolutionSummary::default();
         }
         let Connection { generation: newest, uses } = self.connections.entry(peer).or_default();
         // A frame of a replaced connection is dropped, and a new connection starts with an empty table.
         if generation < *newest {
-            return ResolutionSummary { is_dropped: true, ..summary };
+            return ResolutionSummary { is_dropped: true, ..ResolutionSummary::default() };
         }
         if generation > *newest {
             *newest = generation;
             *uses = RecentUses::default();
         }
-        // `mentions` returns the frame's two delegations. Only an inline one has a stamp.
-        for Mention { digest, stamp } in mentions(frame).into_iter().flatten() {
-            let is_inline = stamp.is_some();
-            let is_kept = uses.contains(digest) || (is_inline && make_room(uses, self.capacity, now));
-            if is_kept {
-                // The time of the last use never decreases.
-                let latest = uses.by_digest.get(&digest).map_or(now, |last_use| now.max(*last_use));
-                uses.touch(digest, latest);
-            }
-            match (stamp, is_kept) {
-                (Some(stamp), true) => summary.answers.push(Answer::Known { digest, stamp }),
-                (Some(_), false) => summary.answers.push(Answer::Disclaimed { digest }),
-                (None, true) => summary.references += 1,
-                (None, false) => summary.is_dropped = true,
-            }
-        }
-        // A dropped frame counts no reference as resolved, even if only one of its two was unknown.
-        if summary.is_dropped {
-            summary.references = 0;
-        }
-        ResolutionSummary { entries: Some(uses.len()), ..summary }
+        resolve_delegations(uses, self.capacity, frame, now)
     }
+}
+
+/// Applies the two delegations of a link frame to the table of its connection, and returns the expected
+/// resolution.
+fn resolve_delegations(
+    uses: &mut RecentUses,
+    capacity: usize,
+    frame: &[u8],
+    now: MonotonicNs,
+) -> ResolutionSummary {
+    let mut summary = ResolutionSummary::default();
+    for Mention { digest, stamp } in mentions(frame).into_iter().flatten() {
+        match stamp {
+            // Only an inline delegation has a stamp.
+            Some(stamp) => {
+                if uses.contains(digest) || make_room(uses, capacity, now) {
+                    record_use(uses, digest, now);
+                    summary.answers.push(Answer::Known { digest, stamp });
+                } else {
+                    summary.answers.push(Answer::Disclaimed { digest });
+                }
+            }
+            None if uses.contains(digest) => {
+                record_use(uses, digest, now);
+                summary.references += 1;
+            }
+            None => summary.is_dropped = true,
+        }
+    }
+    // A dropped frame counts no reference as resolved, even if only one of its two was unknown.
+    if summary.is_dropped {
+        summary.references = 0;
+    }
+    ResolutionSummary { entries: Some(uses.len()), ..summary }
+}
+
+/// Adds or renews a delegation. The time of its last use never decreases.
+fn record_use(uses: &mut RecentUses, digest: DelegationDigest, now: MonotonicNs) {
+    let latest = uses.by_digest.get(&digest).map_or(now, |last_use| now.max(*last_use));
+    uses.touch(digest, latest);
 }
 
 /// Returns whether the table has a free entry, after an eviction if necessary.

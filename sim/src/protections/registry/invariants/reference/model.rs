@@ -1,0 +1,257 @@
+//! The reference model of one registry. It repeats the registry's steps for each submission, and compares the
+//! results.
+//!
+//! A *submission* passes one message to the registry, which checks its lifetime, authenticates it, *reserves*
+//! its id and runs its handler. A signer's *certificates* are numbered, and a message is refused if the
+//! registry remembers a newer certificate of its signer.
+
+use super::{
+    CERTIFICATE_SUPERSEDED, DEFAULT_FULL, EXPIRED_IN_AUTHENTICATION, EXPIRED_ON_ARRIVAL, FORGERY_REFUSED,
+    HANDLER_CANCELLED, HANDLER_OUTLIVED_ID, TOO_FAR_AHEAD,
+};
+use crate::protections::registry::Config;
+use crate::protections::registry::calls::{Admission, Authentication, Call, RegistryId, Step, Verdict};
+use crate::sorted::{SortedMap, SortedSet};
+use groundhog_engine::registry::{Certificate, Message, MessageId, NotReserved, Rejection};
+use rustc_hash::FxHashSet;
+
+/// `Ok` with the coverage point that a call reached, if any, or `Err` with how it differs from the model.
+pub type Comparison = Result<Option<&'static str>, String>;
+
+/// What a registry remembers about one signer.
+#[derive(Clone, Copy)]
+struct NewestCertificate {
+    number: u64,
+    /// The latest expiry of the signer's reserved messages.
+    until_s: u32,
+}
+
+/// The expected state of one registry.
+#[derive(Default)]
+pub struct RegistryModel {
+    /// The ids that count against the limit, ordered by their expiry in seconds. An id determines its expiry.
+    reserved: SortedSet<(u32, MessageId)>,
+    /// Reserved ids whose handlers are running.
+    running: FxHashSet<MessageId>,
+    /// Expired ids whose handlers are still running.
+    overdue: FxHashSet<MessageId>,
+    /// The ids that have expired during the current call.
+    expired: Vec<MessageId>,
+    /// By the signer's key.
+    newest_certificates: SortedMap<[u8; 32], NewestCertificate>,
+    /// After the first difference, the model no longer describes the registry.
+    pub has_diverged: bool,
+}
+
+impl RegistryModel {
+    /// Applies one step of a submission, and compares it with the model. `reported_expired` holds the ids
+    /// that the engine has reported as expired during this step.
+    pub fn check(
+        &mut self,
+        config: &Config,
+        call: &Call,
+        mut reported_expired: Vec<MessageId>,
+    ) -> Comparison {
+        let &Call { registry, message, stored_ids, delay_ns, ref step } = call;
+        let id = message.id;
+        if delay_ns > 0 {
+            return Err(format!(
+                "delayed message {id} by {delay_ns} ns outside its authentication and handler"
+            ));
+        }
+        let point = match step {
+            Step::Decided(admission, verdict) => self.check_decision(config, message, *admission, verdict)?,
+            Step::Ended { handler, returned } => {
+                self.check_end(registry, message, handler.as_ref(), returned.as_ref())?
+            }
+        };
+        let expected_ids = self.reserved.len() + self.overdue.len();
+        if stored_ids != expected_ids {
+            return Err(format!(
+                "has an id table of size {stored_ids} after message {id}; the model expects {expected_ids}"
+            ));
+        }
+        let mut expired = std::mem::take(&mut self.expired);
+        expired.sort_unstable();
+        reported_expired.sort_unstable();
+        if reported_expired != expired {
+            return Err(format!("reported {reported_expired:?} as expired; the model expects {expired:?}"));
+        }
+        Ok(point)
+    }
+
+    /// Checks the end of a submission whose handler has started. The registry must have `returned` the result
+    /// of the `handler`. Both are `None` if the submission was cancelled.
+    fn check_end(
+        &mut self,
+        registry: RegistryId,
+        message: Message,
+        handler: Option<&Verdict>,
+        returned: Option<&Verdict>,
+    ) -> Comparison {
+        if let (Some(expected), Some(returned)) = (handler, returned) {
+            compare_verdicts(message, returned, expected)?;
+        }
+        let Message { id, expires_at_s } = message;
+        self.running.remove(&id);
+        let is_rejected = matches!(handler, Some(Err(_)));
+        if is_rejected && registry.releases_rejected {
+            self.reserved.remove(&(expires_at_s, id));
+        }
+        if self.overdue.remove(&id) {
+            return Ok(Some(HANDLER_OUTLIVED_ID));
+        }
+        Ok(returned.is_none().then_some(HANDLER_CANCELLED))
+    }
+
+    /// Predicts whether the registry starts the handler or refuses the message, and compares that with
+    /// `verdict`.
+    fn check_decision(
+        &mut self,
+        config: &Config,
+        message: Message,
+        admission: Admission,
+        verdict: &Verdict,
+    ) -> Comparison {
+        let Admission { submitted_s, decided_s, authentication } = admission;
+        let id = message.id;
+        let on_arrival = check_lifetime(config, message, submitted_s);
+        let expected = match (on_arrival, authentication) {
+            (Err(refusal), Authentication::NotRun) => Err(refusal.into()),
+            (Err(refusal), _) => {
+                return Err(format!(
+                    "authenticated message {id} instead of refusing it on arrival: {refusal}"
+                ));
+            }
+            (Ok(()), Authentication::NotRun) => {
+                return Err(format!(
+                    "answered message {id} with {} before authenticating it",
+                    describe(verdict)
+                ));
+            }
+            (Ok(()), Authentication::Failed) => Err(Rejection::Invalid(())),
+            (Ok(()), Authentication::Passed(certificate)) => {
+                self.reserve(config, message, certificate, decided_s).map_err(Rejection::from)
+            }
+        };
+        compare_verdicts(message, verdict, &expected)?;
+        Ok(match expected.map_err(|refusal| refusal.id()) {
+            // The message was valid on arrival, so it expired while it was being authenticated.
+            Err("expired") if on_arrival.is_ok() => Some(EXPIRED_IN_AUTHENTICATION),
+            Err("expired") => Some(EXPIRED_ON_ARRIVAL),
+            Err("too-far") => Some(TOO_FAR_AHEAD),
+            // A limit of 0 selects the default size.
+            Err("full") if config.max_entries == 0 => Some(DEFAULT_FULL),
+            Err("invalid") => Some(FORGERY_REFUSED),
+            Err("old-certificate") => Some(CERTIFICATE_SUPERSEDED),
+            _ => None,
+        })
+    }
+
+    /// Does what the registry does under its lock: removes expired ids, and then reserves the id or refuses
+    /// it.
+    fn reserve(
+        &mut self,
+        config: &Config,
+        message: Message,
+        certificate: Option<Certificate>,
+        now_s: u64,
+    ) -> Result<(), NotReserved> {
+        self.remove_expired(now_s);
+        check_lifetime(config, message, now_s)?;
+        let Message { id, expires_at_s } = message;
+        if self.reserved.contains(&(expires_at_s, id)) || self.overdue.contains(&id) {
+            return Err(NotReserved::AlreadyReceived { id });
+        }
+        let limit = config.entry_limit();
+        if self.reserved.len() == limit {
+            return Err(NotReserved::Full { entries: limit });
+        }
+        if let Some(certificate) = certificate {
+            self.check_certificate(certificate)?;
+            self.remember_certificate(certificate, expires_at_s, limit);
+        }
+        self.reserved.insert((expires_at_s, id));
+        self.running.insert(id);
+        Ok(())
+    }
+
+    /// Removes the ids whose last valid second is before `now_s`. Those with a running handler become
+    /// overdue.
+    fn remove_expired(&mut self, now_s: u64) {
+        let now_s = u32::try_from(now_s).unwrap_or(u32::MAX);
+        while let Some(&(expiry_s, id)) = self.reserved.first()
+            && expiry_s < now_s
+        {
+            self.reserved.pop_first();
+            self.expired.push(id);
+            if self.running.remove(&id) {
+                self.overdue.insert(id);
+            }
+        }
+    }
+
+    /// Refuses a certificate if a newer one of the same signer is remembered.
+    fn check_certificate(&self, Certificate { signer, number }: Certificate) -> Result<(), NotReserved> {
+        match self.newest_certificates.get(&signer) {
+            Some(newest) if newest.number > number => {
+                Err(NotReserved::OldCertificate { number, newest: newest.number })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Records a signer's newest certificate. Beyond `limit` signers, forgets the other signer whose messages
+    /// expire first.
+    fn remember_certificate(
+        &mut self,
+        Certificate { signer, number }: Certificate,
+        expires_at_s: u32,
+        limit: usize,
+    ) {
+        let previous = self.newest_certificates.remove(&signer);
+        if self.newest_certificates.len() == limit {
+            let signers = self.newest_certificates.iter().map(|(signer, newest)| (newest.until_s, *signer));
+            let (_, evicted) = signers.min().expect("a registry that reserves has room for one id");
+            self.newest_certificates.remove(&evicted);
+        }
+        let until_s = previous.map_or(expires_at_s, |newest| newest.until_s.max(expires_at_s));
+        self.newest_certificates.insert(signer, NewestCertificate { number, until_s });
+    }
+}
+
+/// Refuses a message that has expired at `now_s`, or whose expiry is too far ahead.
+fn check_lifetime(
+    config: &Config,
+    Message { expires_at_s, .. }: Message,
+    now_s: u64,
+) -> Result<(), NotReserved> {
+    match u64::from(expires_at_s).checked_sub(now_s) {
+        None => Err(NotReserved::Expired { expires_at_s, now_s }),
+        Some(remaining_s) if remaining_s <= config.lifetime_limit_s() => Ok(()),
+        Some(_) => {
+            Err(NotReserved::TooFarAhead { expires_at_s, now_s, longest_s: config.lifetime_limit_s() as u32 })
+        }
+    }
+}
+
+fn compare_verdicts(message: Message, actual: &Verdict, expected: &Verdict) -> Result<(), String> {
+    if actual == expected {
+        return Ok(());
+    }
+    Err(format!(
+        "answered message {} with {}; the model expects {}",
+        message.id,
+        describe(actual),
+        describe(expected)
+    ))
+}
+
+fn describe(verdict: &Verdict) -> String {
+    match verdict {
+        Ok(()) => "accept".to_owned(),
+        Err(Rejection::NotReserved(refusal)) => format!("{} ({refusal})", refusal.id()),
+        Err(Rejection::Panicked) => "rejected (the handler panicked)".to_owned(),
+        Err(rejection) => rejection.id().to_owned(),
+    }
+}

@@ -1,0 +1,179 @@
+//! Adapts one [`Monitor`] of streams to [`Checker`], the trait through which the invariants of all
+//! protections are run.
+//!
+//! The adapter decides which events the monitor receives, adds an explanation to each violation that it
+//! finds, and returns its counts at the end of the run. A transaction is *link-local* if the in-memory window
+//! of a connection decides it, instead of a durable window.
+
+use crate::cases::CaseCounts;
+use crate::invariants::checker::{Checker, CheckerCounts};
+use crate::ledger::mask::EventMask;
+use crate::outcome::Violation;
+use crate::protections::streams::Plan;
+use crate::protections::streams::conformance::AuditResult;
+use crate::protections::streams::event::Event;
+use crate::protections::streams::invariants::at_most_once::AtMostOnce;
+use crate::protections::streams::invariants::catalogue::INVARIANTS;
+use crate::protections::streams::invariants::markers::Markers;
+use crate::protections::streams::invariants::old_or_new::OldOrNew;
+use crate::protections::streams::invariants::origin_rate::OriginRate;
+use crate::protections::streams::invariants::refusal_ends::RefusalEnds;
+use crate::protections::streams::invariants::refusal_true::RefusalTrue;
+use crate::protections::streams::invariants::refusals_change_nothing::RefusalsChangeNothing;
+use crate::protections::streams::invariants::slots::Slots;
+use crate::protections::streams::invariants::store_limits::StoreLimits;
+use crate::protections::streams::invariants::verdict::Verdict;
+use crate::protections::streams::monitor::{Found, Monitor, Now};
+use crate::protections::streams::subject::Subject;
+use crate::units::NodeId;
+
+/// The invariants of durable windows. They skip messages decided by a connection's in-memory window, which
+/// `streams/link-local` checks.
+const DURABLE_WINDOW_INVARIANTS: &[&str] = &[
+    AtMostOnce::ID,
+    OldOrNew::ID,
+    Verdict::ID,
+    RefusalTrue::ID,
+    RefusalsChangeNothing::ID,
+    Markers::ID,
+    StoreLimits::ID,
+    Slots::ID,
+    RefusalEnds::ID,
+];
+
+/// The invariant id of a monitor that only counts metrics or coverage points.
+const NO_INVARIANT: &str = "";
+
+/// Adapts a [`Monitor`] to [`Checker`].
+pub(super) struct MonitorChecker {
+    monitor: Box<dyn Monitor>,
+    /// The kinds of events that the monitor receives.
+    event_kinds: EventMask,
+    /// Whether events of link-local transactions are withheld from the monitor.
+    skips_link_local: bool,
+    /// What the monitor has found: its cases, deviations, coverage points and unreported violations.
+    findings: Found,
+}
+
+impl MonitorChecker {
+    pub fn new(plan: &Plan, invariant: &'static str, mut monitor: Box<dyn Monitor>) -> Self {
+        // A namespace that limits its own message rate is exempt from the quota for link-local traffic.
+        let namespace_limits_rate =
+            plan.config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
+        let skips_link_local = DURABLE_WINDOW_INVARIANTS.contains(&invariant)
+            || (namespace_limits_rate && invariant == OriginRate::ID);
+        let applies_to_plan = monitor.begin(plan);
+        let event_kinds = if applies_to_plan { monitor.reads() } else { EventMask::NONE };
+        Self { monitor, event_kinds, skips_link_local, findings: Found::new(invariant) }
+    }
+
+    /// Wraps a monitor that only counts metrics or coverage points.
+    pub fn without_invariant(plan: &Plan, monitor: Box<dyn Monitor>) -> Self {
+        Self::new(plan, NO_INVARIANT, monitor)
+    }
+
+    /// Recounts as skipped the cases of the current event that were *excused*, that is, that ended in a
+    /// tolerated deviation. `checked_before` is the number of checked cases before the event.
+    fn recount_excused_cases(&mut self, checked_before: u64) {
+        let cases = &mut self.findings.cases;
+        let checked_in_this_event = cases.checked - checked_before;
+        // A monitor can tolerate a deviation without having counted a case. The minimum keeps such a
+        // deviation from changing the count of an earlier event.
+        let excused = std::mem::take(&mut self.findings.excused).min(checked_in_this_event);
+        cases.checked -= excused;
+        cases.skipped += excused;
+    }
+
+    /// Processes what the monitor has just found. Each violation gets an explanation from the history of its
+    /// *subject*, the record that it concerns.
+    #[cold]
+    fn report(&mut self, checked_before: u64, now: &Now<'_>, violations: &mut Vec<Violation>) {
+        self.recount_excused_cases(checked_before);
+        for (violation, subject) in std::mem::take(&mut self.findings.pending) {
+            let subject = subject.or_else(|| subject_of_event(violation.node?, now));
+            if let Some(subject) = subject {
+                let explanation = subject.explain(now.model, now.view, now.at);
+                now.view.explain(&violation, explanation);
+            }
+            violations.push(violation);
+        }
+    }
+}
+
+/// The default subject of a violation: the record that the current event refers to. Its history includes the
+/// previous boot, whose crash decided what the current boot read from disk.
+fn subject_of_event(node: NodeId, now: &Now<'_>) -> Option<Subject> {
+    let record = now.numbers.named_record()?;
+    Some(Subject::in_current_boot(node, record, now).since_previous_boot())
+}
+
+impl Checker for MonitorChecker {
+    type Event<'a> = Event<'a>;
+    /// The time of the event, and the shared model.
+    type Context<'a> = Now<'a>;
+    type Observation<'a> = AuditResult;
+
+    #[inline]
+    fn kind(event: &Event<'_>) -> u8 {
+        event.number()
+    }
+
+    fn event_kinds(&self) -> EventMask {
+        self.event_kinds
+    }
+
+    #[inline]
+    fn check(&mut self, event: &Event<'_>, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
+        let is_link_local = now.link.is_some();
+        if self.skips_link_local && is_link_local {
+            return;
+        }
+        self.findings.at = now.at;
+        let checked_before = self.findings.cases.checked;
+        self.monitor.event(event, now, &mut self.findings);
+        if !self.findings.pending.is_empty() || self.findings.excused > 0 {
+            self.report(checked_before, now, violations);
+        }
+    }
+
+    /// Takes a result of the *audit*, which compares link components with reference models. Results that
+    /// belong to other invariants are ignored.
+    fn observe(&mut self, result: &AuditResult, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
+        match *result {
+            AuditResult::Mismatch { invariant, node, ref description }
+                if invariant == self.findings.invariant =>
+            {
+                violations.push(Violation {
+                    invariant,
+                    at: now.at,
+                    node: Some(node),
+                    saw: description.clone(),
+                });
+            }
+            AuditResult::Compared { invariant, count } if invariant == self.findings.invariant => {
+                self.findings.cases.checked += count;
+            }
+            _ => {}
+        }
+    }
+
+    fn check_end(&mut self, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
+        self.findings.at = now.at;
+        let checked_before = self.findings.cases.checked;
+        self.monitor.end(now, &mut self.findings);
+        self.report(checked_before, now, violations);
+    }
+
+    fn counts(&mut self, now: &Self::Context<'_>) -> CheckerCounts {
+        let Found { invariant, cases, .. } = self.findings;
+        // Built-in invariants all count their cases, so a count of zero is meaningful for them.
+        let is_built_in = INVARIANTS.iter().any(|entry| entry.about.id == invariant);
+        CheckerCounts {
+            invariant,
+            deviations: self.findings.deviations.clone(),
+            coverage: self.findings.coverage().chain(self.monitor.coverage()).collect(),
+            cases: (is_built_in || cases != CaseCounts::default()).then_some(cases),
+            figures: self.monitor.figures(now),
+        }
+    }
+}

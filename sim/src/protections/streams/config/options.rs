@@ -1,0 +1,97 @@
+//! The settings of streams that were added after `Config` was released. A plan stores them under
+//! `config.options`.
+//!
+//! This file samples them for a `Draft`, which is a plan that is being generated, and reads them back from a
+//! finished plan. `draft.dice(purpose, index)` returns a seeded random stream, and `draft.roll` samples a
+//! scenario key from it.
+
+use super::{CONFIG, Config, LANES};
+use crate::plan::check::ensure_in_range;
+use crate::plan::generator::adjust::MORE_NODES;
+use crate::plan::{Draft, Entry, Key, Plan, PlanError};
+use crate::protections::streams::model::specified;
+use crate::units::NodeId;
+use groundhog_engine::streams::Tuning;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::num::NonZero;
+
+/// The content of `config.options`. An absent field has its production value.
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Options {
+    lease_length: NonZero<u64>,
+    custody_entries: NonZero<usize>,
+    #[serde(skip_serializing_if = "is_default_lane_window")]
+    lane_window: NonZero<u64>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    nodes_without_store: BTreeSet<NodeId>,
+}
+
+fn is_default_lane_window(window: &NonZero<u64>) -> bool {
+    *window == specified::tuning().lane_window
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        let Tuning { lease_length, custody_entries, lane_window, .. } = specified::tuning();
+        Self { lease_length, custody_entries, lane_window, nodes_without_store: BTreeSet::new() }
+    }
+}
+
+impl Options {
+    fn read(plan: &Plan) -> Result<Self, PlanError> {
+        let options = plan.config.options().map_err(|error| PlanError::wrong("config.options", error))?;
+        Ok(options.unwrap_or_default())
+    }
+}
+
+/// Samples the options, and serializes them with `config` as the plan's `config` field. The options are
+/// omitted if they all have their defaults.
+pub fn to_plan_entry(draft: &Draft, config: &Config) -> Entry {
+    let mut dice = draft.dice("tuning", 0);
+    let options = Options {
+        lease_length: NonZero::new(draft.roll(&CONFIG.lease_length, &mut dice))
+            .expect("its range excludes 0"),
+        custody_entries: NonZero::new(draft.roll(&CONFIG.custody_entries, &mut dice))
+            .expect("its range excludes 0"),
+        lane_window: NonZero::new(draft.roll(&LANES.lane_window, &mut dice)).expect("its range excludes 0"),
+        nodes_without_store: pick_nodes_without_store(draft),
+    };
+    let entry = Entry::of(config);
+    if options == Options::default() { entry } else { entry.with_options(&options) }
+}
+
+/// Picks the requested number of nodes at random.
+fn pick_nodes_without_store(draft: &Draft) -> BTreeSet<NodeId> {
+    let key = &CONFIG.nodes_without_store;
+    let mut dice = draft.dice(key.path, 0);
+    let requested = draft.roll(key, &mut dice);
+    if requested == 0 {
+        return BTreeSet::new();
+    }
+    let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
+    dice.shuffle(&mut nodes);
+    // Cap the request at the number of nodes. If it was higher, the report suggests more nodes.
+    let count = draft.limit_and_report(key, requested, nodes.len() as u64, MORE_NODES);
+    nodes.into_iter().take(count as usize).collect()
+}
+
+/// Reads and validates a plan's lease length, custody size and lane window.
+pub fn read_tuning(plan: &Plan) -> Result<Tuning, PlanError> {
+    let Options { lease_length, custody_entries, lane_window, .. } = Options::read(plan)?;
+    // Each value must be from 1 to the maximum of its scenario key.
+    let check_range = |key: &Key, value| ensure_in_range(key.path, value, 1, key.range.end().unsigned_abs());
+    check_range(&CONFIG.lease_length, lease_length.get())?;
+    check_range(&CONFIG.custody_entries, custody_entries.get() as u64)?;
+    check_range(&LANES.lane_window, lane_window.get())?;
+    let mut tuning = Tuning::default();
+    tuning.lane_window = lane_window;
+    tuning.lease_length = lease_length;
+    tuning.custody_entries = custody_entries;
+    Ok(tuning)
+}
+
+pub fn nodes_without_store(plan: &Plan) -> Result<BTreeSet<NodeId>, PlanError> {
+    Ok(Options::read(plan)?.nodes_without_store)
+}
