@@ -10,7 +10,7 @@ use groundhog_sim::external::{Diagnosis, diagnose, split_abort_reason};
 use groundhog_sim::invariants::Explanation as FaultRecord;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Labelled lines to add to a [`Failure`].
 pub type Details = Vec<(&'static str, String)>;
@@ -86,11 +86,7 @@ pub fn details(
         }
     }
     if let Some(folder) = folder {
-        // Use the first free name of `NAME-files`, `NAME-files-2` and so on.
-        let name = format!("{}-files", invariant.rsplit('/').next().unwrap_or_default());
-        let numbered = (2..).map(|number| folder.join(format!("{name}-{number}")));
-        let mut candidate_paths = std::iter::once(folder.join(&name)).chain(numbered);
-        let path = candidate_paths.find(|path| !path.exists()).expect("some number is free");
+        let path = unused_files_folder(folder, invariant);
         match diagnosis.write_files(&path) {
             Ok(true) => details.push(("after crash", path.display().to_string())),
             // There were no files to keep.
@@ -99,4 +95,13 @@ pub fn details(
         }
     }
     details
+}
+
+/// The first of `NAME-files`, `NAME-files-2` and so on that does not exist in `parent`. `NAME` is the last
+/// part of the invariant's id.
+fn unused_files_folder(parent: &Path, invariant: &str) -> PathBuf {
+    let name = format!("{}-files", invariant.rsplit('/').next().unwrap_or_default());
+    let numbered = (2..).map(|number| parent.join(format!("{name}-{number}")));
+    let mut candidate_paths = std::iter::once(parent.join(&name)).chain(numbered);
+    candidate_paths.find(|path| !path.exists()).expect("some number is free")
 }

@@ -7,8 +7,9 @@
 
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::shrinking::{self, Budget};
+use crate::support::Result;
 use crate::support::catalogue::scenario_of;
-use crate::support::{Result, target};
+use crate::support::target::{self, Target};
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::explore::shrink::{ShrinkError, Size};
 use groundhog_sim::ledger::LedgerOptions;
@@ -18,6 +19,7 @@ use groundhog_sim::protection::detected_by;
 use groundhog_sim::run::{POLL_BUDGET, RunError, RunOptions, run};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -83,6 +85,26 @@ impl Case {
 
     pub fn trials_mut(&mut self) -> impl Iterator<Item = &mut Trial> {
         std::iter::once(&mut self.outcome).chain(&mut self.mechanism)
+    }
+
+    /// Gives each trial an entry for a new search, which is filled in when its invariant detects the bug.
+    fn begin_search(&mut self) {
+        self.trials_mut().for_each(|trial| trial.seeds.push(None));
+    }
+
+    /// Records the invariants that the latest seed violated. The current search has run `seeds_run` seeds.
+    fn record_violations(&mut self, violated: &[&'static str], seeds_run: u64) {
+        self.broken.extend(violated);
+        for trial in self.trials_mut() {
+            let detected_after = trial.seeds.last_mut().expect("this search has an entry");
+            if detected_after.is_none() && violated.contains(&trial.invariant) {
+                *detected_after = Some(seeds_run);
+            }
+        }
+    }
+
+    fn is_detected_in_current_search(&self) -> bool {
+        self.trials().all(|trial| matches!(trial.seeds.last(), Some(Some(_))))
     }
 
     /// Whether every expected invariant detected the bug.
@@ -163,74 +185,102 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
     let scenario = scenario_of(bug)?;
     // The target generates the scenario's plans. A scenario's name matches exactly one target.
     let target = target::with_swarm(target::find(scenario, &[])?, config.swarm)?.remove(0);
-    let run_seed = |seed, bugs: &[Bug], needs_fingerprint: bool| -> Result<(Plan, Outcome), RunError> {
-        // The keyed hash is faster than signatures, and skipping the fingerprint saves more time.
-        let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, bugs) };
-        let ledger = LedgerOptions { unhashed: !needs_fingerprint, ..LedgerOptions::default() };
-        let outcome =
-            run(&plan, RunOptions { ledger, stop: Arc::clone(&config.stop), ..RunOptions::default() })?;
-        Ok((plan, outcome))
-    };
     let trial = |invariant| Trial { invariant, seeds: Vec::new() };
     let (outcome_invariant, mechanism_invariant) = detected_by(bug);
-    let mut case = Case {
+    let case = Case {
         bug: bug.id(),
         scenario,
         outcome: trial(outcome_invariant),
         mechanism: mechanism_invariant.map(trial),
         ..Case::default()
     };
-    // The first plan that violated the outcome invariant, and its fingerprint.
-    let mut first_failing = None;
+    let mut test = BugTest { bug, target, config, case, first_failing: None };
     for first_seed in (0..config.searches).map(|search| config.from.saturating_add(search * SEARCH_SPACING)) {
-        // Each trial gets an entry for this search, which is filled in when it detects the bug.
-        case.trials_mut().for_each(|trial| trial.seeds.push(None));
-        let mut last_seed = first_seed;
-        // Run seeds until every expected invariant is violated.
-        for seed in first_seed..first_seed.saturating_add(config.seeds) {
-            if config.is_stopped() {
-                return Ok(None);
-            }
-            last_seed = seed;
-            // Only the run that will be shrunk needs a fingerprint.
-            let needs_fingerprint = config.shrinks && first_failing.is_none();
-            let (plan, outcome) = run_seed(seed, &[bug], needs_fingerprint)?;
-            let violated: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
-            case.broken.extend(&violated);
-            if violated.contains(&case.outcome.invariant) {
-                first_failing.get_or_insert((plan, outcome.fingerprint));
-            }
-            for trial in case.trials_mut() {
-                let detected_after = trial.seeds.last_mut().expect("this search has an entry");
-                if detected_after.is_none() && violated.contains(&trial.invariant) {
-                    *detected_after = Some(seed - first_seed + 1);
-                }
-            }
-            let all_have_detected = case.trials().all(|trial| matches!(trial.seeds.last(), Some(Some(_))));
-            if all_have_detected {
-                break;
-            }
-        }
-        // The control: in the same seeds without the bug, every invariant must hold.
-        for seed in first_seed..=last_seed {
-            let control = || {
-                let needs_fingerprint = false;
-                let (_, outcome) = run_seed(seed, &[], needs_fingerprint)?;
-                // `held` means that the run completed without a violation.
-                Ok(outcome.held())
-            };
-            if case.broken_without.is_none() && !controls.passes(scenario, seed, control)? {
-                case.broken_without = Some(seed);
-            }
-        }
+        let Some(last_seed) = test.search(first_seed)? else { return Ok(None) };
+        test.run_controls(first_seed..=last_seed, controls)?;
     }
+    let BugTest { mut case, first_failing, .. } = test;
     if config.shrinks
-        && let Some((plan, fingerprint)) = &first_failing
+        && let Some(FailingRun { plan, fingerprint }) = &first_failing
     {
         add_minimal_case(&mut case, plan, *fingerprint, config)?;
     }
     case.real_time_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
     Ok(if config.is_stopped() { None } else { Some(case) })
+}
+
+/// A run that violated the outcome invariant.
+struct FailingRun {
+    plan: Plan,
+    fingerprint: [u8; 32],
+}
+
+/// The test of one bug while its searches run.
+struct BugTest<'a> {
+    bug: Bug,
+    target: Target,
+    config: &'a SelfTestConfig<'a>,
+    /// The results so far.
+    case: Case,
+    /// The run to shrink.
+    first_failing: Option<FailingRun>,
+}
+
+impl BugTest<'_> {
+    /// Runs seeds with the bug until every expected invariant is violated, or the search has used all its
+    /// seeds. Returns the last seed that it ran, or `None` if it was stopped.
+    fn search(&mut self, first_seed: u64) -> Result<Option<u64>> {
+        self.case.begin_search();
+        let mut last_seed = first_seed;
+        for seed in first_seed..first_seed.saturating_add(self.config.seeds) {
+            if self.config.is_stopped() {
+                return Ok(None);
+            }
+            last_seed = seed;
+            // Only the run that will be shrunk needs a fingerprint.
+            let needs_fingerprint = self.config.shrinks && self.first_failing.is_none();
+            let (plan, outcome) = self.run_seed(seed, &[self.bug], needs_fingerprint)?;
+            let violated: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
+            if violated.contains(&self.case.outcome.invariant) {
+                self.first_failing.get_or_insert(FailingRun { plan, fingerprint: outcome.fingerprint });
+            }
+            let seeds_run = seed - first_seed + 1;
+            self.case.record_violations(&violated, seeds_run);
+            if self.case.is_detected_in_current_search() {
+                break;
+            }
+        }
+        Ok(Some(last_seed))
+    }
+
+    /// Runs `seeds` without the bug, and records the first one that fails.
+    fn run_controls(&mut self, seeds: RangeInclusive<u64>, controls: &Controls) -> Result<()> {
+        for seed in seeds {
+            let control = || {
+                let (_, outcome) = self.run_seed(seed, &[], /* needs_fingerprint */ false)?;
+                // `held` means that the run completed without a violation.
+                Ok(outcome.held())
+            };
+            if self.case.broken_without.is_none() && !controls.passes(self.case.scenario, seed, control)? {
+                self.case.broken_without = Some(seed);
+            }
+        }
+        Ok(())
+    }
+
+    fn run_seed(
+        &self,
+        seed: u64,
+        bugs: &[Bug],
+        needs_fingerprint: bool,
+    ) -> Result<(Plan, Outcome), RunError> {
+        // The keyed hash is faster than signatures, and skipping the fingerprint saves more time.
+        let plan = Plan { crypto: Crypto::KeyedHash, ..self.target.plan(seed, bugs) };
+        let ledger = LedgerOptions { unhashed: !needs_fingerprint, ..LedgerOptions::default() };
+        let stop = Arc::clone(&self.config.stop);
+        let outcome = run(&plan, RunOptions { ledger, stop, ..RunOptions::default() })?;
+        Ok((plan, outcome))
+    }
 }
 
 /// Shrinks a plan that violated the outcome invariant, and stores the result or the reason for failure in

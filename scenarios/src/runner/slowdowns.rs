@@ -10,7 +10,7 @@
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::Campaign;
 use crate::runner::campaign::monitor::Monitor;
-use crate::runner::campaign::tally::Tally;
+use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::results::{causes, failures};
 use crate::support::external::with_program;
 use crate::support::invocation::{command, passed_options};
@@ -47,6 +47,43 @@ pub fn measure(
     run_settings: &RunSettings,
     monitor: &Monitor,
 ) -> Measurements {
+    let by_target = run_seeds(targets, work, jobs, run_settings, monitor);
+    let repeat = |target: usize, seed: u64| {
+        with_program(command(["run", &targets[target].argument, "--seed", &seed.to_string()]))
+    };
+    let mut measurements = Measurements { finished: Vec::new(), failures: Vec::new() };
+    for cause in causes::group_by_cause(&by_target, None) {
+        measurements
+            .failures
+            .push(failures::violation_failure(&cause.violation, repeat(cause.target, cause.seed)));
+    }
+    for (index, seeds) in work {
+        let target_results = &by_target[*index];
+        let omit_stopped_runs = true;
+        let repeat_seed = |seed: u64| repeat(*index, seed);
+        measurements.failures.extend(failures::target_failures(
+            target_results,
+            omit_stopped_runs,
+            &repeat_seed,
+        ));
+        // `cuts` holds the runs that were stopped early.
+        let all_seeds_finished =
+            target_results.totals.seeds == seeds.len() as u64 && target_results.totals.cuts.is_empty();
+        if all_seeds_finished {
+            measurements.finished.push(metrics_of(&targets[*index], &target_results.totals));
+        }
+    }
+    measurements
+}
+
+/// Runs `work`, and returns the results of each of `targets`.
+fn run_seeds(
+    targets: &[Target],
+    work: &[FixedSeeds],
+    jobs: usize,
+    run_settings: &RunSettings,
+    monitor: &Monitor,
+) -> Vec<TargetResults> {
     // `ed25519_one_in: None` keeps the signatures that the scenario specifies in every seed.
     let plain_targets = targets
         .iter()
@@ -72,39 +109,15 @@ pub fn measure(
     let count_failures = || 0;
     campaign.run(runs.into_iter(), &tally, monitor, || progress.step(count_failures));
     progress.finish();
-    let by_target = tally.into_inner().expect("the tally's holders do not panic").by_target;
+    tally.into_inner().expect("the tally's holders do not panic").by_target
+}
 
-    let repeat = |target: usize, seed: u64| {
-        with_program(command(["run", &targets[target].argument, "--seed", &seed.to_string()]))
-    };
-    let mut measurements = Measurements { finished: Vec::new(), failures: Vec::new() };
-    for cause in causes::group_by_cause(&by_target, None) {
-        measurements
-            .failures
-            .push(failures::violation_failure(&cause.violation, repeat(cause.target, cause.seed)));
-    }
-    for (index, seeds) in work {
-        let target_results = &by_target[*index];
-        let omit_stopped_runs = true;
-        let repeat_seed = |seed: u64| repeat(*index, seed);
-        measurements.failures.extend(failures::target_failures(
-            target_results,
-            omit_stopped_runs,
-            &repeat_seed,
-        ));
-        // `cuts` holds the runs that were stopped early.
-        let all_seeds_finished =
-            target_results.totals.seeds == seeds.len() as u64 && target_results.totals.cuts.is_empty();
-        if all_seeds_finished {
-            let target = &targets[*index];
-            let totals =
-                Totals { may_rise_percent: target.may_rise_percent(), ..target_results.totals.clone() };
-            // It is stored in baselines, so it must not depend on how the program was called.
-            let command = format!("groundhog baseline check {}", target.scenario_name());
-            measurements.finished.push(Measured::of_totals(&totals, &command));
-        }
-    }
-    measurements
+/// The metrics of a target whose seeds all finished, in the form in which a baseline stores them.
+fn metrics_of(target: &Target, totals: &Totals) -> Measured {
+    let totals = Totals { may_rise_percent: target.may_rise_percent(), ..totals.clone() };
+    // This command is stored in baselines, so it must not depend on how Groundhog was invoked.
+    let check_command = format!("groundhog baseline check {}", target.scenario_name());
+    Measured::of_totals(&totals, &check_command)
 }
 
 /// The seeds of each selected target that has a baseline, the cheapest first. A missing baseline is a failure
@@ -140,21 +153,25 @@ pub fn baseline_seeds(
     let seeds =
         |(index, baseline): (usize, &Measured)| (index, baseline.fingerprints.keys().copied().collect());
     let work = with_baseline.into_iter().map(seeds).collect();
+    (work, report_missing(&missing, baselines))
+}
+
+/// Returns the failure for targets without a baseline, or only prints a note if the user named no folder.
+fn report_missing(missing: &[&Target], baselines: &Baselines) -> Option<Failure> {
     if missing.is_empty() {
-        return (work, None);
+        return None;
     }
     let names: Vec<&str> = missing.iter().map(|target| target.scenario_name()).collect();
     let description = format!("no baseline for {}", first_of(&names, MAX_LISTED));
     if !baselines.has_named_folder() {
         text::err(format_args!("note: {description}, so slowdowns there go unnoticed; see --baselines\n"));
-        return (work, None);
+        return None;
     }
     // `keep` is the command that the failure suggests for accepting the result.
-    let failure = Failure {
-        keep: Some(update_command(&missing)),
+    Some(Failure {
+        keep: Some(update_command(missing)),
         ..Failure::new(Exit::NothingChecked, PART, description)
-    };
-    (work, Some(failure))
+    })
 }
 
 /// The baselines of the scenarios that were measured.

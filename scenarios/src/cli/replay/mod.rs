@@ -7,6 +7,7 @@
 //! A plan whose `shows` field names an invariant is a minimal case, and is shown as a diagram by default.
 
 mod filter;
+mod pattern;
 mod printer;
 
 pub use filter::plan_node;
@@ -28,12 +29,13 @@ use crate::support::quantity::Unit;
 use crate::support::simulate::{self, RunSettings};
 use crate::support::{Result, target};
 use clap::Args;
-use filter::{Filter, StreamPattern, Traffic};
+use filter::{Filter, Traffic};
 use groundhog_reports::timeline::{Diagram, MessageNames, Until, picture};
 use groundhog_reports::{Exit, Failure, count, counted, hex};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
+use pattern::StreamPattern;
 use printer::Printer;
 
 /// The default of `--last`.
@@ -44,11 +46,11 @@ pub struct Arguments {
     /// A plan file (.json) or the name of a built-in plan.
     pub plan: String,
     /// Show only events at this node, such as 3; repeatable
-    #[arg(long, value_name = "NODE", value_parser = filter::parse_node)]
+    #[arg(long, value_name = "NODE", value_parser = pattern::parse_node)]
     pub node: Vec<u16>,
     /// Show only this stream and the crashes and faults of its endpoints, such as n3/control or 'n3->n1/control' (quote
     /// the >); repeatable
-    #[arg(long, value_name = "STREAM", value_parser = filter::parse_stream_pattern)]
+    #[arg(long, value_name = "STREAM", value_parser = pattern::parse_stream_pattern)]
     pub stream: Vec<StreamPattern>,
     /// Show only events around this simulated time.
     #[arg(long, value_name = "SECONDS", value_parser = parse_simulated_us)]
@@ -98,15 +100,20 @@ impl Arguments {
         };
         let (outcome, (traffic, names)) =
             simulate::gather_with_logs(plan, run_settings, Default::default(), on_event)?;
-        let until = if let Some(invariant) = &self.invariant {
-            Until::Invariant(invariant.clone())
-        } else if self.all || self.around.is_some() {
-            Until::End
-        } else {
-            let until_any_violation = Until::Broken;
-            invariant_in_verdict(plan, &outcome).map_or(until_any_violation, Until::Invariant)
-        };
+        let until = self.end_of_output(plan, &outcome);
         Ok((Filter::new(plan, self, &traffic)?, until, names))
+    }
+
+    /// Where the listing or the diagram ends. By default, that is the violation that the verdict names.
+    fn end_of_output(&self, plan: &Plan, outcome: &Outcome) -> Until {
+        if let Some(invariant) = &self.invariant {
+            return Until::Invariant(invariant.clone());
+        }
+        if self.all || self.around.is_some() {
+            return Until::End;
+        }
+        let until_any_violation = Until::Broken;
+        invariant_in_verdict(plan, outcome).map_or(until_any_violation, Until::Invariant)
     }
 
     /// A minimal case is drawn unless an option asks for events.

@@ -15,6 +15,7 @@ mod assumptions;
 mod bottleneck;
 mod confirmation;
 mod experiment;
+mod html_report;
 mod metric_list;
 mod objections;
 mod output;

@@ -101,18 +101,26 @@ fn weakens_question(
         _ if key.ends_with(".period_ms") => false,
         // With Poisson arrivals, a few senders may have no message in a run, so 99 % are enough.
         "traffic.senders" => applied * 100 < requested * 99,
-        // The generator raised the value, or kept its size. The remaining arms are about lowered values.
-        _ if applied.unsigned_abs() >= requested.unsigned_abs() => false,
-        // The value was lowered. That always matters for a key that the command line or the question sets.
-        _ if experiment.sets_key(key) => true,
-        // From here on, the lowered value is one that only the scenario file sets. If the search varies the
-        // number of nodes, a small number is expected to limit such values.
-        _ if varied == "nodes" => false,
-        // With steady traffic, the scenario's values describe the load and faults that the question is about.
-        // The exceptions are `links.*` and `load.streams`, which are lowered only to fit the available nodes
-        // and links.
-        _ => has_traffic && !key.starts_with("links.") && key != "load.streams",
+        _ => {
+            let was_lowered = applied.unsigned_abs() < requested.unsigned_abs();
+            was_lowered && lowering_weakens_question(experiment, key, has_traffic)
+        }
     }
+}
+
+/// Whether it matters that the plan generator lowered the value of `key`.
+fn lowering_weakens_question(experiment: &Experiment<'_>, key: &str, has_traffic: bool) -> bool {
+    if experiment.sets_key(key) {
+        return true;
+    }
+    // Only the scenario file sets this key. If the search varies the number of nodes, a small number is
+    // expected to limit such keys.
+    if experiment.varied.path() == "nodes" {
+        return false;
+    }
+    let is_lowered_to_fit_network = key.starts_with("links.") || key == "load.streams";
+    // With steady traffic, the scenario's values describe the load and faults that the question is about.
+    has_traffic && !is_lowered_to_fit_network
 }
 
 /// Whether `key` describes a fault that the question expects to occur in this trial.
@@ -162,13 +170,8 @@ fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Findin
     // `length_settings` holds the settings that lengthened the confirmation's runs. If it is empty, they were
     // no longer than those of the search, so there is nothing to compare.
     let length_setting = search.passing_trial(boundary.good).length_settings.first()?;
-    // The answer before the confirmation: the good side of its boundary, or else the last passing value.
-    let verdict_by_value = &finding.searched.passed_by_value;
-    let mut passing = verdict_by_value.iter().filter(|(_, passed)| **passed).map(|(value, _)| *value);
     let larger_values_fail = boundary.direction() > 0;
-    let last_passing = if larger_values_fail { passing.next_back() } else { passing.next() };
-    let unconfirmed_answer =
-        finding.searched.boundary().map(|Boundary { good, .. }| good).or(last_passing)?;
+    let unconfirmed_answer = answer_before_confirmation(finding, larger_values_fail)?;
     // The shift is the distance from `clearly_bad` to the unconfirmed answer, towards the failing side. It is
     // positive if the short runs passed a harder value than the longer runs clearly fail. For example, if a
     // rate of 100 passed in the search and 80 clearly fails in the confirmation, the shift is 20.
@@ -191,4 +194,12 @@ fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Findin
         "the trials are too short to reach steady state. Runs of twice the length moved the answer from {before} to {after}; \
          raise {keys} beyond the slowest timeout or lifetime"
     ))
+}
+
+/// The good side of the boundary that the search found. If it found none, the hardest value that passed.
+fn answer_before_confirmation(finding: &Finding, larger_values_fail: bool) -> Option<i64> {
+    let passed_by_value = &finding.searched.passed_by_value;
+    let mut passing = passed_by_value.iter().filter(|(_, passed)| **passed).map(|(value, _)| *value);
+    let hardest_passing = if larger_values_fail { passing.next_back() } else { passing.next() };
+    finding.searched.boundary().map(|Boundary { good, .. }| good).or(hardest_passing)
 }

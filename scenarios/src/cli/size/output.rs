@@ -1,4 +1,4 @@
-//! Presents the results of `size` on the terminal, as CSV and as an HTML report.
+//! Presents the results of `size` on the terminal and as CSV, and writes the files of `--out`.
 //!
 //! There is one search for each combination of the `--by` values. Each has an [`Answer`] and a table of
 //! trials, with one row for each tested value and one [`Column`] for each reported metric.
@@ -15,7 +15,6 @@ use crate::support::print::text;
 use crate::support::sizing::column::{Column, Unit};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
-use groundhog_reports::sizing::{self as report, SearchReport};
 use groundhog_reports::{Exit, Failure, ReportError, csv, labelled, table, write_files};
 use std::path::Path;
 
@@ -175,7 +174,7 @@ impl<'a> Results<'a> {
     pub fn write(&self, folder: &Path) -> Result<(), ReportError> {
         let summary = text::as_json(&summary::to_json(self));
         write_files(folder, &[("summary.json".to_owned(), summary), ("trials.csv".to_owned(), self.csv())])?;
-        self.report().write(folder).map(drop)
+        self.html_report().write(folder).map(drop)
     }
 
     /// The `--by` keys, separated by commas.
@@ -186,61 +185,6 @@ impl<'a> Results<'a> {
     /// The `--by` keys, followed by the varied key.
     fn keys(&self) -> impl Iterator<Item = &str> {
         self.experiment.by.iter().map(|by| by.key.as_str()).chain([self.experiment.varied.path()])
-    }
-
-    /// The HTML report, which plots each metric against the varied key.
-    fn report(&self) -> SearchReport {
-        let Experiment { name, varied, .. } = self.experiment;
-        let x_coordinate = |value| varied.number(value).as_f64().unwrap_or_default();
-        let mut report_page = SearchReport::new(
-            &format!("Sizing {name}"),
-            &self.answer(),
-            varied.path(),
-            &current_command_line(),
-        );
-        report_page.by = self.by_keys();
-        report_page.metrics = self.columns.iter().map(|column| self.chart_metric(column)).collect();
-        for Failure { exit, what: subject, saw: message, .. } in &self.failures {
-            report_page.notes.push(format!("{} {subject}: {message}", exit.verdict()));
-        }
-        for (search, answer) in &self.searches {
-            let by_suffix = if search.by_settings.is_empty() {
-                String::new()
-            } else {
-                format!(" ({})", assignments(&search.by_settings))
-            };
-            report_page
-                .notes
-                .extend(answer.details().iter().map(|(label, text)| format!("{label}{by_suffix}: {text}")));
-            let mut chart = report::Search::new(&search.by_values().unwrap_or_default());
-            // The boundary is the pair of a passing and a failing value at which the search ended.
-            chart.last_good = answer.boundary.map(|boundary| x_coordinate(boundary.good));
-            chart.first_bad = answer.boundary.map(|boundary| x_coordinate(boundary.bad));
-            for trial in &search.trials {
-                let measured = |column: &Column| Some((column.label.clone(), column.value(&trial.metrics)?));
-                let mut point = report::Trial::new(x_coordinate(trial.value), trial.passed());
-                point.is_confirmation = trial.phase == Phase::Confirm;
-                point.measured = self.columns.iter().filter_map(measured).collect();
-                chart.trials.push(point);
-            }
-            report_page.searches.push(chart);
-        }
-        report_page
-    }
-
-    /// A metric of the HTML report, with a line for each requirement on it.
-    fn chart_metric(&self, column: &Column) -> report::Metric {
-        let unit = match column.unit {
-            Unit::Number => report::Unit::Count,
-            Unit::Percent => report::Unit::Percent,
-            Unit::PerSecond => report::Unit::PerSecond,
-            Unit::Nanoseconds => report::Unit::Nanoseconds,
-        };
-        let checks = self.checks.iter().filter(|check| check.column == *column);
-        let mut metric = report::Metric::new(&column.label, unit);
-        metric.bounds =
-            checks.map(|check| (check.requirement.text.clone(), check.requirement.threshold)).collect();
-        metric
     }
 }
 

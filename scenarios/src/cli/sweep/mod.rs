@@ -5,47 +5,39 @@
 //! list each node's points. The sweep then runs the plan once for each image of each point, and saves failing
 //! points as plans.
 //!
-//! The points are swept in *parts* of a few each. Every finished [`Part`] is appended to a journal, so that
-//! an interrupted sweep can resume with the same plan, options and build.
+//! This file holds the options and the shared state. `execution` runs the sweep, `journal` lets it resume
+//! after an interruption, and `report` prints the result with its `findings` and `statistics`.
 
+mod execution;
+mod findings;
+mod journal;
 mod report;
+mod statistics;
 
 use crate::cli::replay::plan_node;
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason};
-use crate::runner::campaign::pool;
 use crate::runner::exit::claim_folder;
 use crate::runner::options::{Jobs, PlanOptions};
 use crate::support::Result;
 use crate::support::durations::parse_simulated_us;
-use crate::support::external;
 use crate::support::print::progress::Progress;
 use crate::support::simulate::Invariants;
 use crate::support::target::{Target, error_with_path};
 use clap::Args;
-use groundhog_reports::{Exit, RunFolder, count, moved};
-use groundhog_sim::explore::sweep::{
-    self, Job, JobResult, MOST_DEPTH, Runner, Settings, Survey, SweepError, Tally,
-};
-use groundhog_sim::ledger::LedgerOptions;
+use groundhog_reports::{Exit, RunFolder, moved};
+use groundhog_sim::explore::sweep::{self, MOST_DEPTH, Settings, Survey, SweepError, Tally};
 use groundhog_sim::plan::{Crypto, FaultKind, Plan};
-use groundhog_sim::run::{RunError, RunOptions};
 use groundhog_sim::tested::Tested;
 use groundhog_sim::units::{NodeId, SimTime};
-use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
-use std::ops::Range;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use journal::journal_name;
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard};
+use std::time::{Duration, Instant};
 
 /// The real-time limit of one run, and the memory limit of the process.
 const LIMITS: Limits = Limits { run_time: Duration::from_secs(300), memory_bytes: 4 << 30 };
-
-/// Crash points per thread in one journal entry.
-const POINTS_PER_THREAD: u64 = 4;
 
 #[derive(Args)]
 #[command(arg = crate::runner::options::shrink_for())]
@@ -185,7 +177,7 @@ impl<'a> Sweep<'a> {
         if !journal_path.exists()
             && let Some(archived) = moved(&journal_path)
         {
-            std::fs::rename(archived, &journal_path).map_err(error_with_path(&journal_path))?;
+            fs::rename(archived, &journal_path).map_err(error_with_path(&journal_path))?;
         }
         let began = Instant::now();
         let monitor = Monitor::listen(LIMITS)?;
@@ -209,214 +201,5 @@ impl<'a> Sweep<'a> {
 
     fn state(&self) -> MutexGuard<'_, SweepState> {
         self.state.lock().expect("the lock's holders do not panic")
-    }
-
-    /// Sweeps and journals all parts. Returns whether the sweep is complete.
-    fn run_all_parts(&self) -> Result<bool> {
-        // `Runner` is implemented for `&Sweep`, because the state is behind a lock.
-        let mut runner = self;
-        let survey = match Survey::of(&self.plan, &self.settings, &mut runner) {
-            Ok(survey) => survey,
-            Err(stopped) => {
-                self.state().stopped = Some(stopped);
-                return Ok(false);
-            }
-        };
-        self.state().survey.clone_from(&survey);
-        // `broken` lists what the unmodified plan violates.
-        let fails_without_crash = !survey.broken.is_empty();
-        if self.arguments.first && fails_without_crash {
-            return Ok(false);
-        }
-        if survey.points() == 0 {
-            return Err(self.nothing_to_sweep().into());
-        }
-        let (journal, journaled_parts) =
-            open_journal(&self.journal_path).map_err(error_with_path(&self.journal_path))?;
-        // Parts finish in order, so each node continues at the end of its last journaled part.
-        let mut next_point_by_node = BTreeMap::new();
-        for part in journaled_parts {
-            next_point_by_node.insert(part.node, part.points.end);
-            self.state().add(part);
-        }
-        let resumed = self.state().finished_points;
-        self.state().resumed_points = resumed;
-        let points_per_part = POINTS_PER_THREAD * self.arguments.jobs.threads() as u64;
-        for node in &survey.nodes {
-            let mut next_point = next_point_by_node.get(&node.node).copied().unwrap_or(node.points.start);
-            while next_point < node.points.end {
-                let points = next_point..node.points.end.min(next_point + points_per_part);
-                next_point = points.end;
-                if !self.run_part(&survey, node.node, points, &journal) {
-                    return Ok(false);
-                }
-            }
-        }
-        Ok(true)
-    }
-
-    /// Sweeps and journals one part. Returns false if the sweep was stopped or the journal could not be
-    /// written.
-    fn run_part(&self, survey: &Survey, node: NodeId, points: Range<u64>, journal: &File) -> bool {
-        let mut runner = self;
-        let (tally, stopped) =
-            sweep::explore(&self.plan, survey, &self.settings, node, points.clone(), &mut runner);
-        if stopped.is_some() {
-            // Keep the findings but not the counts (`levels`), which a resumed sweep would repeat.
-            self.state().tally.add(Tally { levels: Vec::new(), ..tally });
-            self.state().stopped = stopped;
-            return false;
-        }
-        let tested = std::mem::take(&mut self.state().tested_in_part);
-        let part = Part { node, points, tally, tested };
-        let written = append_part(journal, &part);
-        let mut state = self.state();
-        state.add(part);
-        state.write_error = written.err().map(|error| error.to_string());
-        let violations = match state.violating_runs {
-            0 => String::new(),
-            runs => format!(", {runs} runs violated an invariant"),
-        };
-        let message =
-            format!("{} of {} points{violations}", count(state.finished_points), count(survey.points()));
-        self.progress.set_position(state.runs, &message);
-        state.write_error.is_none()
-    }
-
-    /// An empty sweep is an error, because it would always pass.
-    fn nothing_to_sweep(&self) -> String {
-        let within = &self.settings.within;
-        let until =
-            if within.end == SimTime(u64::MAX) { "the end".to_owned() } else { within.end.to_string() };
-        let scenario = self.target.scenario_name();
-        let from = within.start;
-        let end = SimTime(self.plan.end_us.saturating_mul(1_000));
-        let advice = "change --from, --until or --node";
-        format!("{scenario} has no crash point from {from} until {until}: its plan ends at {end}; {advice}")
-    }
-}
-
-impl SweepState {
-    fn add(&mut self, part: Part) {
-        self.finished_points += part.points.end - part.points.start;
-        self.tally.add(part.tally);
-        self.tested.add(&part.tested);
-    }
-}
-
-/// Executes the runs of a sweep in parallel. Returns `None` to end the sweep.
-impl Runner for &Sweep<'_> {
-    fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<JobResult, RunError>>> {
-        if self.arguments.first && self.state().violating_runs > 0 {
-            return None;
-        }
-        let run_job = |worker, job: &Job| {
-            let invariants = self.arguments.invariants.selection();
-            // Events are not hashed, because a sweep needs no fingerprints.
-            let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
-            let options =
-                RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
-            // `run_counting` also returns the attacks and faults that the run exercised.
-            self.monitor.track_run(worker, /* target */ 0, job.plan.seed, || job.run_counting(options))
-        };
-        let mut results: Vec<Result<(JobResult, Tested), RunError>> = Vec::with_capacity(jobs.len());
-        let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
-        let jobs = jobs.map(|job| Job { plan: self.with_downtime(job.plan), ..job });
-        pool::run(self.arguments.jobs.threads(), jobs, run_job, |_, result| results.push(result));
-        if self.monitor.is_stopped() {
-            return None;
-        }
-        let mut state = self.state();
-        for (_, tested) in results.iter().flatten() {
-            state.tested_in_part.add(tested);
-        }
-        let results: Vec<_> =
-            results.into_iter().map(|result| result.map(|(job_result, _)| job_result)).collect();
-        state.runs += results.len() as u64;
-        let violating = results.iter().flatten().filter(|result| !result.violations.is_empty());
-        state.violating_runs += violating.count() as u64;
-        Some(results)
-    }
-}
-
-/// A finished range of one node's crash points. Each is one line of the journal.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Part {
-    pub node: NodeId,
-    /// The numbers of the crash points.
-    pub points: Range<u64>,
-    pub tally: Tally,
-    #[serde(default)]
-    pub tested: Tested,
-}
-
-/// A file name derived from the plan, the options and the build.
-fn journal_name(plan: &Plan, settings: &Settings, arguments: &Arguments) -> String {
-    let mut hash = Sha256::new_with_prefix(b"groundhog sweep\0");
-    hash.update(plan.to_json());
-    // These arguments name the external program under test, if there is one.
-    hash.update(format!("{:?}", external::arguments()));
-    hash.update(format!("{settings:?} {:?} {}", arguments.invariants, arguments.down_us));
-    // Another build may behave differently, so hash the executable's size and modification time. If it cannot
-    // be found, only the version identifies the build.
-    let executable = crate::runner::campaign::executable::path().and_then(fs::metadata);
-    let size_and_time = executable.and_then(|executable| Ok((executable.len(), executable.modified()?)));
-    if let Ok((length, modified)) = size_and_time {
-        let since_epoch = modified.duration_since(UNIX_EPOCH).unwrap_or_default();
-        hash.update(format!("{length} {}", since_epoch.as_nanos()));
-    }
-    hash.update(env!("CARGO_PKG_VERSION"));
-    format!("sweep-{}.journal", groundhog_reports::hex(&hash.finalize()[..8]))
-}
-
-/// Opens or creates a journal, and returns the finished parts. A torn last line is removed.
-fn open_journal(path: &Path) -> io::Result<(File, Vec<Part>)> {
-    let file = OpenOptions::new().create(true).append(true).open(path)?;
-    let text = fs::read(path)?;
-    let mut parts = Vec::new();
-    let mut valid_length = 0;
-    for line in text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
-        let Ok(part) = serde_json::from_slice(line) else { break };
-        parts.push(part);
-        valid_length += line.len();
-    }
-    file.set_len(valid_length as u64)?;
-    Ok((file, parts))
-}
-
-fn append_part(mut journal: &File, part: &Part) -> io::Result<()> {
-    journal.write_all((serde_json::to_string(part)? + "\n").as_bytes())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A part with four crash points.
-    fn part(first_point: u64) -> Part {
-        let points = first_point..first_point + 4;
-        Part { node: NodeId(3), points, tally: Tally::default(), tested: Tested::default() }
-    }
-
-    #[test]
-    fn a_reopened_journal_keeps_complete_lines_and_drops_a_torn_one() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("a.journal");
-        let (journal, parts) = open_journal(&path).expect("a journal");
-        assert!(parts.is_empty());
-        for first_point in [0, 4, 8] {
-            append_part(&journal, &part(first_point)).expect("written");
-        }
-        drop(journal);
-        let text = fs::read_to_string(&path).expect("text");
-        // Cut the last line inside its JSON, or only before its newline. Both drop the third part, and
-        // appending it again restores the file.
-        for torn in [&text[..text.len() - 3], &text[..text.len() - 1]] {
-            fs::write(&path, torn).expect("written");
-            let (reopened, parts) = open_journal(&path).expect("a journal");
-            assert_eq!(parts, [part(0), part(4)]);
-            append_part(&reopened, &part(8)).expect("written");
-            assert_eq!(fs::read_to_string(&path).expect("text"), text);
-        }
     }
 }

@@ -1,30 +1,25 @@
-//! Runs the trials that a search asks for, each with as many seeds as its verdict needs, and records what
-//! they measured.
+//! Runs the trials that a search asks for, each with as many seeds as its verdict needs.
 //!
-//! A [`Trial`] tests one value of the varied key. The bisection in `support::sizing::search` chooses the
-//! values, and has [`Simulation`] test them through the [`Oracle`] trait. A trial starts with a few seeds and
-//! doubles them while its verdict is in doubt. Trials of the search phase only guide the bisection; the
-//! longer trials of the confirmation phase decide the answer.
+//! The bisection in `support::sizing::search` chooses the values of the varied key, and has `Simulation` test
+//! them through the `Oracle` trait. A trial starts with a few seeds and doubles them while its verdict is in
+//! doubt. If there is a confirmation phase, its longer trials are *decisive*: the answer rests on them, and
+//! the trials of the search phase only guide the bisection.
 
-use super::confirmation;
-use super::experiment::{Experiment, Values, scenario_of};
-use super::runs::{Runner, run_command};
-use super::sampling::{Randomness, SeedRange};
+use super::{Measurements, SearchTrials, Trial};
+use crate::cli::size::confirmation;
+use crate::cli::size::experiment::{Experiment, Values, scenario_of};
+use crate::cli::size::runs::{Runner, run_command};
+use crate::cli::size::sampling::Randomness;
 use crate::runner::campaign::tally::TargetResults;
 use crate::support::invocation::passed_options;
 use crate::support::scenario_file::Setting;
-use crate::support::sizing::column::{Column, Selector};
 use crate::support::sizing::confidence::{Assessment, NoiseSources, Sample};
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::Check;
-use crate::support::sizing::search::{self, Boundary, Finding, Oracle, Phase};
+use crate::support::sizing::search::{self, Boundary, Oracle, Phase};
 use crate::support::target::Target;
 use crate::support::{CallError, Result};
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::plan::{Adjustment, Scenario};
-
-/// The metrics that are reported unless the question names others.
-const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
 
 /// The metrics that are meaningful for an overloaded system. An overloaded trial can pass only if every
 /// requirement is on one of these.
@@ -33,143 +28,6 @@ const OVERLOAD_METRICS: [&str; 3] = ["offered", "goodput", "backlog"];
 /// The maximum number of seeds that one trial runs in a batch. Their results stay in memory until the batch
 /// ends.
 const BATCH_SEEDS: u64 = 256;
-
-/// The runs of one value.
-pub struct Trial {
-    /// The value of the varied key.
-    pub value: i64,
-    pub phase: Phase,
-    /// The number of seeds run so far.
-    pub seeds: u64,
-    pub scenario: Scenario,
-    pub randomness: Randomness,
-    /// The settings that made a confirmation longer.
-    pub length_settings: Vec<Setting>,
-    /// The metrics of all its seeds together.
-    pub metrics: Metrics,
-    /// The verdict on each requirement.
-    pub assessments: Vec<Assessment>,
-    /// The settings that were not applied as requested.
-    pub adjustments: Vec<Adjustment>,
-    /// An invariant that a run violated. Such a trial fails whatever it measured.
-    pub violated: Option<&'static str>,
-    /// The number of seeds that violated any invariant.
-    pub violating_seeds: u64,
-    /// Whether it fails because its backlog kept growing.
-    pub is_overloaded: bool,
-    /// The `run` command that repeats the trial.
-    pub repeat: String,
-}
-
-impl Trial {
-    pub fn passed(&self) -> bool {
-        self.violated.is_none() && !self.is_overloaded && self.assessments.iter().all(|verdict| verdict.holds)
-    }
-
-    /// Whether it fails by more than noise can explain.
-    pub fn fails_clearly(&self) -> bool {
-        self.violated.is_some()
-            || self.is_overloaded
-            || self.assessments.iter().any(|verdict| verdict.fails_clearly)
-    }
-
-    /// Whether the verdict is still open, and `range` allows more seeds. An assessment is *settled* if more
-    /// seeds are not needed to decide it.
-    fn needs_more_seeds(&self, range: SeedRange) -> bool {
-        let has_settled_failure = self.assessments.iter().any(|verdict| !verdict.holds && verdict.is_settled);
-        // `range.first` is the number of seeds that every trial runs, and `range.to_pass` is the number that
-        // it needs to pass.
-        let is_in_doubt =
-            self.seeds < range.to_pass || self.assessments.iter().any(|verdict| !verdict.is_settled);
-        let is_decided = !is_in_doubt || has_settled_failure || self.fails_clearly();
-        self.seeds < range.first || (self.seeds < range.max && !is_decided)
-    }
-}
-
-/// The trials of one search, which is for one combination of `--by` values.
-pub struct SearchTrials {
-    pub by_settings: Vec<Setting>,
-    /// In the order in which they ran.
-    pub trials: Vec<Trial>,
-    /// The verdict on each tested value. `None` if the search was stopped.
-    pub finding: Option<Finding>,
-}
-
-impl SearchTrials {
-    /// The most thorough passing trial of a value.
-    pub fn passing_trial(&self, value: i64) -> &Trial {
-        self.last_trial_with_verdict(value, /* passed */ true)
-    }
-
-    /// The most thorough failing trial of a value.
-    pub fn failing_trial(&self, value: i64) -> &Trial {
-        self.last_trial_with_verdict(value, /* passed */ false)
-    }
-
-    fn last_trial_with_verdict(&self, value: i64, passed: bool) -> &Trial {
-        let found = self.trials.iter().rfind(|trial| trial.value == value && trial.passed() == passed);
-        found.expect("every verdict comes from a trial")
-    }
-
-    /// Its `--by` values, separated by commas.
-    pub fn by_values(&self) -> Option<String> {
-        self.by_settings
-            .iter()
-            .map(|setting| setting.value.clone())
-            .reduce(|all, value| format!("{all},{value}"))
-    }
-
-    pub fn is_random(&self) -> bool {
-        self.trials.iter().any(|trial| trial.randomness.is_random())
-    }
-}
-
-/// Everything that an experiment measured.
-#[derive(Default)]
-pub struct Measurements {
-    /// The requirements, each resolved to a metric.
-    pub checks: Vec<Check>,
-    /// The metrics to report, the required ones first.
-    pub columns: Vec<Column>,
-    pub searches: Vec<SearchTrials>,
-    pub failures: Vec<Failure>,
-}
-
-impl Measurements {
-    /// Looks up the metrics of the question. Only a run reveals which metrics a protection has.
-    fn resolve_metrics(&mut self, experiment: &Experiment<'_>, samples: &[&Metrics]) -> Result<()> {
-        let mut columns = Vec::new();
-        for requirement in &experiment.requirements {
-            let check = requirement.resolve(samples).map_err(|why| format!("--require {why}"))?;
-            columns.push(check.column.clone());
-            self.checks.push(check);
-        }
-        let mut shown: Vec<&str> = experiment.show.iter().map(String::as_str).collect();
-        if shown.is_empty() {
-            shown.extend(DEFAULT_COLUMNS);
-            shown.retain(|name| Selector::parse(name).resolve(samples).is_ok());
-        }
-        for name in shown {
-            columns.push(Selector::parse(name).resolve(samples).map_err(|why| format!("--show: {why}"))?);
-        }
-        for column in columns {
-            if !self.columns.contains(&column) {
-                self.columns.push(column);
-            }
-        }
-        Ok(())
-    }
-
-    /// Keeps the first failure of each cause.
-    fn add_failures(&mut self, failures: Vec<Failure>) {
-        for failure in failures {
-            // `what` names the cause, such as the violated invariant.
-            if self.failures.iter().all(|known| known.what != failure.what) {
-                self.failures.push(failure);
-            }
-        }
-    }
-}
 
 /// Runs every search of the experiment. If one is stopped, the result keeps the trials up to there.
 pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Result<Measurements> {
@@ -183,18 +41,13 @@ pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Resul
         };
         let search = SearchTrials { finding: finding.as_ref().ok().cloned(), ..oracle.search };
         measurements.searches.push(search);
-        match finding {
-            Ok(_) => continue,
-            // If nothing has been measured yet, there is only the error to report.
-            Err(Stop::Invalid(error))
-                if measurements.searches.iter().all(|search| search.trials.is_empty()) =>
-            {
+        let Err(stop) = finding else { continue };
+        if let Stop::Invalid(error) = stop {
+            let has_no_trials = measurements.searches.iter().all(|search| search.trials.is_empty());
+            if has_no_trials {
                 return Err(error);
             }
-            Err(Stop::Invalid(error)) => {
-                measurements.failures.push(Failure::new(Exit::Wrong, "size", error.to_string()));
-            }
-            Err(Stop::Incomplete) => {}
+            measurements.failures.push(Failure::new(Exit::Wrong, "size", error.to_string()));
         }
         break;
     }
@@ -226,6 +79,26 @@ struct OpenTrial {
     pooled: Option<TargetResults>,
     /// For each requirement, what each seed measured.
     samples: Vec<Vec<Sample>>,
+}
+
+impl OpenTrial {
+    fn add_results(&mut self, results_of_seed: TargetResults) {
+        match &mut self.pooled {
+            Some(pooled) => pooled.add(results_of_seed),
+            None => self.pooled = Some(results_of_seed),
+        }
+    }
+
+    fn add_samples(&mut self, checks: &[Check], metrics_of_seed: &Metrics) {
+        for (samples, check) in self.samples.iter_mut().zip(checks) {
+            samples.extend(Sample::of(check, metrics_of_seed));
+        }
+    }
+}
+
+/// Whether the single run in `results` finished. `cuts` lists the runs that were stopped early.
+fn ran_to_end(results: &TargetResults) -> bool {
+    results.totals.seeds == 1 && results.totals.cuts.is_empty()
 }
 
 impl Simulation<'_> {
@@ -296,44 +169,37 @@ impl Simulation<'_> {
 
         // The runner returns a separate result for each run, in the order of `runs`.
         let results_by_run = self.runner.run(runs);
-        // `cuts` lists the runs that were stopped early.
-        let ran_to_end =
-            |results: &TargetResults| results.totals.seeds == 1 && results.totals.cuts.is_empty();
         let is_complete = results_by_run.iter().all(ran_to_end);
         let metrics_by_run: Vec<Metrics> =
             results_by_run.iter().map(|target_results| Metrics::of(&target_results.totals)).collect();
-
-        // Add each result to its trial, and report failures even if some runs did not finish.
         for (trial_index, target_results) in trial_of_run.iter().zip(results_by_run) {
-            match &mut open_trials[*trial_index].pooled {
-                Some(pooled) => pooled.add(target_results),
-                empty => *empty = Some(target_results),
-            }
+            open_trials[*trial_index].add_results(target_results);
         }
-        for OpenTrial { pooled, settings, .. } in open_trials.iter() {
-            let failures = pooled.iter().flat_map(|target_results| {
-                self.runner.failures(target_results, self.experiment.name, settings)
-            });
-            self.measurements.add_failures(failures.collect());
-        }
+        self.record_failures(open_trials);
         if !is_complete {
             return Err(Stop::Incomplete);
         }
 
-        // The first results show which metrics exist. Then judge each trial on all its seeds so far.
+        // The first results show which metrics exist.
         if self.measurements.columns.is_empty() {
             self.measurements
                 .resolve_metrics(self.experiment, &Vec::from_iter(&metrics_by_run))
                 .map_err(Stop::Invalid)?;
         }
         for (trial_index, metrics) in trial_of_run.into_iter().zip(&metrics_by_run) {
-            for (samples, check) in open_trials[trial_index].samples.iter_mut().zip(&self.measurements.checks)
-            {
-                samples.extend(Sample::of(check, metrics));
-            }
+            open_trials[trial_index].add_samples(&self.measurements.checks, metrics);
         }
         open_trials.iter_mut().try_for_each(|open_trial| self.assess(open_trial)).map_err(Stop::Invalid)?;
         Ok(true)
+    }
+
+    fn record_failures(&mut self, open_trials: &[OpenTrial]) {
+        for OpenTrial { pooled, settings, .. } in open_trials {
+            let failures = pooled.iter().flat_map(|target_results| {
+                self.runner.failures(target_results, self.experiment.name, settings)
+            });
+            self.measurements.add_failures(failures.collect());
+        }
     }
 
     /// Updates a trial's metrics and verdicts from the results of its seeds so far.

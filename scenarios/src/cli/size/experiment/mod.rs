@@ -1,32 +1,26 @@
 //! Validates the question of `size` against its scenario, and builds the scenario of each trial.
 //!
-//! A [`Question`] holds `--vary`, `--by`, `--require` and the related options, from the command line or from
-//! the scenario's `[question]` section. An [`Axis`] is one key with its range or list of values. Scenarios
-//! store every value as an integer, also decimals and keywords; [`VariedKey`] converts those to text.
-//!
-//! A [`Draw`] is a key's value in a scenario, which is either fixed or sampled for each seed.
+//! The *question* is `--vary`, `--by`, `--require` and the related options. An `Axis` is one key with its
+//! range or list of values. A `Draw` is a key's value in a scenario, which is either fixed or sampled for
+//! each seed.
+
+mod keys;
+mod question;
+
+pub use keys::{VariedKey, exact_time, key_of, keyword_value, max_value};
 
 use super::Arguments;
 use super::sampling::Sampling;
 use crate::runner::options::{PlanOptions, check_seed_range};
 use crate::support::Result;
-use crate::support::catalogue::{CATALOGUE, questions};
-use crate::support::quantity::Unit;
-use crate::support::scenario_file::question::Question;
-use crate::support::scenario_file::{Setting, nearest};
+use crate::support::scenario_file::Setting;
 use crate::support::sizing::axis::Axis;
 use crate::support::sizing::requirement::Requirement;
 use crate::support::sizing::search::{Options, PRECISION_PERCENT, Phase};
-use crate::support::target::{self, Target};
-use clap::Args;
-use groundhog_reports::count;
-use groundhog_reports::input::has_extension;
-use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
+use crate::support::target::Target;
+use groundhog_sim::plan::{Draw, Scenario};
 use groundhog_sim::program::REFUSED_NEW;
-use std::path::Path;
-
-/// The only numeric key that is not in a protection's vocabulary.
-const NODES: &str = "nodes";
+use question::combined_question;
 
 /// The key that bounds the share of new messages that a protection may refuse.
 const REFUSAL_BOUND: &str = "guarantee.max_refused_percent";
@@ -71,14 +65,7 @@ impl<'a> Experiment<'a> {
         if has_range_options && !vary.is_range {
             return Err("--precision and --confirm-seeds apply only to a range, KEY=LO..HI".into());
         }
-        let mut used_keys: Vec<String> =
-            plan_options.settings().into_iter().map(|setting| setting.key).collect();
-        for Axis { key, .. } in question.by.iter().chain([&vary]) {
-            if used_keys.contains(key) {
-                return Err(format!("{key} can be in only one of --vary, --by and --set").into());
-            }
-            used_keys.push(key.clone());
-        }
+        check_keys_are_distinct(plan_options, &vary, &question.by)?;
         let sampling = Sampling {
             seeds: question.seeds.map(u64::from),
             confirm_seeds: question.confirm_seeds.map(u64::from),
@@ -141,106 +128,15 @@ impl<'a> Experiment<'a> {
     }
 }
 
-/// The key that `--vary` names.
-#[derive(Clone, Copy)]
-pub enum VariedKey {
-    /// The number of nodes.
-    Nodes,
-    /// A key of a section, such as `traffic.senders`.
-    Section(&'static Key),
-}
-
-impl VariedKey {
-    pub fn path(self) -> &'static str {
-        match self {
-            Self::Nodes => NODES,
-            Self::Section(key) => key.path,
+fn check_keys_are_distinct(plan_options: &PlanOptions, vary: &Axis, by: &[Axis]) -> Result<()> {
+    let mut used_keys: Vec<String> = plan_options.settings().into_iter().map(|setting| setting.key).collect();
+    for Axis { key, .. } in by.iter().chain([vary]) {
+        if used_keys.contains(key) {
+            return Err(format!("{key} can be in only one of --vary, --by and --set").into());
         }
+        used_keys.push(key.clone());
     }
-
-    /// Formats a stored value the way `--set` accepts it.
-    pub fn format(self, value: i64) -> String {
-        match self {
-            Self::Nodes => value.to_string(),
-            Self::Section(key) => key.format(value),
-        }
-    }
-
-    /// A stored value with its unit, such as `1.285 s`. It is exact, because rounding could make an answer
-    /// unsafe.
-    pub fn readable(self, value: i64) -> String {
-        let is_decimal = matches!(self, Self::Section(key) if key.notation() == Notation::Decimal);
-        let sign = if value < 0 { "-" } else { "" };
-        let number =
-            if is_decimal { self.format(value) } else { format!("{sign}{}", count(value.unsigned_abs())) };
-        match Unit::of(self.path()) {
-            Unit::CountPerSecond => format!("{number}/s"),
-            Unit::BytesPerSecond => format!("{number} B/s"),
-            // A key that counts single bytes.
-            Unit::Bytes(1) => format!("{number} B"),
-            Unit::Time(unit_ns) if !is_decimal => {
-                format!("{sign}{}", exact_time(u128::from(value.unsigned_abs()) * unit_ns.unsigned_abs()))
-            }
-            Unit::PER_MILLE if !is_decimal => format!("{}%", value as f64 / 10.0),
-            _ => number,
-        }
-    }
-
-    /// A stored value as a JSON number.
-    pub fn number(self, value: i64) -> serde_json::Number {
-        self.format(value).parse().expect("only numeric keys are varied")
-    }
-
-    pub fn setting(self, value: i64) -> Setting {
-        Setting { key: self.path().to_owned(), value: self.format(value) }
-    }
-
-    /// The key and its value in a scenario, if that is a single number.
-    fn read(scenario: &Scenario, path: &str) -> Option<(Self, i64)> {
-        if path == NODES {
-            return Some((Self::Nodes, scenario.nodes.into()));
-        }
-        let key = key_of(scenario, path)?;
-        match (key.notation(), scenario.draw(key)) {
-            (Notation::Integer | Notation::Decimal, Draw::Fixed(value)) => Some((Self::Section(key), value)),
-            _ => None,
-        }
-    }
-}
-
-/// The options of the command line, with the scenario's `[question]` as their defaults.
-fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
-    let settings = arguments.plan_options.settings();
-    let entries = || questions().iter().chain(CATALOGUE.iter());
-    let text = match entries().find(|entry| entry.name == name) {
-        Some(entry) => entry.text.to_owned(),
-        None if has_extension(Path::new(name), "toml") => target::read_current_or_archived(Path::new(name))?,
-        None if name == "all" || name.contains('.') => {
-            return Err(format!("{name}: expected one question, scenario or scenario file (.toml)").into());
-        }
-        None => {
-            let size_command = Arguments::augment_args(clap::Command::new("size"));
-            let mut names: Vec<&str> = entries().map(|entry| entry.name).collect();
-            names.extend(size_command.get_subcommands().map(clap::Command::get_name));
-            let hint = match nearest(name, names.into_iter()) {
-                Some(similar) => format!("the nearest is `{similar}`"),
-                None => "see `list questions` and `list scenarios`".to_owned(),
-            };
-            return Err(format!("unknown question or scenario `{name}`; {hint}").into());
-        }
-    };
-    let mut defaults = Question::of_file(name, &text, &settings)?;
-    let given = arguments.question.clone();
-    if defaults.vary.is_none() && given.vary.is_none() {
-        // Report a misspelled key first, because it may be why there is no question.
-        arguments.plan_options.targets(name)?;
-    }
-    // Setting or varying the file's `by` key replaces the file's list of values.
-    let overridden: Vec<&String> =
-        settings.iter().map(|setting| &setting.key).chain(given.vary.iter().map(|vary| &vary.key)).collect();
-    defaults.by.retain(|by| !overridden.contains(&&by.key));
-    // Each option that the command line omits is taken from the file.
-    Ok(given.or(defaults))
+    Ok(())
 }
 
 /// The varied key and its values as the scenario stores them. Every combination with the `--by` values is
@@ -319,23 +215,6 @@ pub fn scenario_of(target: &Target) -> &Scenario {
     target.as_scenario().expect("a plan accepts no settings")
 }
 
-/// The largest value that a key can have, or 0 if the protection has no such key.
-pub fn max_value(scenario: &Scenario, path: &str) -> i64 {
-    let Some(key) = key_of(scenario, path) else { return 0 };
-    let (_, highest) = scenario.draw(key).bounds();
-    highest
-}
-
-/// The value of a key that takes one of several words.
-pub fn keyword_value(scenario: &Scenario, path: &str) -> Option<String> {
-    Some(key_of(scenario, path)?.format(max_value(scenario, path)))
-}
-
-/// The definition of a key, if the scenario's protection has it.
-pub fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
-    scenario.protection.vocabulary().keys().find(|key| key.path == path)
-}
-
 /// `KEY=VALUE`.
 pub fn assignment(setting: &Setting) -> String {
     format!("{}={}", setting.key, setting.value)
@@ -344,32 +223,4 @@ pub fn assignment(setting: &Setting) -> String {
 /// `KEY=VALUE and KEY=VALUE`.
 pub fn assignments(settings: &[Setting]) -> String {
     Vec::from_iter(settings.iter().map(assignment)).join(" and ")
-}
-
-/// A duration without rounding. Minutes and longer units are used only for whole numbers of them.
-pub fn exact_time(ns: u128) -> String {
-    const SECOND_NS: u128 = 1_000_000_000;
-    let long_units = [(86_400 * SECOND_NS, "d"), (3_600 * SECOND_NS, "h"), (60 * SECOND_NS, "min")];
-    if let Some((unit_ns, unit)) =
-        long_units.into_iter().find(|(unit_ns, _)| ns >= *unit_ns && ns.is_multiple_of(*unit_ns))
-    {
-        return format!("{} {unit}", ns / unit_ns);
-    }
-    let units = [(SECOND_NS, "s"), (1_000_000, "ms"), (1_000, "us"), (1, "ns")];
-    let (unit_ns, unit) = units.into_iter().find(|(unit_ns, _)| ns >= *unit_ns).unwrap_or(units[0]);
-    let decimals = unit_ns.ilog10() as usize;
-    let number = format!("{}.{:0decimals$}", ns / unit_ns, ns % unit_ns);
-    format!("{} {unit}", number.trim_end_matches('0').trim_end_matches('.'))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_are_readable_and_exact() {
-        let durations_ns = [0, 7, 500_000, 10_000_000, 1_285_000_000, 90_000_000_000, 300_000_000_000];
-        let texts = durations_ns.map(exact_time);
-        assert_eq!(texts, ["0 s", "7 ns", "500 us", "10 ms", "1.285 s", "90 s", "5 min"]);
-    }
 }

@@ -1,0 +1,124 @@
+//! Reads the keys of a scenario, and formats the values of the varied key.
+//!
+//! Scenarios store every value as an integer, including decimals and keywords. A `Draw` is a key's value in a
+//! scenario, which is either fixed or sampled for each seed.
+
+use crate::support::quantity::Unit;
+use crate::support::scenario_file::Setting;
+use groundhog_reports::count;
+use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
+
+/// The only numeric key that is not in a protection's vocabulary.
+const NODES: &str = "nodes";
+
+/// The key that `--vary` names.
+#[derive(Clone, Copy)]
+pub enum VariedKey {
+    /// The number of nodes.
+    Nodes,
+    /// A key of a section, such as `traffic.senders`.
+    Section(&'static Key),
+}
+
+impl VariedKey {
+    pub fn path(self) -> &'static str {
+        match self {
+            Self::Nodes => NODES,
+            Self::Section(key) => key.path,
+        }
+    }
+
+    /// Formats a stored value the way `--set` accepts it.
+    pub fn format(self, value: i64) -> String {
+        match self {
+            Self::Nodes => value.to_string(),
+            Self::Section(key) => key.format(value),
+        }
+    }
+
+    /// A stored value with its unit, such as `1.285 s`. It is exact, because rounding could make an answer
+    /// unsafe.
+    pub fn readable(self, value: i64) -> String {
+        let is_decimal = matches!(self, Self::Section(key) if key.notation() == Notation::Decimal);
+        let sign = if value < 0 { "-" } else { "" };
+        let number =
+            if is_decimal { self.format(value) } else { format!("{sign}{}", count(value.unsigned_abs())) };
+        match Unit::of(self.path()) {
+            Unit::CountPerSecond => format!("{number}/s"),
+            Unit::BytesPerSecond => format!("{number} B/s"),
+            // A key that counts single bytes.
+            Unit::Bytes(1) => format!("{number} B"),
+            Unit::Time(unit_ns) if !is_decimal => {
+                format!("{sign}{}", exact_time(u128::from(value.unsigned_abs()) * unit_ns.unsigned_abs()))
+            }
+            Unit::PER_MILLE if !is_decimal => format!("{}%", value as f64 / 10.0),
+            _ => number,
+        }
+    }
+
+    /// A stored value as a JSON number.
+    pub fn number(self, value: i64) -> serde_json::Number {
+        self.format(value).parse().expect("only numeric keys are varied")
+    }
+
+    pub fn setting(self, value: i64) -> Setting {
+        Setting { key: self.path().to_owned(), value: self.format(value) }
+    }
+
+    /// The key and its value in a scenario, if that is a single number.
+    pub(super) fn read(scenario: &Scenario, path: &str) -> Option<(Self, i64)> {
+        if path == NODES {
+            return Some((Self::Nodes, scenario.nodes.into()));
+        }
+        let key = key_of(scenario, path)?;
+        match (key.notation(), scenario.draw(key)) {
+            (Notation::Integer | Notation::Decimal, Draw::Fixed(value)) => Some((Self::Section(key), value)),
+            _ => None,
+        }
+    }
+}
+
+/// The largest value that a key can have, or 0 if the protection has no such key.
+pub fn max_value(scenario: &Scenario, path: &str) -> i64 {
+    let Some(key) = key_of(scenario, path) else { return 0 };
+    let (_, highest) = scenario.draw(key).bounds();
+    highest
+}
+
+/// The value of a key that takes one of several words.
+pub fn keyword_value(scenario: &Scenario, path: &str) -> Option<String> {
+    Some(key_of(scenario, path)?.format(max_value(scenario, path)))
+}
+
+/// The definition of a key, if the scenario's protection has it.
+pub fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
+    scenario.protection.vocabulary().keys().find(|key| key.path == path)
+}
+
+/// A duration without rounding. Minutes and longer units are used only for whole numbers of them.
+pub fn exact_time(ns: u128) -> String {
+    const SECOND_NS: u128 = 1_000_000_000;
+    let long_units = [(86_400 * SECOND_NS, "d"), (3_600 * SECOND_NS, "h"), (60 * SECOND_NS, "min")];
+    if let Some((unit_ns, unit)) =
+        long_units.into_iter().find(|(unit_ns, _)| ns >= *unit_ns && ns.is_multiple_of(*unit_ns))
+    {
+        return format!("{} {unit}", ns / unit_ns);
+    }
+    let units = [(SECOND_NS, "s"), (1_000_000, "ms"), (1_000, "us"), (1, "ns")];
+    let (unit_ns, unit) = units.into_iter().find(|(unit_ns, _)| ns >= *unit_ns).unwrap_or(units[0]);
+    let decimals = unit_ns.ilog10() as usize;
+    let number = format!("{}.{:0decimals$}", ns / unit_ns, ns % unit_ns);
+    format!("{} {unit}", number.trim_end_matches('0').trim_end_matches('.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_readable_and_exact() {
+        let durations_ns = [0, 7, 500_000, 10_000_000, 1_285_000_000, 90_000_000_000, 300_000_000_000];
+        let texts = durations_ns.map(exact_time);
+        assert_eq!(texts, ["0 s", "7 ns", "500 us", "10 ms", "1.285 s", "90 s", "5 min"]);
+    }
+}

@@ -1,0 +1,77 @@
+//! Converts the results of `size` into the data of its HTML report.
+//!
+//! The report plots each metric against the key that `--vary` names. There is one search for each combination
+//! of the `--by` values, and each of its trials is a point.
+
+use super::answer::Answer;
+use super::experiment::{Experiment, assignments};
+use super::output::Results;
+use super::trials::SearchTrials;
+use crate::support::invocation::current_command_line;
+use crate::support::sizing::column::{Column, Unit};
+use crate::support::sizing::search::Phase;
+use groundhog_reports::Failure;
+use groundhog_reports::sizing::{self as report, SearchReport};
+
+impl Results<'_> {
+    /// The HTML report, which plots each metric against the varied key.
+    pub(super) fn html_report(&self) -> SearchReport {
+        let Experiment { name, varied, .. } = self.experiment;
+        let mut report_page = SearchReport::new(
+            &format!("Sizing {name}"),
+            &self.answer(),
+            varied.path(),
+            &current_command_line(),
+        );
+        report_page.by = self.by_keys();
+        report_page.metrics = self.columns.iter().map(|column| self.chart_metric(column)).collect();
+        for Failure { exit, what: subject, saw: message, .. } in &self.failures {
+            report_page.notes.push(format!("{} {subject}: {message}", exit.verdict()));
+        }
+        for (search, answer) in &self.searches {
+            let by_suffix = if search.by_settings.is_empty() {
+                String::new()
+            } else {
+                format!(" ({})", assignments(&search.by_settings))
+            };
+            report_page
+                .notes
+                .extend(answer.details().iter().map(|(label, text)| format!("{label}{by_suffix}: {text}")));
+            report_page.searches.push(self.chart(search, answer));
+        }
+        report_page
+    }
+
+    /// The points and the boundary of one search.
+    fn chart(&self, search: &SearchTrials, answer: &Answer) -> report::Search {
+        let varied = self.experiment.varied;
+        let x_coordinate = |value| varied.number(value).as_f64().unwrap_or_default();
+        let mut chart = report::Search::new(&search.by_values().unwrap_or_default());
+        // The boundary is the pair of a passing and a failing value at which the search ended.
+        chart.last_good = answer.boundary.map(|boundary| x_coordinate(boundary.good));
+        chart.first_bad = answer.boundary.map(|boundary| x_coordinate(boundary.bad));
+        for trial in &search.trials {
+            let measured = |column: &Column| Some((column.label.clone(), column.value(&trial.metrics)?));
+            let mut point = report::Trial::new(x_coordinate(trial.value), trial.passed());
+            point.is_confirmation = trial.phase == Phase::Confirm;
+            point.measured = self.columns.iter().filter_map(measured).collect();
+            chart.trials.push(point);
+        }
+        chart
+    }
+
+    /// A metric of the HTML report, with a line for each requirement on it.
+    fn chart_metric(&self, column: &Column) -> report::Metric {
+        let unit = match column.unit {
+            Unit::Number => report::Unit::Count,
+            Unit::Percent => report::Unit::Percent,
+            Unit::PerSecond => report::Unit::PerSecond,
+            Unit::Nanoseconds => report::Unit::Nanoseconds,
+        };
+        let checks = self.checks.iter().filter(|check| check.column == *column);
+        let mut metric = report::Metric::new(&column.label, unit);
+        metric.bounds =
+            checks.map(|check| (check.requirement.text.clone(), check.requirement.threshold)).collect();
+        metric
+    }
+}

@@ -1,0 +1,160 @@
+//! What the trials of `size` measured, and whether each passed. `simulation` runs them.
+//!
+//! A `Trial` tests one value of the varied key with some seeds. `SearchTrials` holds the trials of one
+//! search, and `Measurements` holds all searches of an experiment.
+
+mod simulation;
+
+pub use simulation::run_experiment;
+
+use super::experiment::Experiment;
+use super::sampling::{Randomness, SeedRange};
+use crate::support::Result;
+use crate::support::scenario_file::Setting;
+use crate::support::sizing::column::{Column, Selector};
+use crate::support::sizing::confidence::Assessment;
+use crate::support::sizing::metrics::Metrics;
+use crate::support::sizing::requirement::Check;
+use crate::support::sizing::search::{Finding, Phase};
+use groundhog_reports::Failure;
+use groundhog_sim::plan::{Adjustment, Scenario};
+
+/// The metrics that are reported unless the question names others.
+const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
+
+/// The runs of one value.
+pub struct Trial {
+    /// The value of the varied key.
+    pub value: i64,
+    pub phase: Phase,
+    /// The number of seeds run so far.
+    pub seeds: u64,
+    pub scenario: Scenario,
+    pub randomness: Randomness,
+    /// The settings that made a confirmation longer.
+    pub length_settings: Vec<Setting>,
+    /// The metrics of all its seeds together.
+    pub metrics: Metrics,
+    /// The verdict on each requirement.
+    pub assessments: Vec<Assessment>,
+    /// The settings that were not applied as requested.
+    pub adjustments: Vec<Adjustment>,
+    /// An invariant that a run violated. Such a trial fails whatever it measured.
+    pub violated: Option<&'static str>,
+    /// The number of seeds that violated any invariant.
+    pub violating_seeds: u64,
+    /// Whether it fails because its backlog kept growing.
+    pub is_overloaded: bool,
+    /// The `run` command that repeats the trial.
+    pub repeat: String,
+}
+
+impl Trial {
+    pub fn passed(&self) -> bool {
+        self.violated.is_none() && !self.is_overloaded && self.assessments.iter().all(|verdict| verdict.holds)
+    }
+
+    /// Whether it fails by more than noise can explain.
+    pub fn fails_clearly(&self) -> bool {
+        self.violated.is_some()
+            || self.is_overloaded
+            || self.assessments.iter().any(|verdict| verdict.fails_clearly)
+    }
+
+    /// Whether the verdict is still open, and `range` allows more seeds. An assessment is *settled* if more
+    /// seeds are not needed to decide it.
+    fn needs_more_seeds(&self, range: SeedRange) -> bool {
+        let has_settled_failure = self.assessments.iter().any(|verdict| !verdict.holds && verdict.is_settled);
+        // `range.first` is the number of seeds that every trial runs, and `range.to_pass` is the number that
+        // it needs to pass.
+        let is_in_doubt =
+            self.seeds < range.to_pass || self.assessments.iter().any(|verdict| !verdict.is_settled);
+        let is_decided = !is_in_doubt || has_settled_failure || self.fails_clearly();
+        self.seeds < range.first || (self.seeds < range.max && !is_decided)
+    }
+}
+
+/// The trials of one search, which is for one combination of `--by` values.
+pub struct SearchTrials {
+    pub by_settings: Vec<Setting>,
+    /// In the order in which they ran.
+    pub trials: Vec<Trial>,
+    /// The verdict on each tested value. `None` if the search was stopped.
+    pub finding: Option<Finding>,
+}
+
+impl SearchTrials {
+    /// The most thorough passing trial of a value.
+    pub fn passing_trial(&self, value: i64) -> &Trial {
+        self.last_trial_with_verdict(value, /* passed */ true)
+    }
+
+    /// The most thorough failing trial of a value.
+    pub fn failing_trial(&self, value: i64) -> &Trial {
+        self.last_trial_with_verdict(value, /* passed */ false)
+    }
+
+    fn last_trial_with_verdict(&self, value: i64, passed: bool) -> &Trial {
+        let found = self.trials.iter().rfind(|trial| trial.value == value && trial.passed() == passed);
+        found.expect("every verdict comes from a trial")
+    }
+
+    /// Its `--by` values, separated by commas.
+    pub fn by_values(&self) -> Option<String> {
+        self.by_settings
+            .iter()
+            .map(|setting| setting.value.clone())
+            .reduce(|all, value| format!("{all},{value}"))
+    }
+
+    pub fn is_random(&self) -> bool {
+        self.trials.iter().any(|trial| trial.randomness.is_random())
+    }
+}
+
+/// Everything that an experiment measured.
+#[derive(Default)]
+pub struct Measurements {
+    /// The requirements, each resolved to a metric.
+    pub checks: Vec<Check>,
+    /// The metrics to report, the required ones first.
+    pub columns: Vec<Column>,
+    pub searches: Vec<SearchTrials>,
+    pub failures: Vec<Failure>,
+}
+
+impl Measurements {
+    /// Looks up the metrics of the question. Only a run reveals which metrics a protection has.
+    fn resolve_metrics(&mut self, experiment: &Experiment<'_>, samples: &[&Metrics]) -> Result<()> {
+        let mut columns = Vec::new();
+        for requirement in &experiment.requirements {
+            let check = requirement.resolve(samples).map_err(|why| format!("--require {why}"))?;
+            columns.push(check.column.clone());
+            self.checks.push(check);
+        }
+        let mut shown: Vec<&str> = experiment.show.iter().map(String::as_str).collect();
+        if shown.is_empty() {
+            shown.extend(DEFAULT_COLUMNS);
+            shown.retain(|name| Selector::parse(name).resolve(samples).is_ok());
+        }
+        for name in shown {
+            columns.push(Selector::parse(name).resolve(samples).map_err(|why| format!("--show: {why}"))?);
+        }
+        for column in columns {
+            if !self.columns.contains(&column) {
+                self.columns.push(column);
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps the first failure of each cause.
+    fn add_failures(&mut self, failures: Vec<Failure>) {
+        for failure in failures {
+            // `what` names the cause, such as the violated invariant.
+            if self.failures.iter().all(|known| known.what != failure.what) {
+                self.failures.push(failure);
+            }
+        }
+    }
+}

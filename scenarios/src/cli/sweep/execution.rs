@@ -1,0 +1,159 @@
+//! Executes a sweep: first the survey, which lists each node's crash points, and then the points themselves.
+//!
+//! The points are swept in *parts* of a few each, and every finished part is appended to the journal. The
+//! simulator's `sweep::explore` decides which plans to run for a part, and calls the `Runner` below.
+
+use super::journal::{Part, append_part, open_journal};
+use super::{Sweep, SweepState};
+use crate::runner::campaign::pool;
+use crate::support::Result;
+use crate::support::target::error_with_path;
+use groundhog_reports::count;
+use groundhog_sim::explore::sweep::{self, Job, JobResult, Runner, Survey, Tally};
+use groundhog_sim::ledger::LedgerOptions;
+use groundhog_sim::run::{RunError, RunOptions};
+use groundhog_sim::tested::Tested;
+use groundhog_sim::units::{NodeId, SimTime};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// Crash points per thread in one journal entry.
+const POINTS_PER_THREAD: u64 = 4;
+
+impl Sweep<'_> {
+    /// Sweeps and journals all parts. Returns whether the sweep is complete.
+    pub(super) fn run_all_parts(&self) -> Result<bool> {
+        // `Runner` is implemented for `&Sweep`, because the state is behind a lock.
+        let mut runner = self;
+        let survey = match Survey::of(&self.plan, &self.settings, &mut runner) {
+            Ok(survey) => survey,
+            Err(stopped) => {
+                self.state().stopped = Some(stopped);
+                return Ok(false);
+            }
+        };
+        self.state().survey.clone_from(&survey);
+        // `broken` lists what the unmodified plan violates.
+        let fails_without_crash = !survey.broken.is_empty();
+        if self.arguments.first && fails_without_crash {
+            return Ok(false);
+        }
+        if survey.points() == 0 {
+            return Err(self.nothing_to_sweep().into());
+        }
+        let (journal, journaled_parts) =
+            open_journal(&self.journal_path).map_err(error_with_path(&self.journal_path))?;
+        let next_point_by_node = self.resume(journaled_parts);
+        let points_per_part = POINTS_PER_THREAD * self.arguments.jobs.threads() as u64;
+        for node in &survey.nodes {
+            let mut next_point = next_point_by_node.get(&node.node).copied().unwrap_or(node.points.start);
+            while next_point < node.points.end {
+                let points = next_point..node.points.end.min(next_point + points_per_part);
+                next_point = points.end;
+                if !self.run_part(&survey, node.node, points, &journal) {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Adds the parts that an earlier process finished. Returns the point at which each of their nodes
+    /// continues.
+    fn resume(&self, journaled_parts: Vec<Part>) -> BTreeMap<NodeId, u64> {
+        // Parts finish in order, so each node continues at the end of its last journaled part.
+        let mut next_point_by_node = BTreeMap::new();
+        for part in journaled_parts {
+            next_point_by_node.insert(part.node, part.points.end);
+            self.state().add(part);
+        }
+        let resumed = self.state().finished_points;
+        self.state().resumed_points = resumed;
+        next_point_by_node
+    }
+
+    /// Sweeps and journals one part. Returns false if the sweep was stopped or the journal could not be
+    /// written.
+    fn run_part(&self, survey: &Survey, node: NodeId, points: Range<u64>, journal: &File) -> bool {
+        let mut runner = self;
+        let (tally, stopped) =
+            sweep::explore(&self.plan, survey, &self.settings, node, points.clone(), &mut runner);
+        if stopped.is_some() {
+            // Keep the findings but not the counts (`levels`), which a resumed sweep would repeat.
+            self.state().tally.add(Tally { levels: Vec::new(), ..tally });
+            self.state().stopped = stopped;
+            return false;
+        }
+        let tested = std::mem::take(&mut self.state().tested_in_part);
+        let part = Part { node, points, tally, tested };
+        let written = append_part(journal, &part);
+        let mut state = self.state();
+        state.add(part);
+        state.write_error = written.err().map(|error| error.to_string());
+        let violations = match state.violating_runs {
+            0 => String::new(),
+            runs => format!(", {runs} runs violated an invariant"),
+        };
+        let message =
+            format!("{} of {} points{violations}", count(state.finished_points), count(survey.points()));
+        self.progress.set_position(state.runs, &message);
+        state.write_error.is_none()
+    }
+
+    /// An empty sweep is an error, because it would always pass.
+    fn nothing_to_sweep(&self) -> String {
+        let within = &self.settings.within;
+        let until =
+            if within.end == SimTime(u64::MAX) { "the end".to_owned() } else { within.end.to_string() };
+        let scenario = self.target.scenario_name();
+        let from = within.start;
+        let end = SimTime(self.plan.end_us.saturating_mul(1_000));
+        let advice = "change --from, --until or --node";
+        format!("{scenario} has no crash point from {from} until {until}: its plan ends at {end}; {advice}")
+    }
+}
+
+impl SweepState {
+    fn add(&mut self, part: Part) {
+        self.finished_points += part.points.end - part.points.start;
+        self.tally.add(part.tally);
+        self.tested.add(&part.tested);
+    }
+}
+
+/// Executes the runs of a sweep in parallel. Returns `None` to end the sweep.
+impl Runner for &Sweep<'_> {
+    fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<JobResult, RunError>>> {
+        if self.arguments.first && self.state().violating_runs > 0 {
+            return None;
+        }
+        let run_job = |worker, job: &Job| {
+            let invariants = self.arguments.invariants.selection();
+            // Events are not hashed, because a sweep needs no fingerprints.
+            let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
+            let options =
+                RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
+            // `run_counting` also returns the attacks and faults that the run exercised.
+            self.monitor.track_run(worker, /* target */ 0, job.plan.seed, || job.run_counting(options))
+        };
+        let mut results: Vec<Result<(JobResult, Tested), RunError>> = Vec::with_capacity(jobs.len());
+        let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
+        let jobs = jobs.map(|job| Job { plan: self.with_downtime(job.plan), ..job });
+        pool::run(self.arguments.jobs.threads(), jobs, run_job, |_, result| results.push(result));
+        if self.monitor.is_stopped() {
+            return None;
+        }
+        let mut state = self.state();
+        for (_, tested) in results.iter().flatten() {
+            state.tested_in_part.add(tested);
+        }
+        let results: Vec<_> =
+            results.into_iter().map(|result| result.map(|(job_result, _)| job_result)).collect();
+        state.runs += results.len() as u64;
+        let violating = results.iter().flatten().filter(|result| !result.violations.is_empty());
+        state.violating_runs += violating.count() as u64;
+        Some(results)
+    }
+}

@@ -1,0 +1,231 @@
+//! Runs regression cases.
+//!
+//! With its injected bugs, a case must violate its invariant. Without them it must satisfy every invariant,
+//! which includes that no node panics. Whether a bug appears can depend on the order in which tasks run, so
+//! each case is tried under several *schedule seeds*, which select that order.
+
+use super::{Corpus, RegressionCase};
+use crate::runner::campaign::pool;
+use crate::runner::diagnosis;
+use crate::runner::explanation::explained;
+use crate::support::external::with_program;
+use crate::support::invocation::command;
+use crate::support::simulate::{self, RunSettings};
+use groundhog_reports::{Exit, Failure, Part, counted, exit};
+use groundhog_sim::explore::{SCHEDULE_SEEDS, schedule_seeds};
+use groundhog_sim::outcome::Violation;
+use groundhog_sim::plan::Plan;
+use std::sync::atomic::Ordering;
+
+/// The name of this phase in reports.
+pub const PART: &str = "regression cases";
+
+/// The results of the regression cases.
+#[derive(Debug, Default)]
+pub struct CorpusResults {
+    /// The number of cases.
+    total: u64,
+    failed: u64,
+    /// The names of the cases that were skipped because the command had to stop.
+    pub skipped: Vec<String>,
+    pub runs: u64,
+    pub failures: Vec<Failure>,
+}
+
+impl CorpusResults {
+    /// The row of this phase in a report.
+    pub fn part(&self) -> Part {
+        let verdict_of_skipped = if self.skipped.is_empty() { Exit::Passed } else { Exit::Incomplete };
+        // `exit` is the worst verdict among the failures.
+        let verdict = exit(&self.failures).max(verdict_of_skipped);
+        let passed = self.total - self.failed - self.skipped.len() as u64;
+        Part { what: PART, passed, of: self.total, verdict }
+    }
+}
+
+/// The failure for cases that were skipped. `why` is the start of its description, and names an interrupt or
+/// a timeout as the reason. The number of cases follows it.
+pub fn skipped_failure(cases: u64, why: &str) -> Failure {
+    Failure::new(Exit::Incomplete, PART, format!("{why} {}", counted(cases, "case")))
+}
+
+/// Runs every case, calling `progress` after each.
+pub fn check_all(
+    corpus: &Corpus,
+    jobs: usize,
+    run_settings: &RunSettings,
+    progress: impl Fn() + Sync,
+) -> CorpusResults {
+    let mut results = CorpusResults { total: corpus.cases.len() as u64, ..CorpusResults::default() };
+    // `work` runs in parallel. The pool passes each result to the last closure, in the order of the cases.
+    let work = |_, case: &&RegressionCase| check_case(case, run_settings);
+    pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
+        match checked.verdict {
+            Ok(()) => results.runs += checked.runs,
+            Err(NotPassed::Failed(failure)) => {
+                results.runs += checked.runs;
+                results.failed += 1;
+                results.failures.push(*failure);
+            }
+            Err(NotPassed::Stopped) => results.skipped.push(case.name.clone()),
+        }
+        progress();
+    });
+    results.failures.extend(corpus.empty.iter().map(|folder| {
+        let description = format!("{} contains no plan (.json)", folder.display());
+        Failure::new(Exit::NothingChecked, PART, description)
+    }));
+    if corpus.is_empty() {
+        let description = format!("none found; add one with `{}`", command(["corpus", "add"]));
+        results.failures.push(Failure::new(Exit::NothingChecked, PART, description));
+    }
+    results
+}
+
+/// What the runs of a case must show.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Expectation {
+    /// Some schedule violates the case's invariant.
+    Violation,
+    /// No schedule violates any invariant.
+    NoViolation,
+}
+
+/// Why a case did not pass.
+enum NotPassed {
+    Failed(Box<Failure>),
+    /// The command was asked to stop before the case had a verdict.
+    Stopped,
+}
+
+impl From<Failure> for NotPassed {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(Box::new(failure))
+    }
+}
+
+/// The result of checking one case.
+struct CaseResult {
+    runs: u64,
+    verdict: Result<(), NotPassed>,
+}
+
+fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> CaseResult {
+    let mut checker = CaseChecker { case, run_settings, repeat_command: repeat_command(case), runs: 0 };
+    let verdict = checker.check();
+    CaseResult { runs: checker.runs, verdict }
+}
+
+/// The command that runs only this case.
+fn repeat_command(case: &RegressionCase) -> String {
+    let corpus_option =
+        case.folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
+    let arguments = ["corpus", "run", &case.name].map(str::to_owned).into_iter().chain(corpus_option);
+    // If an external program is under test, `with_program` appends its command line.
+    with_program(command(arguments))
+}
+
+/// Runs one case and counts its runs.
+struct CaseChecker<'a> {
+    case: &'a RegressionCase,
+    run_settings: &'a RunSettings,
+    repeat_command: String,
+    runs: u64,
+}
+
+impl CaseChecker<'_> {
+    /// Checks the case with its injected bugs, and then without them.
+    fn check(&mut self) -> Result<(), NotPassed> {
+        let case = self.case;
+        // A case without injected bugs comes from a real bug that has been fixed, so it only has to pass.
+        if !case.plan.bugs.is_empty() {
+            self.check_bugs_are_detected()?;
+        }
+        let without_bugs = Plan { bugs: Vec::new(), ..case.plan.clone() };
+        for schedule_seed in schedule_seeds(without_bugs.schedule_seed).take(SCHEDULE_SEEDS) {
+            self.run_schedule(&without_bugs, schedule_seed, Expectation::NoViolation)?;
+        }
+        self.check_not_stopped()
+    }
+
+    /// Tries one schedule after another, until one violates the case's invariant.
+    fn check_bugs_are_detected(&mut self) -> Result<(), NotPassed> {
+        let RegressionCase { name, plan, invariant, .. } = self.case;
+        for schedule_seed in schedule_seeds(plan.schedule_seed).take(SCHEDULE_SEEDS) {
+            let is_violated = self.run_schedule(plan, schedule_seed, Expectation::Violation)?;
+            if is_violated {
+                return Ok(());
+            }
+        }
+        self.check_not_stopped()?;
+        let bugs = plan.bugs.join(", ");
+        let schedules = format!("under any of {SCHEDULE_SEEDS} schedule seeds");
+        let description = format!("no longer detects {bugs} in regression case {name}, {schedules}");
+        Err(self.failure(Exit::Broken, invariant, description).into())
+    }
+
+    /// Runs `plan` under one schedule seed, and returns whether it violated the case's invariant. An
+    /// unexpected violation is an error, and so is a run that does not finish.
+    fn run_schedule(
+        &mut self,
+        plan: &Plan,
+        schedule_seed: u64,
+        expectation: Expectation,
+    ) -> Result<bool, NotPassed> {
+        let RegressionCase { name, invariant, .. } = self.case;
+        self.check_not_stopped()?;
+        self.runs += 1;
+        let run_name = format!("{name} under schedule seed {schedule_seed}");
+        let scheduled = Plan { schedule_seed, ..plan.clone() };
+        let outcome = simulate::simulate(&scheduled, self.run_settings).map_err(|error| {
+            let description = format!("regression case {name}: {error}");
+            self.failure(Exit::Incomplete, diagnosis::abort_subject(), description)
+        })?;
+        let own_violation = outcome.violations.iter().find(|violation| violation.invariant == invariant);
+        // An unexpected violation fails the case, even if the run ended early.
+        if expectation == Expectation::NoViolation
+            && let Some(violation) = own_violation.or(outcome.violations.first())
+        {
+            return Err(self.unexpected_violation(violation, &scheduled, &run_name).into());
+        }
+        // `cut` is the reason why the run ended early. Unless it was interrupted, it exceeded a limit.
+        if let Some(cut) = &outcome.cut {
+            self.check_not_stopped()?;
+            let description = format!("{run_name}: {cut:?}");
+            return Err(self.failure(Exit::Incomplete, "regression case", description).into());
+        }
+        Ok(own_violation.is_some())
+    }
+
+    fn unexpected_violation(&self, violation: &Violation, plan: &Plan, run_name: &str) -> Failure {
+        // `saw` is the description of a violation or failure. `explained` adds the cause.
+        let failure = self.failure(Exit::Broken, violation.invariant, violation.saw.clone());
+        let failure = explained(failure, plan, self.run_settings, /* folder */ None);
+        let description = format!("regression case {run_name}: {}", failure.saw);
+        Failure { saw: description, ..failure }
+    }
+
+    fn failure(&self, verdict: Exit, subject: &str, description: String) -> Failure {
+        Failure::new(verdict, subject, description).repeat(&self.repeat_command)
+    }
+
+    fn check_not_stopped(&self) -> Result<(), NotPassed> {
+        if self.run_settings.stop.load(Ordering::Relaxed) { Err(NotPassed::Stopped) } else { Ok(()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_any_case_nothing_was_checked() {
+        let empty_corpus = Corpus { cases: Vec::new(), empty: Vec::new() };
+        let jobs = 1;
+        let results = check_all(&empty_corpus, jobs, &RunSettings::default(), || {});
+        assert_eq!(
+            (results.part().verdict, exit(&results.failures)),
+            (Exit::NothingChecked, Exit::NothingChecked)
+        );
+    }
+}

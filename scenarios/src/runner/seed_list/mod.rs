@@ -1,0 +1,164 @@
+//! Lists the seeds and scenarios that a nightly run executes.
+//!
+//! The list starts with one seed of every scenario. After that, each scenario runs its *share*: a number of
+//! seeds out of every 1,000. `selection` chooses the scenarios, `shares` computes their shares, and `shard`
+//! divides the list between machines.
+
+mod selection;
+mod shard;
+mod shares;
+
+pub use selection::select;
+pub use shard::{Shard, parse_shard};
+pub use shares::{weighted_by_cost, weighted_by_history};
+
+use crate::runner::backlog::Backlog;
+use crate::runner::campaign::series;
+use crate::support::registration::REGISTERED;
+use crate::support::target::{self, Target};
+use serde::{Deserialize, Serialize};
+use std::num::NonZeroU64;
+
+/// Determines the runs, identically on every machine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NightlySpec {
+    /// The first seed, which every scenario runs.
+    pub first_seed: u64,
+    /// The number of seeds, or `None` if only time limits them.
+    pub seeds: Option<u64>,
+    /// Each scenario, and its number of seeds per thousand.
+    pub shares: Vec<(String, u64)>,
+    /// The injected bugs that are enabled in every run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bugs: Vec<String>,
+    /// The commit under test, if known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// What the last run in the history had no time for.
+    #[serde(default, skip_serializing_if = "Backlog::is_empty")]
+    pub backlog: Backlog,
+    /// One seed in this many keeps Ed25519, in the built-in scenarios that use it. Every seed does if this is
+    /// absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ed25519_one_in: Option<NonZeroU64>,
+}
+
+/// The default of [`NightlySpec::ed25519_one_in`]. Signing takes up to 60 % of a run, so the other seeds
+/// replace signatures with a cheaper keyed hash, which gives the same verdicts.
+pub const ED25519_ONE_IN: NonZeroU64 = NonZeroU64::new(8).expect("it is not zero");
+
+/// The number of seeds reserved for each day, which is more than any nightly run uses.
+pub const SEEDS_PER_DAY: u64 = 100_000_000;
+
+/// The first seed reserved for the UTC day that contains this Unix time.
+pub const fn first_seed_of_day(time_s: u64) -> u64 {
+    const SECONDS_PER_DAY: u64 = 86_400;
+    (time_s / SECONDS_PER_DAY).saturating_mul(SEEDS_PER_DAY)
+}
+
+impl NightlySpec {
+    /// Resolves the scenarios, with swarm testing enabled.
+    ///
+    /// # Errors
+    /// If this command does not know one of them.
+    pub fn targets(&self) -> Result<Vec<Target>, String> {
+        let found = self.shares.iter().map(|(name, _)| target::find(name, &[]));
+        let mut targets = found.collect::<Result<Vec<_>, _>>()?.concat();
+        // Only unmodified (`pristine`) built-in scenarios switch to the keyed hash. A user's scenario or
+        // program runs with the signatures that it asks for.
+        let is_third_party = REGISTERED.get().is_some();
+        if !is_third_party {
+            for target in targets.iter_mut().filter(|target| target.pristine) {
+                target.ed25519_one_in = self.ed25519_one_in;
+            }
+        }
+        let swarm = true;
+        target::with_swarm(targets, swarm)
+    }
+
+    /// The runs of one shard, each as a seed and a scenario index.
+    pub fn runs(&self, shard: Shard) -> impl Iterator<Item = (u64, usize)> + Send + use<> {
+        let shares: Vec<u64> = self.shares.iter().map(|(_, share)| *share).collect();
+        let first = self.first_seed;
+        let last = self.seeds.map_or(u64::MAX, |seeds| first.saturating_add(seeds.saturating_sub(1)));
+        let first_runs = (0..shares.len()).map(move |scenario| (first, scenario));
+        let later_runs = (first..=last).skip(1).flat_map(move |seed| series::runs_of_seed(&shares, seed));
+        first_runs
+            .chain(later_runs)
+            .enumerate()
+            .filter(move |(index, _)| shard.contains_index(*index))
+            .map(|(_, run)| run)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ONLY_SHARD: Shard = Shard { number: 1, count: 1 };
+
+    /// Starts at seed 5. Scenario 0 runs every seed, scenario 1 a tenth, and scenario 2 nearly all.
+    fn spec(seeds: Option<u64>) -> NightlySpec {
+        let shares = [("a", 1_000), ("b", 100), ("c", 999)];
+        let shares = shares.map(|(name, share)| (name.to_owned(), share)).into();
+        NightlySpec {
+            first_seed: 5,
+            seeds,
+            shares,
+            bugs: Vec::new(),
+            commit: None,
+            backlog: Backlog::default(),
+            ed25519_one_in: Some(ED25519_ONE_IN),
+        }
+    }
+
+    #[test]
+    fn most_seeds_of_a_built_in_scenario_replace_ed25519_with_the_keyed_hash() {
+        let spec = NightlySpec { shares: vec![("crash-mid-batch".to_owned(), 1_000)], ..spec(None) };
+        let nightly = spec.targets().unwrap().remove(0);
+        let target_with = |setting| {
+            let found = target::find("crash-mid-batch", &[target::parse_setting(setting).unwrap()]).unwrap();
+            target::with_swarm(found, true).unwrap().remove(0)
+        };
+        let hashed = target_with("crypto=keyed-hash");
+        let signed = target_with("crypto=ed25519");
+        // Each nightly plan must be the one that `--set crypto=...` gives, so that a user can reproduce it.
+        for seed in 0..16 {
+            let expected = if nightly.replaces_ed25519(seed) { &hashed } else { &signed };
+            assert_eq!(nightly.plan(seed, &[]).to_json(), expected.plan(seed, &[]).to_json(), "seed {seed}");
+        }
+        let signed_seeds = (0..800).filter(|seed| !nightly.replaces_ed25519(*seed)).count();
+        // One in eight of 800 seeds is about 100.
+        assert!((70..130).contains(&signed_seeds), "{signed_seeds}");
+    }
+
+    #[test]
+    fn every_seed_keeps_ed25519_in_a_scenario_file_or_if_ed25519_one_in_is_absent() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/catalogue/crash-mid-batch.toml");
+        for (name, ed25519_one_in) in [(file, Some(ED25519_ONE_IN)), ("crash-mid-batch", None)] {
+            let spec = NightlySpec { shares: vec![(name.to_owned(), 1_000)], ed25519_one_in, ..spec(None) };
+            let target = spec.targets().unwrap().remove(0);
+            assert!((0..16).all(|seed| !target.replaces_ed25519(seed)), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_run_starts_with_every_scenario_and_its_shards_partition_it() {
+        let whole: Vec<_> = spec(Some(40)).runs(ONLY_SHARD).collect();
+        // Each run is a seed and a scenario, and the seeds are 5 to 44. Every scenario runs seed 5. After
+        // that, scenarios 0 and 2 run all of these seeds, and scenario 1 runs only 9, 19, 29 and 39.
+        assert_eq!(whole[..6], [(5, 0), (5, 1), (5, 2), (6, 0), (6, 2), (7, 0)]);
+        assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 0).count(), 40);
+        assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 1).count(), 5);
+        for count in 1..=5 {
+            let shards = (1..=count).flat_map(|number| spec(Some(40)).runs(Shard { number, count }));
+            let mut shards: Vec<_> = shards.collect();
+            shards.sort_unstable();
+            let mut sorted = whole.clone();
+            sorted.sort_unstable();
+            assert_eq!(shards, sorted, "{count} shards");
+        }
+        let endless: Vec<_> = spec(None).runs(ONLY_SHARD).take(whole.len()).collect();
+        assert_eq!(endless, whole, "a time-limited run starts with the same seeds");
+    }
+}

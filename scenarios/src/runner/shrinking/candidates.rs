@@ -1,0 +1,116 @@
+//! Runs the shrinker's *candidates*, which are simpler variants of a failing plan, in parallel.
+//!
+//! Results are examined in the order of the candidates, so the choice among them does not depend on the
+//! number of cores.
+
+use crate::runner::campaign::pool;
+use groundhog_sim::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, Size};
+use groundhog_sim::invariants::InvariantSelection;
+use groundhog_sim::ledger::LedgerOptions;
+use groundhog_sim::outcome::Cut;
+use groundhog_sim::plan::Plan;
+use groundhog_sim::run::{RunError, RunOptions, run};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+/// A candidate's poll budget per event of the original run. It is orders of magnitude more than a run needs.
+const POLLS_PER_EVENT: u64 = 100;
+
+/// The poll budget that every candidate gets in addition.
+const BASE_POLLS: u64 = 1_000_000;
+
+/// Runs shrink candidates in parallel.
+pub struct CandidateRunner<'a> {
+    pub jobs: usize,
+    /// No candidate is run after this.
+    pub deadline: Instant,
+    /// Set to stop the candidates in progress.
+    pub stop: Arc<AtomicBool>,
+    /// The maximum number of task polls in a run of the original plan.
+    pub max_polls: u64,
+    /// The maximum number of task polls in a candidate run. `Runner::run` derives it from the size of the
+    /// original run, so that a candidate that loops is stopped early.
+    pub candidate_polls: u64,
+    /// Receives the current size and the number of runs.
+    pub progress: &'a (dyn Fn(Size, u64) + Sync),
+    /// An internal error in a candidate run. It does not end the search.
+    pub defect: Option<String>,
+}
+
+impl CandidateRunner<'_> {
+    /// Runs one candidate, checking only `invariant`. Returns `None` if time ran out.
+    fn run_candidate(&self, invariant: &str, plan: &Plan) -> Option<Result<CandidateResult, RunError>> {
+        if self.stop.load(Ordering::Relaxed) || Instant::now() >= self.deadline {
+            return None;
+        }
+        // A candidate needs no fingerprint, so its events are not hashed.
+        let ledger =
+            LedgerOptions { invariants: only_invariant(invariant), unhashed: true, ..Default::default() };
+        let stop = Arc::clone(&self.stop);
+        let poll_budget = self.candidate_polls;
+        let outcome = run(plan, RunOptions { ledger, poll_budget, stop, ..RunOptions::default() });
+        // `cut` is the reason why the run ended early. An interrupted run has no usable result.
+        match outcome.map(|outcome| CandidateResult::of(&outcome, invariant)) {
+            Ok(CandidateResult { cut: Some(Cut::Interrupted), .. }) => None,
+            result => Some(result),
+        }
+    }
+}
+
+fn only_invariant(invariant: &str) -> InvariantSelection {
+    InvariantSelection::Ids([invariant.to_owned()].into())
+}
+
+impl Runner for CandidateRunner<'_> {
+    /// The index and result of the first candidate that violates `invariant`.
+    fn first_broken(
+        &mut self,
+        invariant: &str,
+        candidates: &mut Plans<'_>,
+    ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
+        // The result is decided by the first candidate, in order, that violates the invariant or runs out of
+        // time.
+        let mut decision = Ok(None);
+        let decided = AtomicBool::new(false);
+        let mut candidate_index = 0;
+        let mut defect = None;
+        // The first closure runs in parallel. The second receives the results in the order of the candidates.
+        pool::run(
+            self.jobs,
+            candidates.take_while(|_| !decided.load(Ordering::Relaxed)),
+            |_, plan| self.run_candidate(invariant, plan),
+            |_, result| {
+                match result {
+                    // Candidates that were already running when an earlier one decided are ignored.
+                    _ if decided.load(Ordering::Relaxed) => {}
+                    None => decision = Err(OutOfTime),
+                    // `breaks` means that the candidate violates the invariant.
+                    Some(Ok(result)) if result.breaks() => decision = Ok(Some((candidate_index, result))),
+                    // The candidate passes, or simplifying it made the plan invalid.
+                    Some(Ok(_) | Err(RunError::Plan(_))) => {}
+                    Some(Err(error)) => defect = Some(error.to_string()),
+                }
+                decided.store(!matches!(decision, Ok(None)), Ordering::Relaxed);
+                candidate_index += 1;
+            },
+        );
+        self.defect = self.defect.take().or(defect);
+        decision
+    }
+
+    /// Runs one plan with its fingerprint, even after the deadline.
+    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
+        let ledger = LedgerOptions { invariants: only_invariant(invariant), ..LedgerOptions::default() };
+        let outcome = run(plan, RunOptions { ledger, poll_budget: self.max_polls, ..RunOptions::default() })?;
+        // Bound later candidates by the size of this run, so that one that loops does not use up the time.
+        let polls = outcome.events.saturating_mul(POLLS_PER_EVENT).saturating_add(BASE_POLLS);
+        self.candidate_polls = polls.min(self.max_polls);
+        Ok(CandidateResult::of(&outcome, invariant))
+    }
+
+    /// Reports progress.
+    fn at(&mut self, smallest: Size, runs: u64) {
+        (self.progress)(smallest, runs);
+    }
+}
