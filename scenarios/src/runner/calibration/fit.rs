@@ -34,11 +34,7 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     profile.set_us("transfer_us", write_ns);
     profile.set_us("rename_us", rename_ns);
     profile.set_us("replace_us", samples.replace_ns);
-
-    // The queue depth is the factor by which concurrency speeds up creates, rounded to the nearest integer.
-    let concurrent_ns = median_of_batches(samples, |batch| batch.concurrent_create_ns).max(1);
-    let speedup = (create_ns + concurrent_ns / 2) / concurrent_ns;
-    profile.set("queue_depth", speedup.clamp(1, CONCURRENT_FILES as u64));
+    profile.set("queue_depth", queue_depth(create_ns, samples));
 
     // The probe times each flush together with the operations that it makes durable: a create and a write, or
     // a rename. Subtracting their usual times leaves the time of the flush. If those operations were slowed
@@ -55,14 +51,23 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     profile.set("flush_name_us", name_us);
     let fixed_flush_directory_ns =
         subtract_from_each(&flush_directory_ns, NAMES_PER_COMMIT * name_us * 1_000);
-    // Store the minimum, three percentiles and the maximum of both kinds of flush.
-    for (operation, latencies_ns) in [("flush", flush_ns), ("flush_directory", fixed_flush_directory_ns)] {
-        for (suffix, percent) in [("us", 0), ("p50_us", 50), ("p95_us", 95), ("p99_us", 99), ("max_us", 100)]
-        {
-            profile.set_us(&format!("{operation}_{suffix}"), percentile_of(&latencies_ns, percent));
-        }
-    }
+    set_percentiles(&mut profile, "flush", &flush_ns);
+    set_percentiles(&mut profile, "flush_directory", &fixed_flush_directory_ns);
     Ok(profile)
+}
+
+/// The factor by which concurrency speeds up creates, rounded to the nearest integer.
+fn queue_depth(serial_create_ns: u64, samples: &DiskSamples) -> u64 {
+    let concurrent_ns = median_of_batches(samples, |batch| batch.concurrent_create_ns).max(1);
+    let speedup = (serial_create_ns + concurrent_ns / 2) / concurrent_ns;
+    speedup.clamp(1, CONCURRENT_FILES as u64)
+}
+
+/// Sets the keys for the minimum, three percentiles and the maximum of the latency of `operation`.
+fn set_percentiles(profile: &mut MachineProfile, operation: &str, latencies_ns: &[u64]) {
+    for (suffix, percent) in [("us", 0), ("p50_us", 50), ("p95_us", 95), ("p99_us", 99), ("max_us", 100)] {
+        profile.set_us(&format!("{operation}_{suffix}"), percentile_of(latencies_ns, percent));
+    }
 }
 
 /// The cost per changed name with which a batch takes as long on the simulated disk as it took on the real
@@ -89,8 +94,8 @@ fn flush_name_us(profile: &MachineProfile, samples: &DiskSamples) -> Result<u64>
 /// Adds the flush queue with which the probe takes as long on the simulated disk as it took on the real one.
 ///
 /// A disk runs up to `flush_depth` flushes at once, and can merge those that wait. Neither can be observed
-/// directly. For each depth, `merged_flush_us` is found by bisection, so that sustained writes take the
-/// measured time. The depth with the least error over bursts and sustained writes is then chosen.
+/// directly. For each depth, `merged_flush_us` is fitted to the sustained writes. The depth with the least
+/// error over bursts and sustained writes is then chosen.
 fn with_flush_queue(
     mut profile: MachineProfile,
     flush_ns: u64,
@@ -103,19 +108,7 @@ fn with_flush_queue(
     let mut candidates = Vec::new();
     for depth in FLUSH_DEPTHS {
         profile.set("flush_depth", depth);
-        // Bisect to within 1 %. The upper bound is twice the measured time of `depth` writes.
-        let mut low_us = 0;
-        let mut high_us = (2 * depth * sustained_ns / 1_000).min(MAX_MERGED_FLUSH_US);
-        while high_us - low_us > high_us / 100 {
-            let middle_us = low_us.midpoint(high_us);
-            profile.set("merged_flush_us", middle_us);
-            if simulate_concurrent_writes(&profile)?.sustained_ns < sustained_ns {
-                low_us = middle_us + 1;
-            } else {
-                high_us = middle_us;
-            }
-        }
-        profile.set("merged_flush_us", high_us);
+        fit_merged_flush_us(&mut profile, depth, sustained_ns)?;
         let simulated = simulate_concurrent_writes(&profile)?;
         let error = error_per_mille(simulated.burst_ns, burst_ns)
             + error_per_mille(simulated.sustained_ns, sustained_ns);
@@ -123,6 +116,25 @@ fn with_flush_queue(
     }
     let (_, best) = candidates.into_iter().min_by_key(|(error, _)| *error).expect("there are several depths");
     Ok(best)
+}
+
+/// Sets `merged_flush_us` so that a sustained write takes `measured_ns` on the simulated disk, whose
+/// `flush_depth` is `depth`. The value is found by bisection, to within 1 %.
+fn fit_merged_flush_us(profile: &mut MachineProfile, depth: u64, measured_ns: u64) -> Result<()> {
+    let mut low_us = 0;
+    // The upper bound is twice the measured time of `depth` writes.
+    let mut high_us = (2 * depth * measured_ns / 1_000).min(MAX_MERGED_FLUSH_US);
+    while high_us - low_us > high_us / 100 {
+        let middle_us = low_us.midpoint(high_us);
+        profile.set("merged_flush_us", middle_us);
+        if simulate_concurrent_writes(profile)?.sustained_ns < measured_ns {
+            low_us = middle_us + 1;
+        } else {
+            high_us = middle_us;
+        }
+    }
+    profile.set("merged_flush_us", high_us);
+    Ok(())
 }
 
 /// The time per durable write, in short bursts and on a disk that is kept busy.

@@ -87,6 +87,12 @@ fn claim_check_without_madsim() -> bool {
     true
 }
 
+/// Whether the campaign can end early. Runs of an external program are expensive, so its campaign can end at
+/// the first failure.
+fn needs_no_more_seeds(tally: &Tally) -> bool {
+    tally.has_aborted_program() || (external::stops_at_first_violation() && tally.has_failed_program())
+}
+
 impl Campaign {
     /// Runs each pair of seed and target index, calling `progress` after each. Returns whether any run was
     /// skipped or stopped. The tally is shared so that the monitor can report it before a forced exit.
@@ -106,33 +112,15 @@ impl Campaign {
         };
         // Whether the tally wants the whole plan and outcome, as it does for the report of a single run.
         let keep_run = tally.lock().is_ok_and(|tally| tally.keep_single_run);
-        // Returns `None` if the run was skipped, or if the time limit ended it early.
-        let run_seed = |worker, seed: u64, target: usize| {
-            if must_skip_run() {
-                return None;
-            }
-            let plan = self.targets[target].plan(seed, &self.bugs);
-            let mut result = monitor.track_run(worker, target, plan.seed, || self.run_one(target, &plan));
-            if let Ok((outcome, _)) = &mut result
-                && outcome.cut == Some(Cut::Interrupted)
-            {
-                cut_short.store(true, Ordering::Relaxed);
-                // If the monitor did not stop this run, the time allotted to this campaign is over. That is
-                // not a failure, so the run is discarded.
-                if !monitor.is_stopped() {
+        let work = |worker, &(seed, target): &(u64, usize)| {
+            catch_unwind(AssertUnwindSafe(|| {
+                if must_skip_run() {
                     return None;
                 }
-                outcome.cut = Some(stop_cause(monitor));
-            }
-            Some((plan.seed, RunSummary::new(plan, result, keep_run)))
-        };
-        let work = |worker, &(seed, target): &(u64, usize)| {
-            catch_unwind(AssertUnwindSafe(|| run_seed(worker, seed, target)))
-        };
-        // Runs of an external program are expensive, so its campaign can end at the first failure.
-        let needs_no_more_seeds = |tally: &Tally| {
-            tally.has_aborted_program()
-                || (external::stops_at_first_violation() && tally.has_failed_program())
+                let plan = self.targets[target].plan(seed, &self.bugs);
+                let result = self.run_monitored(worker, target, &plan, monitor, &cut_short)?;
+                Some((plan.seed, RunSummary::new(plan, result, keep_run)))
+            }))
         };
         let is_decided = || tally.lock().is_ok_and(|tally| needs_no_more_seeds(&tally));
         pool::run(
@@ -143,7 +131,7 @@ impl Campaign {
                 let mut tally = tally.lock().expect("the tally's holders do not panic");
                 match result {
                     Ok(Some((plan_seed, summary))) => tally.add_summary(target, plan_seed, summary),
-                    // Leave the seed for a resumed campaign.
+                    // The run was skipped or discarded, so leave its seed for a resumed campaign.
                     Ok(None) => tally.by_target[target].postpone(seed),
                     Err(panic) => {
                         let failure = panic_failure(self.targets[target].scenario_name(), seed, &*panic);
@@ -164,6 +152,39 @@ impl Campaign {
         self.targets.iter().map(share).collect()
     }
 
+    /// Runs one plan under the monitor's limits, and sets `cut_short` if the run is stopped.
+    ///
+    /// Returns `None` if the run was stopped because the time allotted to this campaign is over. That is not
+    /// a failure, so the run is discarded.
+    fn run_monitored(
+        &self,
+        worker: usize,
+        target: usize,
+        plan: &Plan,
+        monitor: &Monitor,
+        cut_short: &AtomicBool,
+    ) -> Option<RunResult> {
+        let mut result = monitor.track_run(worker, target, plan.seed, || self.run_one(target, plan));
+        if let Ok((outcome, _)) = &mut result
+            && outcome.cut == Some(Cut::Interrupted)
+        {
+            cut_short.store(true, Ordering::Relaxed);
+            let is_out_of_time = !monitor.is_stopped();
+            if is_out_of_time {
+                return None;
+            }
+            outcome.cut = Some(stop_cause(monitor));
+        }
+        Some(result)
+    }
+
+    /// Whether the run of this seed is due for a determinism check.
+    fn is_check_due(&self, target: usize, seed: u64) -> bool {
+        // All targets of a nightly run start with the same seed. The offset spreads their checks over seeds.
+        let offset_seed = seed.wrapping_add(target as u64);
+        self.check_every.is_some_and(|every| offset_seed.is_multiple_of(every))
+    }
+
     /// Runs one plan, and checks it for determinism if its seed is due for that.
     fn run_one(&self, target: usize, plan: &Plan) -> RunResult {
         let failed = |exit, what: &str, description: String| Box::new(Failure::new(exit, what, description));
@@ -177,10 +198,7 @@ impl Campaign {
             }
             error => Box::new(diagnosis::abort_failure(&error)),
         })?;
-        // Offset by the target, because all targets of a nightly run start with the same seed.
-        let offset_seed = plan.seed.wrapping_add(target as u64);
-        let is_checked = claim_check_without_madsim()
-            || self.check_every.is_some_and(|every| offset_seed.is_multiple_of(every));
+        let is_checked = claim_check_without_madsim() || self.is_check_due(target, plan.seed);
         // A run that was stopped in real time is not repeatable.
         let is_repeatable = matches!(outcome.cut, None | Some(Cut::Polls { .. } | Cut::Livelock { .. }));
         if !is_checked || !is_repeatable {

@@ -3,7 +3,7 @@
 //!
 //! Each kind is reported once, after the answers. A *position* is a line number, or a record number if the
 //! log is a JSON array or has indented objects. An *observed* verdict is one that the real node logged.
-//! Variables named `line` hold a position. `at_ms` is the field that gives the time of a record.
+//! `at_ms` is the field that gives the time of a record.
 
 use super::Answer;
 use super::field_value::{PLAUSIBLE_SECONDS, SECONDS};
@@ -22,9 +22,9 @@ pub struct Occurrences<T> {
 }
 
 impl<T> Occurrences<T> {
-    pub fn add(&mut self, line: u64, details: T) {
+    pub fn add(&mut self, position: u64, details: T) {
         self.count += 1;
-        self.first.get_or_insert((line, details));
+        self.first.get_or_insert((position, details));
     }
 }
 
@@ -70,7 +70,7 @@ pub struct Diagnostics {
 
 impl Diagnostics {
     /// Notes timestamps of a record that are rounded, or that seem to have the wrong unit.
-    pub fn check_timestamps(&mut self, line: u64, fields: &Fields<'_>) {
+    pub fn check_timestamps(&mut self, position: u64, fields: &Fields<'_>) {
         // `PLAUSIBLE_SECONDS` starts at 10^9: the year 2001 in seconds, but only 12 days in milliseconds.
         // A log whose first `at_ms` is lower cannot be using Unix time.
         let at_ms = fields.get("at_ms").and_then(|field| field.integer().ok()).unwrap_or(0);
@@ -86,7 +86,7 @@ impl Diagnostics {
             if let Some(unit) = field.suspected_unit()
                 && !(unit == SECONDS && has_large_relative_times)
             {
-                self.suspected_units.entry(field.name).or_insert((line, unit));
+                self.suspected_units.entry(field.name).or_insert((position, unit));
             }
             if field.is_rounded() {
                 self.rounded_fields.insert(field.name);
@@ -104,7 +104,7 @@ impl Diagnostics {
     }
 
     /// Returns whether the real node's verdict agrees with the engine's, or `None` if the engine gave none.
-    pub fn compare(&mut self, line: u64, observed: &str, answer: &Answer) -> Option<bool> {
+    pub fn compare(&mut self, position: u64, observed: &str, answer: &Answer) -> Option<bool> {
         if answer.verdict == Answer::UNANSWERED {
             self.not_compared += 1;
             return None;
@@ -117,7 +117,7 @@ impl Diagnostics {
         if self.listed_disagreements.len() < MAX_LISTED {
             let reason = answer.reason().map(|reason| format!(" ({reason})")).unwrap_or_default();
             let text = format!("observed {}, expected `{}`{reason}", quoted(observed), answer.verdict);
-            self.listed_disagreements.push((line, text));
+            self.listed_disagreements.push((position, text));
         }
         Some(false)
     }
@@ -150,10 +150,8 @@ impl Diagnostics {
             notes.push(format!("skipped {}", counted(self.title_lines, "title line")));
         }
         if !self.extra_fields.is_empty() {
-            let names: Vec<String> =
-                self.extra_fields.iter().take(MAX_LISTED).map(|name| quoted(name)).collect();
-            let more = if self.extra_fields.len() > MAX_LISTED { " and others" } else { "" };
-            notes.push(format!("ignored extra fields: {}{more} (--strict rejects them)", names.join(", ")));
+            let names = list_names(self.extra_fields.iter());
+            notes.push(format!("ignored extra fields: {names} (--strict rejects them)"));
         }
         if self.has_colours {
             notes.push("ignored terminal colour codes".to_owned());
@@ -176,18 +174,18 @@ impl Diagnostics {
     fn warnings(&self) -> Vec<String> {
         let noun = self.position_noun;
         let mut warnings = Vec::new();
-        if let Some((line, step_ms)) = self.backward_steps.first {
+        if let Some((position, step_ms)) = self.backward_steps.first {
             warnings.push(format!(
-                "time runs backwards at {}, first at {noun} {line} by {} ms. This is judged as a clock step. \
-                 If the log is out of order, sort it by `at_ms`.",
+                "time runs backwards at {}, first at {noun} {position} by {} ms. This is judged as a \
+                 clock step. If the log is out of order, sort it by `at_ms`.",
                 counted(self.backward_steps.count, noun),
                 count(step_ms),
             ));
         }
-        for (field, (line, unit)) in &self.suspected_units {
+        for (field, (position, unit)) in &self.suspected_units {
             let expected = if field.ends_with("_ms") { "milliseconds" } else { "seconds" };
             warnings.push(format!(
-                "{noun} {line}: `{field}` looks like Unix time in {unit}, but is read as {expected}"
+                "{noun} {position}: `{field}` looks like Unix time in {unit}, but is read as {expected}"
             ));
         }
         if self.records > 0 {
@@ -205,15 +203,15 @@ impl Diagnostics {
     fn errors(&self) -> Vec<String> {
         let noun = self.position_noun;
         let mut errors = Vec::new();
-        if let Some((line, cause)) = &self.malformed.first {
+        if let Some((position, cause)) = &self.malformed.first {
             let malformed = count(self.malformed.count);
             let records = counted(self.records, noun);
             errors.push(format!(
-                "{malformed} of {records} cannot be judged. The first is {noun} {line}: {cause}"
+                "{malformed} of {records} cannot be judged. The first is {noun} {position}: {cause}"
             ));
         }
-        if let Some((line, cause)) = &self.fatal {
-            errors.push(format!("stopped at {noun} {line}: {cause}"));
+        if let Some((position, cause)) = &self.fatal {
+            errors.push(format!("stopped at {noun} {position}: {cause}"));
         } else if self.records == 0 && self.title_lines > 0 {
             errors.push("the log contains no JSON records, and no CSV, TSV or logfmt".to_owned());
         } else if self.records == 0 {
@@ -223,7 +221,9 @@ impl Diagnostics {
             let compared = counted(self.compared, "observed verdict");
             let mut error = format!("the engine disagrees with {} of {compared}", count(self.disagreements));
             error.extend(
-                self.listed_disagreements.iter().map(|(line, text)| format!("\n  {noun} {line}: {text}")),
+                self.listed_disagreements
+                    .iter()
+                    .map(|(position, text)| format!("\n  {noun} {position}: {text}")),
             );
             errors.push(error);
         }
@@ -233,10 +233,16 @@ impl Diagnostics {
 
 /// The end of an error about a missing field.
 pub fn missing_field_hint(present_fields: &[String]) -> String {
-    let names: Vec<String> = present_fields.iter().take(MAX_LISTED).map(|name| quoted(name)).collect();
-    let names = if names.is_empty() { "no fields".to_owned() } else { names.join(", ") };
-    let more = if present_fields.len() > MAX_LISTED { " and others" } else { "" };
-    format!("; found {names}{more} (--field NAME=PATH renames a field)")
+    let names =
+        if present_fields.is_empty() { "no fields".to_owned() } else { list_names(present_fields.iter()) };
+    format!("; found {names} (--field NAME=PATH renames a field)")
+}
+
+/// Quotes the first `MAX_LISTED` names, and mentions if there are others.
+fn list_names<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
+    let more = if names.len() > MAX_LISTED { " and others" } else { "" };
+    let listed: Vec<String> = names.take(MAX_LISTED).map(|name| quoted(name)).collect();
+    listed.join(", ") + more
 }
 
 /// Text from the log, shortened and on one line.

@@ -10,6 +10,7 @@
 
 use super::diagnostics::missing_field_hint;
 use super::keywords;
+use super::logfmt::{self, after_spans};
 use super::mapping::{self, Mapping, Pairs};
 use super::table::Table;
 use logfmt_zerocopy::Logfmt;
@@ -180,7 +181,7 @@ impl<'a> LineFormats<'a> {
             return Ok(Item::untimed(Record::Json(line)));
         }
         let text = str::from_utf8(&line).unwrap_or_default().trim_end();
-        if let Some(item) = self.prefixed_json(text).or_else(|| self.logfmt(text)) {
+        if let Some(item) = self.prefixed_json(text).or_else(|| self.logfmt_record(text)) {
             self.has_spans |= after_spans(text).len() < text.len();
             return Ok(item);
         }
@@ -188,18 +189,29 @@ impl<'a> LineFormats<'a> {
         if self.has_records || line.contains(&b'{') || line.contains(&b'}') {
             return Ok(Item::untimed(Record::Json(line)));
         }
-        self.classify_preamble(text).unwrap_or_else(|| Ok(Item::untimed(Record::Json(line))))
+        if self.accept_header(text) {
+            return Ok(Item::Blank);
+        }
+        if self.title_lines < MAX_TITLE_LINES {
+            self.title_lines += 1;
+            return Ok(Item::Title);
+        }
+        // There are too many titles. If their field names do not explain why, report this line as malformed.
+        match self.missing_fields_error() {
+            Some(error) => Err(error),
+            None => Ok(Item::untimed(Record::Json(line))),
+        }
     }
 
-    /// Classifies a line before the first record as a table's header or a title. Returns `None` if there are
-    /// too many titles and they offer no explanation, so that the line is reported as malformed JSON.
-    fn classify_preamble(&mut self, text: &str) -> Option<Result<Item, String>> {
+    /// If `text` is a header that names a required field, starts a table and returns true. Otherwise `text`
+    /// is a title, and its field names are kept for error messages.
+    fn accept_header(&mut self, text: &str) -> bool {
         let table = Table::with_header(text);
         let mut column_names = table.as_ref().map_or_else(Vec::new, |table| table.columns.clone());
         column_names.retain(|name| !name.is_empty());
         if column_names.iter().any(|name| mapping::is_required(self.mappings, name)) {
             self.table = table;
-            return Some(Ok(Item::Blank));
+            return true;
         }
         let logfmt_names: Vec<String> = text.logfmt().map(|(name, _)| name.to_owned()).collect();
         for names in [column_names, logfmt_names] {
@@ -207,18 +219,15 @@ impl<'a> LineFormats<'a> {
                 self.names_in_titles = names;
             }
         }
-        if self.title_lines == MAX_TITLE_LINES {
-            return self.missing_fields_error().map(Err);
-        }
-        self.title_lines += 1;
-        Some(Ok(Item::Title))
+        false
     }
 
     /// Reads a JSON object that follows other text, such as a timestamp and a level.
     fn prefixed_json(&self, text: &str) -> Option<Item> {
         let (prefix, json) = text.split_at(text.find('{')?);
-        // A closing brace is the end of a damaged record, and in logfmt the object is just a value.
-        if prefix.contains('}') || self.has_required_key(prefix) {
+        let follows_damaged_record = prefix.contains('}');
+        // If the prefix is a logfmt record, the object is only the value of one of its fields.
+        if follows_damaged_record || self.has_required_key(prefix) {
             return None;
         }
         serde_json::from_str::<IgnoredAny>(json).ok()?;
@@ -231,53 +240,18 @@ impl<'a> LineFormats<'a> {
     }
 
     /// Reads a logfmt record. Words without `=`, such as a timestamp or a level, are not fields.
-    fn logfmt(&self, text: &str) -> Option<Item> {
+    fn logfmt_record(&self, text: &str) -> Option<Item> {
         let (prefix, _) = text.split_once('=')?;
         let text = after_spans(text);
         if !self.has_records && !self.has_required_key(text) {
             return None;
         }
-        // The parser would drop the unfinished field silently.
-        if has_unclosed_quote(text) {
-            return Some(Item::untimed(Record::Malformed("a quoted value has no end".to_owned())));
-        }
-        // Single quotes are ordinary characters in logfmt, so such a value would end at its first space. A
-        // single quote inside double quotes is harmless.
-        if let Some((name, _)) =
-            text.logfmt().find(|(_, value)| value.starts_with('\'') && !value.ends_with('\''))
-            && !text.contains(&format!("{name}=\""))
-        {
-            let cause =
-                format!("the value of `{}` is in single quotes; use double quotes", name.escape_debug());
-            return Some(Item::untimed(Record::Malformed(cause)));
-        }
-        let mut pairs = Pairs::new();
-        for (name, value) in text.logfmt().filter(|(_, value)| !value.is_empty()) {
-            // Quoted values use the escapes of JSON.
-            let unescaped = serde_json::from_str::<String>(&format!("\"{value}\""));
-            pairs.push((name.to_owned().into(), unescaped.unwrap_or_else(|_| value.to_owned()).into()));
-        }
+        let pairs = match logfmt::parse(text) {
+            Ok(pairs) => pairs,
+            Err(cause) => return Some(Item::untimed(Record::Malformed(cause))),
+        };
         Some(Item::Record { record: Record::Pairs(pairs), logged_at: time_in(prefix) })
     }
-}
-
-/// Skips the spans that `tracing` writes before an event, as in `INFO outer{id=3}:inner{n=1}: do=restart`.
-/// Their fields describe the context, not the record.
-fn after_spans(mut text: &str) -> &str {
-    // The first field belongs to a span if the word before its `=` has a brace. That span ends at `}:`.
-    while let Some((before, _)) = text.split_once('=')
-        && before.rsplit(' ').next().is_some_and(|word| word.contains('{'))
-        && let Some((_, rest)) = text.split_once("}:")
-    {
-        text = rest;
-    }
-    text
-}
-
-/// Whether the number of double quotes is odd, not counting escaped ones.
-fn has_unclosed_quote(text: &str) -> bool {
-    let without_escapes = text.replace("\\\\", "").replace("\\\"", "");
-    without_escapes.matches('"').count() % 2 == 1
 }
 
 fn is_blank_or_comment(line: &[u8]) -> bool {

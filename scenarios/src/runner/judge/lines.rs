@@ -42,16 +42,7 @@ pub enum Action<J: Judge> {
 pub fn parse<J: Judge>(fields: &mut Fields<'_>) -> Result<Line<J>, Error> {
     let action: String = fields.require("do", "the action")?;
     let at_ms = fields.require("at_ms", "the node's wall clock")?;
-    let observed = match fields.take("observed")? {
-        None => None,
-        // CSV and logfmt have only text.
-        Some(Value::String(word)) if word.eq_ignore_ascii_case("true") => Some("accept".to_owned()),
-        Some(Value::String(word)) if word.eq_ignore_ascii_case("false") => Some("reject".to_owned()),
-        Some(Value::String(verdict)) => Some(verdict),
-        Some(Value::Bool(true)) => Some("accept".to_owned()),
-        Some(Value::Bool(false)) => Some("reject".to_owned()),
-        Some(_) => return Err(Error::custom("`observed`: expected a verdict, true or false")),
-    };
+    let observed = fields.take("observed")?.map(observed_verdict).transpose()?;
     // `reject_near_misses` fails if an extra field is probably a misspelling of a known one.
     let restart = |crash| fields.reject_near_misses().map(|()| Action::Restart(crash));
     let action = match keywords::find(&action, &SHARED_ACTIONS) {
@@ -67,6 +58,19 @@ pub fn parse<J: Judge>(fields: &mut Fields<'_>) -> Result<Line<J>, Error> {
     let origin = fields.get(J::ORIGIN);
     let origin = origin.map(|field| String::deserialize(field).unwrap_or_else(|_| field.value.to_string()));
     Ok(Line { at_ms, origin, observed, action })
+}
+
+/// The verdict that the field `observed` names. True means `accept`, and false means `reject`.
+fn observed_verdict(value: Value) -> Result<String, Error> {
+    let is_accepted = match value {
+        Value::Bool(is_accepted) => is_accepted,
+        // CSV and logfmt have only text.
+        Value::String(word) if word.eq_ignore_ascii_case("true") => true,
+        Value::String(word) if word.eq_ignore_ascii_case("false") => false,
+        Value::String(verdict) => return Ok(verdict),
+        _ => return Err(Error::custom("`observed`: expected a verdict, true or false")),
+    };
+    Ok(if is_accepted { "accept" } else { "reject" }.to_owned())
 }
 
 /// Whether a record that [`parse`] has seen is `config`, possibly misspelled.

@@ -4,7 +4,7 @@
 //!
 //! A record passes through these modules, which [`recording`] connects:
 //!
-//! 1. `records` splits the input, and `formats` and `table` recognise JSON, logfmt and CSV.
+//! 1. `records` splits the input, and `formats`, `logfmt` and `table` recognise JSON, logfmt and CSV.
 //! 2. `mapping` applies `--field`, and `lines`, `fields` and `field_value` parse the record into an action.
 //! 3. `node` applies the action to the engine through the protection's [`Judge`].
 //! 4. `output` writes the [`Answer`] or counts it in the `summary`, and `diagnostics` collects warnings.
@@ -16,6 +16,7 @@ mod fields;
 mod formats;
 mod keywords;
 mod lines;
+mod logfmt;
 mod mapping;
 mod node;
 mod output;

@@ -28,7 +28,7 @@ pub struct JudgedNode<J: Judge> {
 }
 
 /// An answer that is available immediately.
-pub fn ready(answer: Answer) -> Receiver<Answer> {
+pub fn immediate_answer(answer: Answer) -> Receiver<Answer> {
     let (sender, receiver) = oneshot::channel();
     sender.send(answer).expect("the receiver exists");
     receiver
@@ -78,7 +78,7 @@ impl<J: Judge> JudgedNode<J> {
                 let answering = engine.judge(action);
                 self.spawn(answering)
             }
-            _ => ready(Answer::done()),
+            _ => immediate_answer(Answer::done()),
         };
         // Run all tasks until they block, without advancing time.
         self.machine.settle();

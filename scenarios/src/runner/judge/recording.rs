@@ -14,7 +14,7 @@ use super::formats::{Item, NOT_UTF_8, Record};
 use super::keywords;
 use super::lines::{self, Line};
 use super::mapping::Mapping;
-use super::node::{JudgedNode, ready as immediate_answer};
+use super::node::{JudgedNode, immediate_answer};
 use super::output::{AnswerWriter, Pending};
 use super::records::RecordReader;
 use super::{Answer, Judge, Options};
@@ -109,16 +109,24 @@ impl<J: Judge> Session<'_, J> {
             Record::Pairs(pairs) => Ok(Fields::new(pairs.clone())),
             Record::Malformed(cause) => Err(cause.clone()),
         };
-        let is_first_record = self.diagnostics.records == 1;
-        // A `config` record sets the node's limits, so judging must stop if one is malformed. It is allowed
-        // only as the first action. If the first record is unreadable, it may have been a `config`.
-        let (cause, may_be_config) = match fields {
-            Ok(mut fields) => match self.apply(line, &mut fields, logged_at) {
-                Ok(()) => return Ok(()),
-                Err(cause) => (cause, !has_started && lines::is_config(&fields)),
-            },
-            Err(cause) => (cause, is_first_record),
+        let mut fields = match fields {
+            Ok(fields) => fields,
+            Err(cause) => {
+                // The action is unreadable, and a `config` is allowed only as the first record.
+                let may_be_config = self.diagnostics.records == 1;
+                return self.reject_malformed(line, cause, may_be_config);
+            }
         };
+        if let Err(cause) = self.apply(line, &mut fields, logged_at) {
+            let may_be_config = !has_started && lines::is_config(&fields);
+            return self.reject_malformed(line, cause, may_be_config);
+        }
+        Ok(())
+    }
+
+    /// Queues the answer `malformed`. Fails if judging must stop, either because of `--strict` or because the
+    /// record may be the `config` that sets the node's limits.
+    fn reject_malformed(&mut self, line: u64, cause: String, may_be_config: bool) -> Result<(), String> {
         let answer = immediate_answer(Answer::new("malformed").with("error", cause.as_str()));
         self.writer.pending.push_back(Pending {
             line,

@@ -15,7 +15,7 @@ const MAX_RECORD_BYTES: usize = 1 << 20;
 
 const BUFFER_BYTES: usize = 1 << 16;
 
-/// Concatenating files leaves these between records.
+/// A file may start with this mark, so concatenated files can have it at the start of any line.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// How the records of a log are separated.
@@ -128,14 +128,9 @@ impl<'a, R: Read> RecordReader<'a, R> {
 
     /// Reads the rest of a line that starts with `line`.
     fn read_line_item(&mut self, mut line: Vec<u8>) -> io::Result<Option<Item>> {
-        let mut ending = self.read_line(&mut line)?;
-        // Inside a JSON object, a CR is only whitespace.
-        while ending == Some(b'\r') && is_open_object(&line) && !self.input.fill_buf()?.starts_with(b"\n") {
-            line.push(b'\r');
-            ending = self.read_line(&mut line)?;
-        }
-        if line.is_empty() && ending.is_none() {
-            // This is the end of the log.
+        let ending = self.read_line_keeping_cr_in_object(&mut line)?;
+        let is_end_of_log = line.is_empty() && ending.is_none();
+        if is_end_of_log {
             return match self.formats.why_empty() {
                 Some(cause) => Err(io::Error::other(cause)),
                 None => Ok(None),
@@ -153,6 +148,16 @@ impl<'a, R: Read> RecordReader<'a, R> {
             self.layout = Layout::Lines;
         }
         Ok(Some(item))
+    }
+
+    /// Like `read_line`, but continues after a lone CR inside a JSON object, where a CR is only whitespace.
+    fn read_line_keeping_cr_in_object(&mut self, line: &mut Vec<u8>) -> io::Result<Option<u8>> {
+        let mut ending = self.read_line(line)?;
+        while ending == Some(b'\r') && is_open_object(line) && !self.input.fill_buf()?.starts_with(b"\n") {
+            line.push(b'\r');
+            ending = self.read_line(line)?;
+        }
+        Ok(ending)
     }
 
     /// Appends the text up to the next LF, CRLF or CR. Returns the last byte of that ending, or `None` at the
@@ -213,13 +218,18 @@ impl<'a, R: Read> RecordReader<'a, R> {
             }
         }
         match self.peek_after_whitespace()? {
-            Some(b']') => self.input.consume(1),
-            Some(_) => return self.read_object_item(Vec::new()).map(Some),
-            None => return Err(io::Error::other("the JSON array has no closing `]`")),
+            Some(b']') => self.close_array().map(|()| None),
+            Some(_) => self.read_object_item(Vec::new()).map(Some),
+            None => Err(io::Error::other("the JSON array has no closing `]`")),
         }
+    }
+
+    /// Consumes the closing bracket of the array, which must end the log.
+    fn close_array(&mut self) -> io::Result<()> {
+        self.input.consume(1);
         match self.peek_after_whitespace()? {
             Some(_) => Err(io::Error::other("unexpected text after the JSON array")),
-            None => Ok(None),
+            None => Ok(()),
         }
     }
 

@@ -55,25 +55,38 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
         // The scenario may give a distribution for the key, so sample its own value.
         let original: i64 = scenario.roll(key, &mut dice);
         let target = target_value(key, original, &mut dice);
-        let mut accepted = None;
-        for step in steps(key, original, target) {
-            if counts_faults(key) && step > MAX_REQUESTED_FAULTS {
-                break;
-            }
-            let mut changed = scenario.clone();
-            changed.draws.insert(key.path, Draw::Fixed(step));
-            // The setting is in the list only while it is tried, in case the generator panics.
-            settings.push(setting(key.path, key.format(step)));
-            let fits = conflict(&changed).is_none() && estimate_work(&generate(&changed, seed)) <= budget;
-            settings.pop();
-            if !fits {
-                break;
-            }
-            scenario = changed;
-            accepted = Some(setting(key.path, key.format(step)));
-        }
-        settings.extend(accepted);
+        apply_steps(&mut scenario, seed, key, steps(key, original, target), budget, settings);
     }
+}
+
+/// Sets `key` to each of `values` in turn, until one conflicts with another key or makes the plan's work
+/// exceed `budget`. The last accepted value stays in `scenario`, and is appended to `settings`.
+fn apply_steps(
+    scenario: &mut Scenario,
+    seed: u64,
+    key: &'static Key,
+    values: Vec<i64>,
+    budget: u64,
+    settings: &mut Vec<Setting>,
+) {
+    let mut accepted = None;
+    for value in values {
+        if counts_faults(key) && value > MAX_REQUESTED_FAULTS {
+            break;
+        }
+        let mut changed = scenario.clone();
+        changed.draws.insert(key.path, Draw::Fixed(value));
+        // The setting is in the list while it is tried, so that it is reported if the generator panics.
+        settings.push(setting(key.path, key.format(value)));
+        let fits = conflict(&changed).is_none() && estimate_work(&generate(&changed, seed)) <= budget;
+        settings.pop();
+        if !fits {
+            break;
+        }
+        *scenario = changed;
+        accepted = Some(setting(key.path, key.format(value)));
+    }
+    settings.extend(accepted);
 }
 
 /// Whether `key` is a number of faults. Such keys belong to a fault kind and all have this range.
@@ -100,10 +113,7 @@ fn choose_keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
         let candidates: Vec<_> = vocabulary.keys().filter(in_section).collect();
         for _ in 0..dice.between(1, MAX_KEYS_PER_SECTION) {
             let Some(&key) = dice.pick(&candidates) else { break };
-            // Some kinds of fault have an effect only with another key. `kind.with` lists those keys,
-            // and one of them is changed too.
-            let enabling_path = key.kind.as_ref().and_then(|kind| dice.pick(kind.with));
-            let enabling_key = vocabulary.keys().find(|other| Some(&other.path) == enabling_path);
+            let enabling_key = choose_enabling_key(vocabulary, key, dice);
             for key in enabling_key.into_iter().chain([key]) {
                 if chosen.iter().all(|other| other.path != key.path) {
                     chosen.push(key);
@@ -112,6 +122,13 @@ fn choose_keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
         }
     }
     chosen
+}
+
+/// Some kinds of fault have an effect only together with another key. If `key` belongs to such a kind,
+/// chooses one of those other keys.
+fn choose_enabling_key(vocabulary: &Vocabulary, key: &Key, dice: &mut Dice) -> Option<&'static Key> {
+    let path = dice.pick(key.kind.as_ref()?.with)?;
+    vocabulary.keys().find(|other| other.path == *path)
 }
 
 /// An end of the key's range (20 %), a value near the original (30 %), or a value of any magnitude (50 %).

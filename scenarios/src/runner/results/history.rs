@@ -78,30 +78,35 @@ impl Results<'_> {
         }
     }
 
-    fn history_entry(&self, ReportContents { scenarios, failures, .. }: &ReportContents) -> Entry {
-        // A later run on the same day starts after the highest seed that this one used.
-        let mut next_seed =
-            self.tally().by_target.iter().map(|target_results| target_results.next_seed).max().unwrap_or(0);
-        // `extra` locks the results other than those of the seeds.
-        let extra = self.extra();
-        // `shard_set` is the nightly run that these results belong to. Each of its runs with random settings
-        // takes a new seed, so those runs can use higher seeds than any single scenario.
-        if let Some(shard_set) = &self.shard_set
-            && extra.random.runs > 0
-        {
-            next_seed = next_seed.max(shard_set.spec.first_seed.saturating_add(extra.random.runs));
+    /// The seed after the highest one that this run used. A later run on the same day starts there.
+    /// `after_scenarios` is the seed after those of the scenarios.
+    fn next_unused_seed(&self, after_scenarios: u64, random_runs: u64) -> u64 {
+        match &self.shard_set {
+            // Each run with random settings takes a new seed, counted from the first seed of the nightly run.
+            // Those runs can therefore use higher seeds than any single scenario.
+            Some(shard_set) if random_runs > 0 => {
+                after_scenarios.max(shard_set.spec.first_seed.saturating_add(random_runs))
+            }
+            _ => after_scenarios,
         }
-        let real_time = self.run_time(&extra);
+    }
+
+    fn history_entry(&self, ReportContents { scenarios, failures, .. }: &ReportContents) -> Entry {
+        let after_scenarios =
+            self.tally().by_target.iter().map(|results| results.next_seed).max().unwrap_or(0);
+        let other_results = self.other_results();
+        let next_seed = self.next_unused_seed(after_scenarios, other_results.random.runs);
+        let real_time = self.run_time(&other_results);
         let nightly_run = NightlyRun {
             at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
             commit: self.shard_set.as_ref().and_then(|shard_set| shard_set.spec.commit.clone()),
             next_seed,
             real_ms: u64::try_from(real_time.as_millis()).unwrap_or(u64::MAX),
-            detected_after: extra.detected_after.clone(),
+            detected_after: other_results.detected_after.clone(),
             ..NightlyRun::default()
         };
-        let backlog = extra.backlog.clone();
-        drop(extra);
+        let backlog = other_results.backlog.clone();
+        drop(other_results);
         // `of` fills in the results of the scenarios, the failures and the verdict.
         let mut night = nightly_run.of(scenarios, failures, exit(failures));
         // Mark each failure with the enabled injected bugs.

@@ -1,6 +1,7 @@
 //! Shrinks one failing run of each *cause*, a group of runs that probably show the same bug, to a minimal
 //! case.
 
+use super::causes::Cause;
 use super::failures::ShrinkResult;
 use super::{Results, State};
 use crate::runner::campaign::monitor::OnForcedExit;
@@ -26,19 +27,13 @@ impl Results<'_> {
                 Some(deadline) => deadline.saturating_duration_since(Instant::now()) / 2,
                 None => budget.time,
             };
-            // `extra()` locks the results other than the totals of the seeds. Their `minimal` map has an
-            // entry for each cause that was already handled.
-            let shrunk_causes = self.extra().minimal.len();
-            let is_shrunk = self.extra().minimal.contains_key(&cause.key());
+            let shrunk_causes = self.other_results().minimal.len();
+            let is_shrunk = self.other_results().minimal.contains_key(&cause.key());
             if is_shrunk || available_time.is_zero() || signals::is_interrupted() {
                 continue;
             }
             let plan = self.plan(cause);
-            // Give the shrinker what is known about the original run. Its fingerprint is known only if the
-            // command had a single run. Its result is known only if it ran an external program.
-            let fingerprint = self.tally().single_run.as_ref().map(|(_, outcome)| outcome.fingerprint);
-            let result = self.tally().by_target[cause.target].first_violation(cause.invariant, cause.seed);
-            let first_run = FirstRun { fingerprint, result };
+            let first_run = self.first_run(cause);
             let has_reached_limit = deadline.is_none() && shrunk_causes >= MAX_SHRUNK;
             // `ShrinkResult::No` holds the reason why there is no minimal case.
             // `ShrinkResult::of` saves a minimal case in the folder of the run.
@@ -53,9 +48,17 @@ impl Results<'_> {
                     ShrinkResult::of(shrunk, &folder)
                 }
             };
-            self.extra().minimal.insert(cause.key(), (cause.target, cause.seed, minimal));
+            self.other_results().minimal.insert(cause.key(), (cause.target, cause.seed, minimal));
             // Save the progress. The final write reports any error.
             let _ = self.write(State::Running);
         }
+    }
+
+    /// What is known about the original run of `cause`. Its fingerprint is known only if the command had a
+    /// single run. Its result is known only if it ran an external program.
+    fn first_run(&self, cause: &Cause) -> FirstRun {
+        let fingerprint = self.tally().single_run.as_ref().map(|(_, outcome)| outcome.fingerprint);
+        let result = self.tally().by_target[cause.target].first_violation(cause.invariant, cause.seed);
+        FirstRun { fingerprint, result }
     }
 }

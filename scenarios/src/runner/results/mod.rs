@@ -13,6 +13,7 @@ pub mod causes;
 pub mod failures;
 pub mod history;
 pub mod history_file;
+mod merge;
 mod minimal_cases;
 mod output;
 pub mod overlap;
@@ -96,14 +97,14 @@ pub struct Results<'a> {
     /// The results of the seeds.
     pub tally: Mutex<Tally>,
     /// All other results.
-    pub extra: Mutex<ExtraResults>,
+    pub other_results: Mutex<OtherResults>,
     /// Serialises writes. True once the final report has been written.
-    pub write_lock: Mutex<bool>,
+    pub is_final_written: Mutex<bool>,
 }
 
-/// Results other than the seed tally.
+/// Results other than the seed tally, and the state of the output.
 #[derive(Default)]
-pub struct ExtraResults {
+pub struct OtherResults {
     /// The finished phases other than the seeds.
     parts: Vec<Part>,
     /// The failures of those parts.
@@ -153,7 +154,7 @@ enum State<'r> {
     Done,
 }
 
-impl ExtraResults {
+impl OtherResults {
     /// Adds failures, sorted by subject (`what`) and description (`saw`) and without duplicates, so that the
     /// list does not depend on sharding.
     fn add_failures(&mut self, failures: Vec<Failure>) {
@@ -180,8 +181,8 @@ impl<'a> Results<'a> {
         let repeat_all_command = current_command_line();
         let started = Instant::now();
         let summary_options = SummaryOptions::default();
-        let extra = Mutex::default();
-        let write_lock = Mutex::new(false);
+        let other_results = Mutex::default();
+        let is_final_written = Mutex::new(false);
         Self {
             targets,
             bugs,
@@ -194,8 +195,8 @@ impl<'a> Results<'a> {
             history: None,
             started,
             tally,
-            extra,
-            write_lock,
+            other_results,
+            is_final_written,
         }
     }
 
@@ -204,8 +205,8 @@ impl<'a> Results<'a> {
     }
 
     /// Locks the results other than the seed tally.
-    fn extra(&self) -> MutexGuard<'_, ExtraResults> {
-        self.extra.lock().expect("the lock's holders do not panic")
+    fn other_results(&self) -> MutexGuard<'_, OtherResults> {
+        self.other_results.lock().expect("the lock's holders do not panic")
     }
 
     /// Whether these are the results of a nightly run, or of some of its shards.
@@ -230,29 +231,29 @@ impl<'a> Results<'a> {
 
     /// Whether a phase other than the seeds, such as the regression cases, has finished.
     pub fn has_part(&self, phase: &str) -> bool {
-        self.extra().parts.iter().any(|part| part.what == phase)
+        self.other_results().parts.iter().any(|part| part.what == phase)
     }
 
     /// Records a finished phase and its failures.
     pub fn add_part(&self, part: Part, failures: Vec<Failure>) {
-        let mut extra = self.extra();
-        extra.parts.push(part);
-        extra.add_failures(failures);
+        let mut other_results = self.other_results();
+        other_results.parts.push(part);
+        other_results.add_failures(failures);
         // Make an interim write due at once.
-        extra.last_write.at = None;
+        other_results.last_write.at = None;
         // The write takes this lock too.
-        drop(extra);
+        drop(other_results);
         self.write_so_far();
     }
 
     /// Records what a phase with `total` items had no time for. See [`Backlog::set`].
     pub fn set_skipped(&self, phase: &str, skipped: Vec<String>, total: usize) {
-        self.extra().backlog.set(phase, skipped, total);
+        self.other_results().backlog.set(phase, skipped, total);
     }
 
     /// Records the number of seeds that it took to detect an injected bug.
     pub fn add_detection(&self, bug: &str, seeds: u64) {
-        self.extra().detected_after.insert(bug.to_owned(), seeds);
+        self.other_results().detected_after.insert(bug.to_owned(), seeds);
     }
 
     /// Records the phase of the regression cases, including those that were skipped.
@@ -270,11 +271,13 @@ impl<'a> Results<'a> {
 
     /// Stops the clock, so that the reported duration excludes shrinking.
     pub fn stop_clock(&self) {
-        self.extra().run_time = Some(self.started.elapsed());
+        self.other_results().run_time = Some(self.started.elapsed());
     }
 
     /// The real time spent on runs so far.
-    fn run_time(&self, extra: &ExtraResults) -> Duration {
-        extra.run_time.unwrap_or_else(|| extra.run_time_before_resume + self.started.elapsed())
+    fn run_time(&self, other_results: &OtherResults) -> Duration {
+        other_results
+            .run_time
+            .unwrap_or_else(|| other_results.run_time_before_resume + self.started.elapsed())
     }
 }

@@ -3,9 +3,6 @@
 //! Interim writes keep the folder useful if the command is killed. They happen for each new *cause* (a group
 //! of failing runs that probably show the same bug), and otherwise at limited intervals. The final write
 //! makes sure that no file claims a better verdict than the exit code.
-//!
-//! `self.tally()` locks the results of the seeds. `self.extra()` locks all other results, and the state of
-//! the output. `self.out` is the output folder, if the command has one.
 
 use super::report::ReportContents;
 use super::{LastWrite, Results, State};
@@ -16,6 +13,7 @@ use crate::support::file_names::stem_among;
 use crate::support::print::github;
 use crate::support::target::Target;
 use groundhog_reports::{Exit, PLAN, Report, RunFolder, exit, write, write_files, write_with_timelines};
+use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -47,7 +45,7 @@ impl Results<'_> {
         // The scenario's name as a file name, distinct from those of the other targets.
         let stem = stem_among(&plan.scenario, self.targets.iter().map(Target::scenario_name));
         let path = parent.join(format!("{stem}-{}", plan.seed));
-        let locked_folders = &mut self.extra().locked_folders;
+        let locked_folders = &mut self.other_results().locked_folders;
         if !locked_folders.contains_key(&path) {
             locked_folders.insert(path.clone(), RunFolder::begin(&path, &folder_timestamp(), None)?);
         }
@@ -62,20 +60,15 @@ impl Results<'_> {
         }
         let causes = self.causes();
         let failed_seeds = self.tally().failed_runs();
-        let mut extra = self.extra();
-        let last_write = extra.last_write;
-        let has_new_failures = failed_seeds > last_write.failed_seeds;
-        let is_due = last_write.at.is_none_or(|written_at| {
-            let is_summary_due = has_new_failures && written_at.elapsed() >= SUMMARY_INTERVAL;
-            let is_checkpoint_due = self.is_nightly() && written_at.elapsed() >= CHECKPOINT_INTERVAL;
-            is_summary_due || is_checkpoint_due
-        });
+        let mut other_results = self.other_results();
+        let last_write = other_results.last_write;
+        let is_due = self.is_interim_write_due(last_write, failed_seeds);
         let have_causes_changed = causes.len() != last_write.causes;
         if !have_causes_changed && !is_due {
             return;
         }
-        extra.last_write = LastWrite { causes: causes.len(), failed_seeds, at: Some(Instant::now()) };
-        drop(extra);
+        other_results.last_write = LastWrite { causes: causes.len(), failed_seeds, at: Some(Instant::now()) };
+        drop(other_results);
         for plan in causes.iter().map(|cause| self.plan(cause)) {
             if let Ok(folder) = self.folder(&plan)
                 && !folder.join(PLAN).exists()
@@ -86,12 +79,23 @@ impl Results<'_> {
         let _ = self.write(State::Running);
     }
 
+    /// Whether enough time has passed since `last_write` to report more failing seeds, or to save the state
+    /// of a nightly run.
+    fn is_interim_write_due(&self, last_write: LastWrite, failed_seeds: u64) -> bool {
+        let Some(written_at) = last_write.at else { return true };
+        let has_new_failures = failed_seeds > last_write.failed_seeds;
+        let is_summary_due = has_new_failures && written_at.elapsed() >= SUMMARY_INTERVAL;
+        let is_checkpoint_due = self.is_nightly() && written_at.elapsed() >= CHECKPOINT_INTERVAL;
+        is_summary_due || is_checkpoint_due
+    }
+
     /// Writes the output folder, if there is one, and returns the path of the HTML report.
     pub(super) fn write(&self, state: State<'_>) -> Result<Option<PathBuf>> {
         let Some(folder) = &self.out else { return Ok(None) };
         let is_running = matches!(state, State::Running);
         // A worker must not overwrite the final report of a forced exit.
-        let mut is_final_written = self.write_lock.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut is_final_written =
+            self.is_final_written.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         if is_running && *is_final_written {
             return Ok(None);
         }
@@ -101,7 +105,7 @@ impl Results<'_> {
         // An interim report must not look like a finished one if the command is killed.
         let exit = if is_running { Exit::Incomplete } else { report.exit };
         self.write_random_settings_tally(folder.path())?;
-        let timelines = self.extra().timelines();
+        let timelines = self.other_results().timelines();
         let path = write_with_timelines(folder.path(), &Report { exit, ..report }, &timelines, is_running)?;
         // Save the checkpoint, from which a nightly run can be resumed or merged.
         self.save(folder.path(), state)?;
@@ -111,18 +115,12 @@ impl Results<'_> {
     /// Writes and prints the final results. `stopped` is the reason if the runs were stopped early.
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
-        let mut write_errors = std::mem::take(&mut self.extra().write_errors);
+        let mut write_errors = std::mem::take(&mut self.other_results().write_errors);
         // A command with a single run writes the report of that run. Any other writes a report of all runs.
         let single_run = self.tally().single_run.take();
         let mut report_path = None;
         if let Some((plan, outcome)) = &single_run {
-            let failures = self.contents(state).failures;
-            // Without an output folder, only a failure is written.
-            if self.out.is_some() || (self.writes_failures() && exit(&failures).is_failed()) {
-                let trace = self.extra().trace.take();
-                let written = self.write_run_report((plan, outcome), ONLY_TARGET, failures, trace.as_deref());
-                write_errors.record(written);
-            }
+            write_errors.record(self.write_single_run(plan, outcome, state));
         } else {
             // `record` keeps an error for later, and returns the value of a write that succeeded.
             report_path = write_errors.record(self.write(state)).flatten();
@@ -150,6 +148,17 @@ impl Results<'_> {
         print_with_statistics(&contents.failures, self.summary_options.json, || {
             self.print_statistics(&report, report_path.as_deref())
         })
+    }
+
+    /// Writes the report of the command's only run. Without an output folder, only a failure is written.
+    fn write_single_run(&self, plan: &Plan, outcome: &Outcome, state: State<'_>) -> Result<()> {
+        let failures = self.contents(state).failures;
+        let must_write = self.out.is_some() || (self.writes_failures() && exit(&failures).is_failed());
+        if !must_write {
+            return Ok(());
+        }
+        let trace = self.other_results().trace.take();
+        self.write_run_report((plan, outcome), ONLY_TARGET, failures, trace.as_deref())
     }
 
     /// Rewrites reports that may say PASSED although a later write failed.

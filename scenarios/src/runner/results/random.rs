@@ -15,7 +15,7 @@ const FILE: &str = "random-settings.json";
 impl Results<'_> {
     /// Calls `access` with the tally, while holding its lock.
     pub fn with_random<T>(&self, access: impl FnOnce(&mut RandomTally) -> T) -> T {
-        access(&mut self.extra().random)
+        access(&mut self.other_results().random)
     }
 
     /// Writes the tally, if the phase ran.

@@ -1,7 +1,7 @@
 //! Builds the one `Report` from which all outputs are rendered.
 //!
 //! Most of the work is listing the command's failures. A [`Cause`] is a group of failing runs that probably
-//! show the same bug. The [`Tally`] holds the results of the seeds, and [`ExtraResults`] holds everything
+//! show the same bug. The [`Tally`] holds the results of the seeds, and [`OtherResults`] holds everything
 //! else, such as minimal cases and the results of other phases.
 //!
 //! A *target* is a scenario or plan that the command runs, and is identified by its index in `self.targets`.
@@ -10,7 +10,7 @@
 use super::causes::Cause;
 use super::failures::{self, ShrinkResult};
 use super::run_identity::ShardSet;
-use super::{ExtraResults, Results, State};
+use super::{OtherResults, Results, State};
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::seed_list::Shard;
@@ -43,22 +43,9 @@ impl Results<'_> {
         scenarios
     }
 
-    /// The totals of one scenario with the required counts of its coverage points. These counts apply only
-    /// to enough complete runs of an unmodified scenario.
+    /// The totals of one scenario with the required counts of its coverage points.
     fn scenario_facts(&self, target: &Target, totals: &Totals, state: State<'_>) -> ScenarioFacts {
-        let is_unmodified = target.pristine;
-        // In these messages, "targets" are the required counts of the coverage points.
-        let why_not_judged = if !is_unmodified {
-            Some("targets not checked: the scenario differs from the catalogue")
-        } else if !self.bugs.is_empty() {
-            Some("targets not checked: an injected bug is enabled")
-        } else if !matches!(state, State::Done) {
-            Some("targets not checked: the runs were stopped")
-        } else if totals.seeds < SEEDS_FOR_COVERAGE {
-            Some("targets not checked: fewer than 200 seeds")
-        } else {
-            None
-        };
+        let why_not_judged = self.why_coverage_is_not_judged(target, totals, state);
         // The minimum count of each coverage point per 1,000 seeds. Swarm testing turns faults off in some
         // seeds, so a point can have a separate minimum for it.
         let mut coverage = names::coverage_due(&totals.scenario);
@@ -69,6 +56,27 @@ impl Results<'_> {
         }
         let totals = Totals { may_rise_percent: target.may_rise_percent(), ..totals.clone() };
         ScenarioFacts { totals, coverage, not_judged: why_not_judged.map(str::to_owned) }
+    }
+
+    /// The required counts of coverage points apply only to enough complete runs of an unmodified scenario.
+    /// Returns the reason if they do not apply. The messages call these counts "targets".
+    fn why_coverage_is_not_judged(
+        &self,
+        target: &Target,
+        totals: &Totals,
+        state: State<'_>,
+    ) -> Option<&'static str> {
+        if !target.pristine {
+            Some("targets not checked: the scenario differs from the catalogue")
+        } else if !self.bugs.is_empty() {
+            Some("targets not checked: an injected bug is enabled")
+        } else if !matches!(state, State::Done) {
+            Some("targets not checked: the runs were stopped")
+        } else if totals.seeds < SEEDS_FOR_COVERAGE {
+            Some("targets not checked: fewer than 200 seeds")
+        } else {
+            None
+        }
     }
 
     /// Whether the first seed of a target belongs to these shards. A nightly run starts with one seed of each
@@ -100,7 +108,7 @@ impl Results<'_> {
     }
 
     /// Describes one cause, with its minimal case and its HTML report.
-    pub(super) fn failure(&self, cause: &Cause, tally: &Tally, extra: &ExtraResults) -> Failure {
+    pub(super) fn failure(&self, cause: &Cause, tally: &Tally, other_results: &OtherResults) -> Failure {
         let runs = tally.runs();
         let repeat = (self.repeat)(cause.target, cause.seed);
         // Neither an injected bug nor a replayed minimal case is a new finding.
@@ -108,14 +116,14 @@ impl Results<'_> {
         let mut failure = failures::violation_failure(&cause.violation, repeat);
         let violation_key = (cause.target, cause.seed, cause.invariant);
         // A diagnosis lists what an external program lost in the crashes before the violation.
-        if let Some(details) = extra.diagnoses.get(&violation_key) {
+        if let Some(details) = other_results.diagnoses.get(&violation_key) {
             failure.details.extend_from_slice(details);
         }
-        let unshrunk_explanation = extra.explanations.get(&violation_key);
+        let unshrunk_explanation = other_results.explanations.get(&violation_key);
         if let Some(explanation) = unshrunk_explanation {
             failure = explanation.add_to(failure);
         }
-        if let Some(minimal) = extra.minimal(cause) {
+        if let Some(minimal) = other_results.minimal(cause) {
             failure = minimal.add_to(failure, is_new);
         }
         for ceiling in self.sufficient_ceilings(cause, tally) {
@@ -126,9 +134,9 @@ impl Results<'_> {
                 format!("{} of {}; showing seed {}", count(cause.failing_runs), count(runs), cause.seed);
             failure = failure.detail("in seeds", seeds);
         }
-        let report_path = extra.report_paths.get(&(cause.target, cause.seed));
+        let report_path = other_results.report_paths.get(&(cause.target, cause.seed));
         let report_path = report_path.map(|path| path.display().to_string());
-        let explanation = unshrunk_explanation.or_else(|| extra.minimal(cause)?.explanation());
+        let explanation = unshrunk_explanation.or_else(|| other_results.minimal(cause)?.explanation());
         let failure = failures::add_other_violations(failure, &cause.other_invariants, explanation);
         Failure { see: report_path, ..failure }
     }
@@ -138,34 +146,28 @@ impl Results<'_> {
     fn all_failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
         let causes = self.causes();
         let tally = self.tally();
-        let extra = self.extra();
-        let runs = tally.runs();
-        let by_target = &tally.by_target;
+        let other_results = self.other_results();
         let mut failures = Vec::new();
         for cause in causes {
             // A run that did not repeat when it was shrunk is also reported as nondeterministic.
-            if let Some(ShrinkResult::Flaky(flaky)) = extra.minimal(&cause) {
+            if let Some(ShrinkResult::Flaky(flaky)) = other_results.minimal(&cause) {
                 failures.push(flaky.clone().repeat((self.repeat)(cause.target, cause.seed)));
             }
-            failures.push(self.failure(&cause, &tally, &extra));
+            failures.push(self.failure(&cause, &tally, &other_results));
         }
         let is_stopped = matches!(state, State::Stopped(_));
-        for (target, target_results) in by_target.iter().enumerate() {
+        for (target, target_results) in tally.by_target.iter().enumerate() {
             let repeat_seed = |seed: u64| (self.repeat)(target, seed);
             failures.extend(failures::target_failures(target_results, is_stopped, &repeat_seed));
         }
         for scenario in scenarios {
             failures.extend(failures::coverage_failures(scenario, &self.repeat_all_command));
         }
-        failures.extend(extra.failures.iter().cloned());
+        failures.extend(other_results.failures.iter().cloned());
         // `random` holds the results of the runs with random settings.
-        failures.extend(extra.random.failures());
-        let not_started = self.scenarios_not_started(&tally);
-        if runs > 0 && !not_started.is_empty() && matches!(state, State::Done) {
-            let names = first_of(&not_started, 3);
-            let description = format!("time ran out before any seed of {names}; increase --for");
-            failures
-                .push(Failure::new(Exit::Incomplete, "seeds", description).repeat(&self.repeat_all_command));
+        failures.extend(other_results.random.failures());
+        if matches!(state, State::Done) {
+            failures.extend(self.not_started_failure(&tally));
         }
         // Print this last, because it explains the other incomplete results.
         if let State::Stopped(reason) = state {
@@ -173,17 +175,35 @@ impl Results<'_> {
         }
         // A command that found no failure passes only if it has checked something.
         if failures.is_empty() && !matches!(state, State::Running) {
-            if runs == 0 {
-                let description = "no seed completed within the time limit";
-                failures.push(
-                    Failure::new(Exit::NothingChecked, "seeds", description).repeat(&self.repeat_all_command),
-                );
-            }
-            for target_results in by_target {
-                failures.extend(failures::nothing_checked_failure(&target_results.totals));
-            }
+            return self.nothing_checked_failures(&tally);
         }
         failures
+    }
+
+    /// The failures for a command that completed no seed, and for each scenario that delivered no message.
+    fn nothing_checked_failures(&self, tally: &Tally) -> Vec<Failure> {
+        let mut failures = Vec::new();
+        if tally.runs() == 0 {
+            let description = "no seed completed within the time limit";
+            failures.push(
+                Failure::new(Exit::NothingChecked, "seeds", description).repeat(&self.repeat_all_command),
+            );
+        }
+        for target_results in &tally.by_target {
+            failures.extend(failures::nothing_checked_failure(&target_results.totals));
+        }
+        failures
+    }
+
+    /// The failure for a command that had time for some of its scenarios, but not for all.
+    fn not_started_failure(&self, tally: &Tally) -> Option<Failure> {
+        let not_started = self.scenarios_not_started(tally);
+        if tally.runs() == 0 || not_started.is_empty() {
+            return None;
+        }
+        let names = first_of(&not_started, 3);
+        let description = format!("time ran out before any seed of {names}; increase --for");
+        Some(Failure::new(Exit::Incomplete, "seeds", description).repeat(&self.repeat_all_command))
     }
 
     /// The names of the scenarios whose first seed belongs to these shards but did not run.
@@ -212,14 +232,14 @@ impl Results<'_> {
     pub(super) fn contents(&self, state: State<'_>) -> ReportContents {
         let scenarios = self.scenarios(state);
         let failures = self.all_failures(&scenarios, state);
-        let extra = self.extra();
-        let parts = extra.parts.iter().cloned().chain(extra.random.part()).collect();
+        let other_results = self.other_results();
+        let parts = other_results.parts.iter().cloned().chain(other_results.random.part()).collect();
         ReportContents { scenarios, parts, failures }
     }
 
     pub(super) fn report<'r>(&'r self, contents: &'r ReportContents) -> Report<'r> {
         let ReportContents { scenarios, parts, failures } = contents;
-        let real_time = self.run_time(&self.extra());
+        let real_time = self.run_time(&self.other_results());
         Report {
             command: &self.repeat_all_command,
             real: real_time,

@@ -4,8 +4,7 @@
 //! rerun for each [`Cause`], a group of failing runs that probably show the same bug. Reruns go through
 //! [`Monitor::track_run`], so that the real-time limit applies to them.
 //!
-//! `tally()` locks the totals of the seeds. `extra()` locks all other results, such as minimal cases,
-//! explanations and the paths of reports. A *target* is the index of a scenario or plan in the campaign.
+//! A *target* is the index of a scenario or plan in the campaign.
 
 use super::causes::Cause;
 use super::failures::ShrinkResult;
@@ -45,10 +44,15 @@ impl Results<'_> {
         if let Some((plan, events)) = single_run {
             // The report of a single run is written when the command finishes. Only its trace is needed here.
             self.trace_single_run(&plan, events, run_settings, monitor);
-            return;
+        } else {
+            self.write_report_per_cause(run_settings, monitor);
         }
-        // Each cause now gets a report. `self.causes()` above prefers the invariant that a replayed minimal
-        // case was shrunk for, whereas these reports are ordered by severity alone.
+    }
+
+    /// Reruns and reports the most severe causes, up to `MAX_RUN_REPORTS`.
+    fn write_report_per_cause(&self, run_settings: &RunSettings, monitor: &Monitor) {
+        // Order the causes by severity alone. `self.causes()` would prefer the invariant that a replayed
+        // minimal case was shrunk for.
         let preferred_invariant = None;
         let causes = causes::group_by_cause(&self.tally().by_target, preferred_invariant);
         for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
@@ -60,10 +64,10 @@ impl Results<'_> {
                 break;
             }
             let written = outcome.map_err(Into::into).and_then(|(outcome, trace)| {
-                let failures = vec![self.failure(cause, &self.tally(), &self.extra())];
+                let failures = vec![self.failure(cause, &self.tally(), &self.other_results())];
                 self.write_run_report((&plan, &outcome), cause.target, failures, trace.as_deref())
             });
-            self.extra().write_errors.record(written);
+            self.other_results().write_errors.record(written);
         }
     }
 
@@ -80,7 +84,7 @@ impl Results<'_> {
         } else if !monitor.is_stopped() {
             let target = 0;
             let rerun = monitor.track_run(WORKER, target, plan.seed, || run_with_trace(plan, run_settings));
-            self.extra().trace = match rerun {
+            self.other_results().trace = match rerun {
                 Ok((_, trace)) if !monitor.is_stopped() => trace,
                 _ => None,
             };
@@ -91,7 +95,9 @@ impl Results<'_> {
     fn explain_unshrunk(&self, cause: &Cause, run_settings: &RunSettings, monitor: &Monitor) {
         let has_too_many_events =
             self.tally().single_run.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
-        if has_too_many_events || matches!(self.extra().minimal(cause), Some(ShrinkResult::Case { .. })) {
+        if has_too_many_events
+            || matches!(self.other_results().minimal(cause), Some(ShrinkResult::Case { .. }))
+        {
             return;
         }
         let plan = self.plan(cause);
@@ -99,7 +105,9 @@ impl Results<'_> {
             Explanation::from_rerun(&plan, cause.invariant, run_settings)
         });
         if let Ok(Some(explanation)) = explanation {
-            self.extra().explanations.insert((cause.target, cause.seed, cause.invariant), explanation);
+            self.other_results()
+                .explanations
+                .insert((cause.target, cause.seed, cause.invariant), explanation);
         }
     }
 
@@ -111,7 +119,7 @@ impl Results<'_> {
         }
         let plan = self.plan(cause);
         let folder = if self.writes_failures() { self.folder(&plan).ok() } else { None };
-        let minimal_plan = match self.extra().minimal(cause) {
+        let minimal_plan = match self.other_results().minimal(cause) {
             Some(ShrinkResult::Case { path: Some(path), .. }) => {
                 target::read_plan(&path.to_string_lossy()).ok()
             }
@@ -119,19 +127,21 @@ impl Results<'_> {
         };
         // An explanation may already hold the diagnosis.
         let key = (cause.target, cause.seed, cause.invariant);
-        let extra = self.extra();
-        let explanation =
-            extra.minimal(cause).and_then(ShrinkResult::explanation).or(extra.explanations.get(&key));
+        let other_results = self.other_results();
+        let explanation = other_results
+            .minimal(cause)
+            .and_then(ShrinkResult::explanation)
+            .or(other_results.explanations.get(&key));
         let known_diagnosis = explanation.and_then(Explanation::diagnosis);
         // Release the lock, which is taken again below.
-        drop(extra);
+        drop(other_results);
         let details = diagnosis::details(
             &minimal_plan.unwrap_or(plan),
             cause.invariant,
             known_diagnosis,
             folder.as_deref(),
         );
-        self.extra().diagnoses.insert(key, details);
+        self.other_results().diagnoses.insert(key, details);
     }
 
     /// Writes the report of one run.
@@ -154,10 +164,10 @@ impl Results<'_> {
         // The command that runs this seed again.
         let repeat = (self.repeat)(target, plan.seed);
         let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&contents) };
-        let timelines = self.extra().timelines();
+        let timelines = self.other_results().timelines();
         let is_interim = false;
         let report_path = write_with_timelines(&self.folder(plan)?, &report, &timelines, is_interim)?;
-        self.extra().report_paths.insert((target, plan.seed), report_path);
+        self.other_results().report_paths.insert((target, plan.seed), report_path);
         Ok(())
     }
 }

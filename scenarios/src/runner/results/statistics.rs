@@ -16,51 +16,56 @@ impl Results<'_> {
     pub(super) fn print_statistics(&self, report: &Report<'_>, report_path: Option<&Path>) {
         if self.summary_options.json {
             text::out(&summary(report));
-        } else {
-            let width = text::width() as u16;
-            let colour = text::colour();
-            let options = TerminalOptions { width, colour, verbose: self.summary_options.verbose };
-            let mut scenario_facts = report.scenarios.to_vec();
-            // Adjustments are notes about settings that the plan generator had to change. For unmodified
-            // (`pristine`) catalogue scenarios they are not the user's concern.
-            if !options.verbose && self.targets.iter().all(|target| target.pristine) {
-                scenario_facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
-            }
-            let report = &Report { scenarios: &scenario_facts, ..*report };
-            if self.is_nightly() && !options.verbose {
-                // The short form: one row per phase, and one per scenario that did not pass.
-                text::out(&terminal_nightly(report, options));
-            } else {
-                // `extra` holds the results other than those of seeds. First print its table of the runs with
-                // random settings, if there were any. Then print each scenario's description and metrics.
-                text::out(&self.extra().random.table(text::width()));
-                let scenarios = self.targets.iter().filter_map(Target::as_scenario);
-                let descriptions =
-                    scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
-                text::out(&terminal_about(report, options, &descriptions));
-            }
-            // A single run has printed its own fingerprint. A nightly run has no stable one, because its
-            // seeds depend on timing.
-            if report.run.is_none() && !self.is_nightly() {
-                text::out(&self.fingerprints());
-            }
-            if let Some(path) = report_path
-                && self.is_nightly()
-            {
-                text::out(&format!("report   {}\n", path.display()));
-            }
-            if self.summary_options.invariants != Invariants::All {
-                text::out(&format!(
-                    "checked only {} invariants\n",
-                    text::id(&self.summary_options.invariants)
-                ));
-            }
-            // `is_checked` means that every run was repeated to check its determinism.
-            if self.summary_options.is_checked && report.exit == Exit::Passed {
-                text::out("deterministic: a second process produced identical results\n");
-            }
-            text::not_tested(&not_tested(report));
+            return;
         }
+        let width = text::width() as u16;
+        let colour = text::colour();
+        let options = TerminalOptions { width, colour, verbose: self.summary_options.verbose };
+        let mut scenario_facts = report.scenarios.to_vec();
+        // Adjustments are notes about settings that the plan generator had to change. For unmodified
+        // (`pristine`) catalogue scenarios they are not the user's concern.
+        if !options.verbose && self.targets.iter().all(|target| target.pristine) {
+            scenario_facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
+        }
+        let report = &Report { scenarios: &scenario_facts, ..*report };
+        self.print_metrics(report, options);
+        self.print_closing_notes(report, report_path);
+    }
+
+    fn print_metrics(&self, report: &Report<'_>, options: TerminalOptions) {
+        if self.is_nightly() && !options.verbose {
+            // The short form: one row per phase, and one per scenario that did not pass.
+            text::out(&terminal_nightly(report, options));
+            return;
+        }
+        // This table is empty unless there were runs with random settings.
+        text::out(&self.other_results().random.table(text::width()));
+        let scenarios = self.targets.iter().filter_map(Target::as_scenario);
+        let descriptions =
+            scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
+        text::out(&terminal_about(report, options, &descriptions));
+    }
+
+    /// Prints the fingerprint, the path of a nightly report, and what was and was not checked.
+    fn print_closing_notes(&self, report: &Report<'_>, report_path: Option<&Path>) {
+        // A single run has printed its own fingerprint. A nightly run has no stable one, because its
+        // seeds depend on timing.
+        if report.run.is_none() && !self.is_nightly() {
+            text::out(&self.fingerprints());
+        }
+        if let Some(path) = report_path
+            && self.is_nightly()
+        {
+            text::out(&format!("report   {}\n", path.display()));
+        }
+        if self.summary_options.invariants != Invariants::All {
+            text::out(&format!("checked only {} invariants\n", text::id(&self.summary_options.invariants)));
+        }
+        // `is_checked` means that every run was repeated to check its determinism.
+        if self.summary_options.is_checked && report.exit == Exit::Passed {
+            text::out("deterministic: a second process produced identical results\n");
+        }
+        text::not_tested(&not_tested(report));
     }
 
     /// One fingerprint over all runs. With `--verbose`, also one for each scenario.

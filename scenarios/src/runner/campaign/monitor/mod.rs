@@ -4,146 +4,23 @@
 //! Stopping is cooperative: a watcher thread polls the limits and sets [`Monitor::stop`], which every run
 //! checks. A *target* is the index of a scenario or plan in the campaign.
 
+mod limits;
+mod watcher;
+
+pub use limits::{DEFAULT_MEMORY_MIB, Limits, mebibytes_parser};
+pub(super) use watcher::POLL_INTERVAL;
+pub use watcher::{OnForcedExit, run_with_watcher};
+
 use super::signals;
-use crate::support::durations::parse_real_time;
-use crate::support::print::text;
-use clap::Args;
-use clap::builder::TypedValueParser;
-use groundhog_reports::{Exit, count};
-use rustix::process::{Resource, getrlimit};
+use groundhog_reports::count;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// The interval at which stop conditions are polled.
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
 /// How long work may continue after a stop request.
 const GRACE: Duration = Duration::from_secs(2);
-
-const MIB: u64 = 1 << 20;
-
-/// The default of `--max-memory`.
-pub const DEFAULT_MEMORY_MIB: u64 = 4_096;
-
-/// The default memory limit is at most the address-space limit (`ulimit -v`) divided by this. The margin is
-/// needed because a growing vector holds its old and its doubled buffer at once, and a failed allocation
-/// aborts the process.
-const ADDRESS_SPACE_FACTOR: u64 = 4;
-
-/// A callback for work that does not stop in time. It reports the partial results and returns the status with
-/// which the process then exits.
-pub type OnForcedExit<'a> = &'a (dyn Fn() -> Exit + Sync);
-
-/// Runs `work` while a watcher thread polls `poll_stop`, which returns true once it has requested a stop. If
-/// `work` is still running `grace` after that, or at a second interrupt, the watcher calls `on_forced_exit`
-/// and exits the process.
-pub fn run_with_watcher<T>(
-    grace: Duration,
-    poll_stop: impl Fn() -> bool + Sync,
-    on_forced_exit: OnForcedExit<'_>,
-    work: impl FnOnce() -> T,
-) -> T {
-    let mut result = None;
-    run_boxed_with_watcher(grace, &poll_stop, on_forced_exit, Box::new(|| result = Some(work())));
-    result.expect("the work has returned")
-}
-
-/// The body of [`run_with_watcher`]. It is not generic, so the code that starts a thread is compiled only
-/// once.
-fn run_boxed_with_watcher(
-    grace: Duration,
-    poll_stop: &(dyn Fn() -> bool + Sync),
-    on_forced_exit: OnForcedExit<'_>,
-    work: Box<dyn FnOnce() + '_>,
-) {
-    /// Ensures that only one of several nested watchers reports.
-    static REPORTER: Mutex<()> = Mutex::new(());
-    std::thread::scope(|scope| {
-        // Nothing is ever sent. Dropping the sender signals the end of the work.
-        let (working, work_ended) = mpsc::channel();
-        scope.spawn(|| {
-            if is_stuck(work_ended, grace, poll_stop, signals::stop_requests) {
-                let _reporter = REPORTER.lock();
-                let exit = on_forced_exit();
-                // `exit` runs no destructors, so clean up after external programs here.
-                groundhog_sim::external::shut_down();
-                std::process::exit(exit.code().into());
-            }
-        });
-        // Dropping this ends the watcher, even if `work` panics.
-        let _working: mpsc::Sender<()> = working;
-        work();
-    });
-}
-
-/// Polls until the work ends, which disconnects `work_ended`. Returns true if the work outlasts a stop
-/// request by `grace`, or on a second interrupt.
-fn is_stuck(
-    work_ended: Receiver<()>,
-    grace: Duration,
-    poll_stop: &dyn Fn() -> bool,
-    interrupt_count: impl Fn() -> u8,
-) -> bool {
-    let mut requested_at: Option<Instant> = None;
-    while work_ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-        match requested_at {
-            None if poll_stop() => requested_at = Some(Instant::now()),
-            Some(since) if since.elapsed() >= grace || interrupt_count() > 1 => return true,
-            _ => {}
-        }
-    }
-    false
-}
-
-/// The limits that a monitor watches.
-#[derive(Args, Clone, Copy, Debug)]
-pub struct Limits {
-    /// Memory limit of the process, in MiB.
-    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB, value_parser = mebibytes_parser())]
-    pub memory_bytes: u64,
-    /// Real-time limit for one run, excluding plan generation.
-    #[arg(long = "watchdog", value_name = "TIME", default_value = "5m", value_parser = parse_real_time)]
-    pub run_time: Duration,
-}
-
-/// Parses the value of `--max-memory` into bytes.
-pub fn mebibytes_parser() -> impl TypedValueParser<Value = u64> {
-    clap::value_parser!(u64).range(1..=1_048_576).map(|mib| mib * MIB)
-}
-
-impl Limits {
-    pub const NONE: Self = Self { run_time: Duration::MAX, memory_bytes: u64::MAX };
-
-    /// Lowers a memory limit that the user did not choose, so that it is reached before `ulimit -v`.
-    fn within_address_space(self) -> Self {
-        let is_set_by_user =
-            ![Self::NONE.memory_bytes, DEFAULT_MEMORY_MIB * MIB].contains(&self.memory_bytes);
-        match getrlimit(Resource::As).current {
-            Some(bytes) if !is_set_by_user => {
-                Self { memory_bytes: self.memory_bytes.min(bytes / ADDRESS_SPACE_FACTOR), ..self }
-            }
-            _ => self,
-        }
-    }
-
-    /// If memory use cannot be measured, rejects a limit that the user chose, and warns that the default
-    /// limit is off.
-    fn check_enforceable(self, can_measure: bool) -> std::io::Result<()> {
-        if self.memory_bytes == Self::NONE.memory_bytes || can_measure {
-            return Ok(());
-        }
-        let cause = "this system does not report memory use (on Linux, mount /proc)";
-        if self.memory_bytes != DEFAULT_MEMORY_MIB * MIB {
-            return Err(std::io::Error::other(format!("--max-memory cannot be enforced: {cause}")));
-        }
-        text::err(format_args!("warning: running without a memory limit: {cause}\n"));
-        Ok(())
-    }
-}
 
 /// Why all runs must stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -314,48 +191,10 @@ mod tests {
     }
 
     #[test]
-    fn a_chosen_memory_limit_is_rejected_if_memory_cannot_be_measured() {
-        const MEASURABLE: bool = true;
-        const UNMEASURABLE: bool = false;
-        let limit = |mib: u64| Limits { memory_bytes: mib * MIB, ..Limits::NONE };
-        assert!(limit(100).check_enforceable(MEASURABLE).is_ok());
-        assert!(limit(100).check_enforceable(UNMEASURABLE).is_err());
-        assert!(limit(DEFAULT_MEMORY_MIB).check_enforceable(UNMEASURABLE).is_ok());
-        assert!(Limits::NONE.check_enforceable(UNMEASURABLE).is_ok());
-    }
-
-    #[test]
     fn excess_memory_and_interrupts_are_reasons_to_stop() {
         let monitor = Monitor::new(Limits { memory_bytes: 1, ..Limits::NONE });
         const INTERRUPTED: bool = true;
         assert!(matches!(monitor.stop_reason(!INTERRUPTED), Some(Reason::Memory { limit_bytes: 1, .. })));
         assert_eq!(monitor.stop_reason(INTERRUPTED), Some(Reason::Interrupted));
-    }
-
-    #[test]
-    fn work_that_ignores_a_stop_is_stuck_after_the_grace_period_or_a_second_interrupt() {
-        const LONG: Duration = Duration::from_secs(3_600);
-        let stop_is_requested = || true;
-        // The work never ends. Either a second interrupt or the end of the grace period makes it stuck.
-        for (grace, interrupt_count) in [(LONG, 2), (Duration::ZERO, 0)] {
-            let (_working, work_ended) = mpsc::channel();
-            assert!(is_stuck(work_ended, grace, &stop_is_requested, || interrupt_count));
-        }
-        // After a single interrupt, work that ends within the grace period is not stuck.
-        let (working, work_ended) = mpsc::channel::<()>();
-        std::thread::scope(|scope| {
-            let watcher = scope.spawn(|| is_stuck(work_ended, LONG, &stop_is_requested, || 1));
-            std::thread::sleep(3 * POLL_INTERVAL);
-            drop(working);
-            assert!(!watcher.join().expect("polling does not panic"), "the work stopped in time");
-        });
-    }
-
-    #[test]
-    fn work_that_finishes_in_time_returns_its_result() {
-        assert_eq!(
-            run_with_watcher(Duration::ZERO, || false, &|| unreachable!("no stop was requested"), || 7),
-            7
-        );
     }
 }
