@@ -85,7 +85,7 @@ pub struct Found<'a> {
     counts: &'a mut Counts,
     declarations: &'a Declarations,
     /// The number of tolerated deviations at this event.
-    excused: u64,
+    tolerated_count: u64,
 }
 
 /// The counts of tolerated deviations, coverage points and cases.
@@ -191,7 +191,7 @@ impl Found<'_> {
     /// Counts a tolerated deviation instead of a violation. If a case was counted as checked for this event,
     /// it counts as skipped instead.
     pub fn tolerated(&mut self, deviation: &'static str) {
-        self.excused += 1;
+        self.tolerated_count += 1;
         *self.counts.deviations.entry(deviation).or_default() += 1;
     }
 
@@ -216,7 +216,8 @@ pub fn judged<J: Judge>(judge: J) -> Box<dyn Invariant> {
 }
 
 impl<J: Judge> Judged<J> {
-    /// Calls the judge with a new [`Found`], and counts the cases that it excused as skipped.
+    /// Calls the judge with a new [`Found`], and turns one checked case into a skipped one for each
+    /// deviation that the judge tolerates.
     #[inline]
     fn with_found(
         &mut self,
@@ -233,12 +234,12 @@ impl<J: Judge> Judged<J> {
             violations,
             counts: &mut self.counts,
             declarations: &self.declarations,
-            excused: 0,
+            tolerated_count: 0,
         };
         call(&mut self.judge, &mut found);
         // A judge can tolerate a deviation without having counted a case for it.
         let newly_checked = found.counts.cases.checked - checked_before;
-        let excused = found.excused.min(newly_checked);
+        let excused = found.tolerated_count.min(newly_checked);
         self.counts.cases.checked -= excused;
         self.counts.cases.skipped += excused;
     }

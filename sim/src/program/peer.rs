@@ -196,7 +196,7 @@ impl Peer {
     /// already be durable.
     pub fn act(&self, packet: Packet) {
         self.node.alive(|world| {
-            self.record_decision(world, &packet, None);
+            self.record_act(world, &packet);
             // The sender may retry even an accepted message, if the program declares `retries`.
             retries::after_decision(world, &packet, Verdict::Accepted);
             transport::packet_decided(world, self.id(), packet, Verdict::Accepted);
@@ -206,7 +206,7 @@ impl Peer {
     /// Refuses a packet. `why` is a kebab-case label, such as `replay`, by which reports count refusals.
     pub fn refuse(&self, packet: Packet, why: &'static str) {
         self.node.alive(|world| {
-            self.record_decision(world, &packet, Some(why));
+            self.record_refusal(world, &packet, why);
             retries::after_decision(world, &packet, Verdict::Refused);
             transport::packet_decided(world, self.id(), packet, Verdict::Refused);
         });
@@ -219,7 +219,7 @@ impl Peer {
     /// duplicate causes no retry. The scenario must permit challenges with `guarantee.new_packets`.
     pub fn challenge(&self, packet: Packet, token: u64) {
         self.node.alive(|world| {
-            self.record_decision(world, &packet, Some(CHALLENGE));
+            self.record_refusal(world, &packet, CHALLENGE);
             transport::request_retry(world, self.id(), &packet, token);
             transport::packet_decided(world, self.id(), packet, Verdict::Refused);
         });
@@ -293,23 +293,37 @@ impl Peer {
         self.node.alive(|world| world.observe(self.id(), value));
     }
 
-    /// Records that the node refuses a packet for the reason `refusal`, or acts on it if that is `None`.
-    fn record_decision(&self, world: &mut World, packet: &Packet, refusal: Option<&'static str>) {
-        let node = self.id();
+    fn record_act(&self, world: &mut World, packet: &Packet) {
         if !packet.is_authentic() {
-            let stage = refusal.map_or(ForgeryStage::Accepted, ForgeryStage::Refused);
-            return world.see(&Forgery { from: packet.sent.sender, to: node, stage });
+            return self.record_forgery(world, packet, ForgeryStage::Accepted);
         }
-        let Packet { copy, in_order, ref sent, .. } = *packet;
-        let message = packet.id();
-        let life = self.life();
-        world.see(&match refusal {
-            Some(why) => NodeEvent::Refused { message, node, life, copy, in_order, why },
-            None => {
-                let intended_ns = sent.message.intended.0;
-                NodeEvent::Acted { message, node, life, copy, intended_ns, sent_ns: sent.at.0 }
-            }
+        world.see(&NodeEvent::Acted {
+            message: packet.id(),
+            node: self.id(),
+            life: self.life(),
+            copy: packet.copy,
+            intended_ns: packet.sent.message.intended.0,
+            sent_ns: packet.sent.at.0,
         });
+    }
+
+    fn record_refusal(&self, world: &mut World, packet: &Packet, why: &'static str) {
+        if !packet.is_authentic() {
+            return self.record_forgery(world, packet, ForgeryStage::Refused(why));
+        }
+        world.see(&NodeEvent::Refused {
+            message: packet.id(),
+            node: self.id(),
+            life: self.life(),
+            copy: packet.copy,
+            in_order: packet.in_order,
+            why,
+        });
+    }
+
+    /// Records the decision about a forged packet, which has its own event because it holds no message.
+    fn record_forgery(&self, world: &mut World, packet: &Packet, stage: ForgeryStage) {
+        world.see(&Forgery { from: packet.sent.sender, to: self.id(), stage });
     }
 }
 

@@ -92,19 +92,23 @@ impl TestedTopics {
             }
             _ => {}
         }
-        // `BlockingForgeries` tests that a forgery cannot make a node refuse genuine packets. If a node has
-        // seen a forgery and then refuses a new, in-order packet, the forgery may be the cause. The run can
-        // still pass, if something else excuses the refusal, but it must not claim to have tested this topic.
-        //
-        // A challenge is also reported as a refusal. It only asks the sender to repeat the message with a
-        // token that proves freshness, so it does not block the message.
-        if let Some(NodeEvent::Refused { message, node, in_order: true, why, .. }) = event.seen::<NodeEvent>()
-            && why != CHALLENGE
-            && self.nodes[node.index()].has_decided_forgery
-            && !self.accepted.contains_key(&(node, message))
-        {
+        // `BlockingForgeries` tests that a forgery cannot make a node refuse genuine packets. The run can
+        // still pass if something else excuses this refusal, but it must not claim to have tested the topic.
+        if self.may_be_blocked_by_forgery(event) {
             self.tested.rule_out(Topic::BlockingForgeries);
         }
+    }
+
+    /// Whether the event is the refusal of a new, in-order packet by a node that has seen a forgery.
+    fn may_be_blocked_by_forgery(&self, event: &Event<'_>) -> bool {
+        let Some(NodeEvent::Refused { message, node, in_order: true, why, .. }) = event.seen::<NodeEvent>()
+        else {
+            return false;
+        };
+        // A challenge is reported as a refusal, but it only asks the sender to repeat the message.
+        why != CHALLENGE
+            && self.nodes[node.index()].has_decided_forgery
+            && !self.accepted.contains_key(&(node, message))
     }
 
     fn record_crash(&mut self, node: NodeId, kind: Death) {

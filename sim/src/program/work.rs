@@ -105,7 +105,7 @@ impl Packet {
     }
 
     pub(super) fn is_authentic(&self) -> bool {
-        self.sent.tampering != Some(Tampering::Forged)
+        !self.sent.is_forged()
     }
 
     pub(super) fn capture(&self) -> CapturedPacket {
@@ -143,4 +143,10 @@ pub(super) struct Sent {
     pub number: u64,
     pub at: SimTime,
     pub tampering: Option<Tampering>,
+}
+
+impl Sent {
+    pub fn is_forged(&self) -> bool {
+        self.tampering == Some(Tampering::Forged)
+    }
 }

@@ -56,6 +56,19 @@ impl Retries {
         self.replies.remove(&message).map(|reply| reply.bytes)
     }
 
+    /// The delay before a decided packet is retried, or `None` if it is not retried. This can use up an armed
+    /// retry.
+    fn choose_delay_us(&mut self, seed: u64, packet: &Packet, verdict: Verdict) -> Option<u64> {
+        if verdict == Verdict::Accepted
+            && let Some(after_us) = self.take_armed(packet.sent.sender, packet.sent.message.to)
+        {
+            return Some(after_us);
+        }
+        // A stored reply counts only if it answers this packet, and not another copy of the message.
+        let has_reply = self.replies.get(&packet.id()).is_some_and(|reply| reply.frame == packet.frame);
+        (has_reply && reply_causes_retry(seed, packet)).then_some(AFTER_REPLY_US)
+    }
+
     /// Removes the first retry that is armed for this sender and receiver, and returns its delay in
     /// microseconds.
     fn take_armed(&mut self, from: NodeId, to: NodeId) -> Option<u64> {
@@ -97,15 +110,7 @@ pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, ver
     let message = packet.sent.message;
     let seed = world.plan.seed;
     let retries = &mut world.protection_state_mut::<Transport>().retries;
-    // A stored reply counts only if it answers this packet, and not another copy of the message.
-    let has_reply = retries.replies.get(&message.id).is_some_and(|reply| reply.frame == packet.frame);
-    let after_us = if verdict == Verdict::Accepted
-        && let Some(after_us) = retries.take_armed(sender, message.to)
-    {
-        after_us
-    } else if has_reply && reply_causes_retry(seed, packet) {
-        AFTER_REPLY_US
-    } else {
+    let Some(after_us) = retries.choose_delay_us(seed, packet, verdict) else {
         // There is no retry, so nobody will read the reply.
         retries.take_reply(message.id);
         return;

@@ -1,18 +1,10 @@
 //! Checks `program/accepted`: a node does not refuse a new packet that arrives in order.
 //!
-//! [`Accepted`] is the plain rule. [`AcceptedAsGuaranteed`] adds the exceptions: challenges and refusals that
-//! the guarantee permits, reasons that the program declares, and refusals that a shared server explains.
-//!
-//! A *challenge* refuses a packet and sends a token to its sender, which then retries with that token.
+//! This file has the plain rule and the text of a violation. `accepted_as_guaranteed` adds the exceptions.
 
 use super::forgery_log::{FORGERY_HINT, ForgeryLog};
-use super::server_requests::ServerRequests;
 use crate::program::CHALLENGE;
-use crate::program::event::RETRY_REQUESTED;
-use crate::program::guarantee::{Guarantee, NewPackets, Scope};
 use crate::program::prelude::*;
-use crate::sorted::{SortedMap, SortedSet};
-use std::any::Any;
 
 /// Checks that new packets are accepted if they arrive in order. A scenario relaxes this with
 /// `guarantee.new_packets`.
@@ -39,16 +31,16 @@ impl Judge for Accepted {
 
 /// A node's refusal of a new packet that arrived in order.
 #[derive(Clone, Copy)]
-struct Refusal {
-    node: NodeId,
-    message: MessageId,
+pub(super) struct Refusal {
+    pub node: NodeId,
+    pub message: MessageId,
     /// 0 for the original, and higher for a retry.
-    copy: u32,
-    why: &'static str,
+    pub copy: u32,
+    pub why: &'static str,
 }
 
 /// Reports a refusal as a violation, with a hint at its likely cause or at the setting that would permit it.
-fn report_refusal(found: &mut Found<'_>, refusal: Refusal, forgeries: &ForgeryLog) {
+pub(super) fn report_refusal(found: &mut Found<'_>, refusal: Refusal, forgeries: &ForgeryLog) {
     let Refusal { node, message, copy, why } = refusal;
     let follows_forgery = forgeries.has_reached(node);
     let remark = if follows_forgery { ", but after a forged packet" } else { "" };
@@ -67,162 +59,4 @@ fn report_refusal(found: &mut Found<'_>, refusal: Refusal, forgeries: &ForgeryLo
     // The causes are the node's latest crash, however long ago, and any forgeries.
     let subject = ViolationSubject::message(node, message).with_crash(SimTime(0));
     found.violation_about(forgeries.add_as_causes(subject), text);
-}
-
-/// Replaces [`Accepted`] in a run with a guarantee or abilities. The exceptions need state, which that unit
-/// struct cannot hold.
-#[derive(Default)]
-pub(in crate::program) struct AcceptedAsGuaranteed {
-    guarantee: Guarantee,
-    /// Messages that have not been acted on.
-    pending: SortedMap<MessageId, Route>,
-    boots: SortedMap<NodeId, BootHistory>,
-    forgeries: ForgeryLog,
-    /// If the nodes are replicas that share a server: which messages they have passed to it, and the faults
-    /// that they met.
-    server_requests: ServerRequests,
-    /// Refusals that are right only if another replica, which is still deciding a copy, accepts it.
-    postponed: Vec<Refusal>,
-}
-
-#[derive(Clone, Copy)]
-struct Route {
-    sender: NodeId,
-    receiver: NodeId,
-}
-
-/// What a node has done since it booted.
-#[derive(Default)]
-struct BootHistory {
-    /// The senders from which it has accepted a packet. It has no need to challenge them again.
-    accepted_senders: SortedSet<NodeId>,
-    challenged: SortedSet<MessageId>,
-}
-
-impl AcceptedAsGuaranteed {
-    /// Updates `pending` and `boots`.
-    fn track(&mut self, event: &Event<'_>) {
-        match (*event, event.seen::<NodeEvent>()) {
-            // The workload requests a message.
-            (Event::Intended { message, node, to, .. }, _) => {
-                self.pending.insert(message, Route { sender: node, receiver: to });
-            }
-            (Event::Died { node, .. }, _) => {
-                self.boots.remove(&node);
-            }
-            (_, Some(NodeEvent::Noted { message, node, what: RETRY_REQUESTED, .. })) => {
-                self.boots.entry(node).or_default().challenged.insert(message);
-            }
-            (_, Some(NodeEvent::Acted { message, node, .. })) => {
-                let Some(route) = self.pending.get(&message).copied() else { return };
-                self.boots.entry(node).or_default().accepted_senders.insert(route.sender);
-                // With group scope, an act by any node settles the message.
-                if node == route.receiver || self.guarantee.scope == Scope::Group {
-                    self.pending.remove(&message);
-                }
-            }
-            _ => {}
-        }
-    }
-
-    /// Reports a challenge that the guarantee does not permit.
-    fn check_challenge(&self, route: Route, challenge: Refusal, found: &mut Found<'_>) {
-        let Refusal { node, message, copy, .. } = challenge;
-        let Some(boot) = self.boots.get(&node) else { return };
-        let name = found.name(message);
-        let sender = route.sender;
-        // Once a boot has accepted a packet from a sender, it need not challenge that sender's originals. A
-        // retry is different: it may carry the token of an earlier boot. Challenging a retry is therefore
-        // wrong only if this boot asked for it.
-        let is_original = copy == 0;
-        let is_needless = is_original && boot.accepted_senders.contains(&sender);
-        let text = if boot.challenged.contains(&message) {
-            format!("challenged the retry of message {name}, which answered its last challenge")
-        } else if is_needless && self.guarantee.new_packets != NewPackets::AlwaysChallenge {
-            format!(
-                "challenged message {name} although it had accepted a packet from {sender} since it booted; if \
-                 that is by design, set guarantee.new_packets=always-challenge"
-            )
-        } else {
-            return;
-        };
-        found.violation_about(ViolationSubject::message(node, message), text);
-    }
-}
-
-impl Judge for AcceptedAsGuaranteed {
-    const ID: &'static str = Accepted::ID;
-    const COUNTS_CASES: bool = true;
-    const STATES: &'static str = Accepted::STATES;
-
-    fn begin(&mut self, plan: &Plan) {
-        self.guarantee = Guarantee::of(plan);
-    }
-
-    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        self.forgeries.track(found.at, event);
-        self.track(event);
-        self.check_decision(event, found);
-        // The request ends only now, because judging its decision needs the faults that it met. Its end may
-        // be what a postponed refusal has been waiting for.
-        self.server_requests.end_request(event);
-        self.check_postponed(found);
-    }
-
-    fn observation(&mut self, node: NodeId, value: &dyn Any, _: &mut Found<'_>) {
-        self.server_requests.observe(node, value);
-    }
-}
-
-impl AcceptedAsGuaranteed {
-    /// Judges the postponed refusals that no longer have a *rival request*.
-    ///
-    /// A rival request is another replica's request for the same message, which has reached the server and is
-    /// still undecided. If that replica goes on to accept the message, the refusal was right.
-    fn check_postponed(&mut self, found: &mut Found<'_>) {
-        let is_due =
-            |refusal: &mut Refusal| !self.server_requests.has_rival_request(refusal.node, refusal.message);
-        for refusal in self.postponed.extract_if(.., is_due) {
-            if !self.pending.contains_key(&refusal.message) {
-                // Another replica accepted the message, so the refusal was right.
-                found.checked();
-            } else if self.server_requests.is_in_doubt(refusal.message) {
-                // A fault interrupted the other replica, so the server may have recorded the message.
-                found.skipped();
-            } else {
-                found.checked();
-                report_refusal(found, refusal, &self.forgeries);
-            }
-        }
-    }
-
-    /// Judges the event if it refuses a new packet that arrived in order.
-    fn check_decision(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let Some(NodeEvent::Refused { message, node, copy, in_order: true, why, .. }) =
-            event.seen::<NodeEvent>()
-        else {
-            // Other decisions are only counted.
-            return Accepted.event(event, found);
-        };
-        // If an attacker's copy was acted on first, this one must be refused.
-        let Some(route) = self.pending.get(&message).copied() else { return found.checked() };
-        let refusal = Refusal { node, message, copy, why };
-        match self.guarantee.new_packets {
-            NewPackets::MayRefuse => found.skipped(),
-            NewPackets::Challenge | NewPackets::AlwaysChallenge if why == CHALLENGE => {
-                found.checked();
-                self.check_challenge(route, refusal, found);
-            }
-            // The program has declared this reason, or a fault hit a request to the shared server.
-            _ if found.is_expected(node, why) || self.server_requests.excuses(node, message) => {
-                found.skipped()
-            }
-            // Another replica may have recorded the message at the server. Wait for its decision.
-            _ if self.server_requests.has_rival_request(node, message) => self.postponed.push(refusal),
-            _ => {
-                found.checked();
-                report_refusal(found, refusal, &self.forgeries);
-            }
-        }
-    }
 }

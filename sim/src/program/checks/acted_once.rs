@@ -64,7 +64,7 @@ impl LatestAct {
 
     /// Collects the faults that can explain why the node forgot this act: what happened to its files since
     /// the packet arrived, and its latest crash since the act. The report lists them as the cause.
-    fn subject(&self, message: MessageId, found: &Found<'_>) -> ViolationSubject {
+    fn possible_causes(&self, message: MessageId, found: &Found<'_>) -> ViolationSubject {
         let Arrival { at, disk_operations } = self.arrival;
         let since_first_boot = Life(0);
         let mut effects = found.view.effects(self.node, since_first_boot);
@@ -107,22 +107,22 @@ impl ActedOnce {
         let now = found.at;
         let horizon_ms = self.guarantee.horizon_ms;
         let arrival = self.arrivals.remove(&(node, message)).unwrap_or_default();
-        let act = LatestAct {
-            node,
-            at: now,
-            arrival,
-            horizon_start: self.release_packet(node, message, now),
-            is_renewed: false,
-        };
+        let horizon_start = self.release_packet(node, message, now);
+        let act = LatestAct { node, at: now, arrival, horizon_start, is_renewed: false };
         let Some(earlier) = self.acts.insert(self.act_key(node, message), act) else {
             found.checked();
             return;
         };
         // A second act after the horizon is allowed. `checked_if` then counts the case as skipped.
         let is_forbidden = earlier.is_within_horizon(horizon_ms, now);
-        if !found.checked_if(is_forbidden) {
-            return;
+        if found.checked_if(is_forbidden) {
+            self.report_second_act(node, message, earlier, found);
         }
+    }
+
+    fn report_second_act(&self, node: NodeId, message: MessageId, earlier: LatestAct, found: &mut Found<'_>) {
+        let now = found.at;
+        let horizon_ms = self.guarantee.horizon_ms;
         let again =
             if earlier.node == node { "twice".to_owned() } else { format!("after {} did", earlier.node) };
         let mut text =
@@ -135,7 +135,7 @@ impl ActedOnce {
         }
         // The violation is at this node, but its cause is whatever made the earlier node forget its act.
         found.did_wrong(node, text);
-        let subject = earlier.subject(message, found);
+        let subject = earlier.possible_causes(message, found);
         // With a horizon, a clock fault can be the cause too, by making an entry expire early.
         found.explain(if horizon_ms > 0 { subject.with_clocks(earlier.at) } else { subject });
     }

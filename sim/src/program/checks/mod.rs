@@ -2,6 +2,7 @@
 //! several of them need.
 
 mod accepted;
+mod accepted_as_guaranteed;
 mod acted_once;
 mod authentic;
 mod delivers;
@@ -13,7 +14,7 @@ mod server_requests;
 mod tests;
 
 pub use accepted::Accepted;
-pub(super) use accepted::AcceptedAsGuaranteed;
+pub(super) use accepted_as_guaranteed::AcceptedAsGuaranteed;
 pub use acted_once::ActedOnce;
 pub(super) use authentic::Authentic;
 pub(super) use delivers::Delivers;

@@ -12,10 +12,11 @@ mod invariants;
 mod limits;
 mod metrics;
 mod node;
+mod observed;
 mod probes;
 mod tampering;
 
-pub use node::Observed;
+pub use observed::Observed;
 
 use crate::metrics::Instrument;
 use crate::plan::Scenario;

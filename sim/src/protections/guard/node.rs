@@ -5,11 +5,10 @@
 use super::calls::{ObservedGuard, Provenance};
 use super::format::LEGACY_VERSION;
 use super::tampering::Tampering;
-use super::{Config, inherited, probes};
+use super::{Config, Observed, inherited, probes};
 use crate::ledger::alias::AliasKind;
-use crate::ledger::event::{Copy, Observation};
 use crate::program::{Message, Packet, Peer, Work};
-use crate::units::{EPOCH_MS, Life, MessageId, NodeId};
+use crate::units::Life;
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
 use groundhog_engine::bugs::Bug;
@@ -17,65 +16,14 @@ use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::guard::regime::Shown;
 use groundhog_engine::guard::{Connection, GuardConfig, IssueError, OpenError};
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::observe::{NodeLookup, Reported};
+use groundhog_engine::host::observe::NodeLookup;
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
 use groundhog_engine::identity::{Did, NetworkId};
-use groundhog_engine::units::{Sequence, WallMs};
-use std::fmt;
+use groundhog_engine::units::Sequence;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-
-groundhog_engine::events! {
-    /// The signing and arrival of messages, as observed outside the engine.
-    #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
-    Observed,
-    /// The kind of an [`Observed`] event.
-    ObservedKind;
-
-    /// A node has signed a message, so its sequence may now be known to others. `stamped` is the node's wall
-    /// clock.
-    Signed = 46 "sign" { message: MessageId, node: NodeId, life: Life, sequence: Sequence, stamped: WallMs, };
-    /// A packet has arrived at its receiver, whose wall clock reads `now`.
-    Arrived = 47 "arrive" { message: MessageId, node: NodeId, life: Life, copy: u32, now: WallMs, };
-}
-
-impl Observation for Observed {
-    /// The node and the boot in which the event happened.
-    fn place(&self) -> (Option<NodeId>, Option<Life>) {
-        match *self {
-            Self::Signed { node, life, .. } | Self::Arrived { node, life, .. } => (Some(node), Some(life)),
-        }
-    }
-}
-
-impl Reported for Observed {
-    /// Writes the event's text in the timeline.
-    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
-        match *self {
-            Self::Signed { message, sequence, stamped, .. } => {
-                write!(out, "message {message} as #{sequence}, stamped {}", ClockReading(stamped))
-            }
-            Self::Arrived { message, copy, now, .. } => {
-                write!(out, "message {message}{}, clock {}", Copy(copy), ClockReading(now))
-            }
-        }
-    }
-}
-
-/// A wall time, shown in seconds since the true start of the run so that it can be compared with the time of
-/// an event.
-struct ClockReading(WallMs);
-
-impl fmt::Display for ClockReading {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self(WallMs(wall_ms)) = *self;
-        let sign = if wall_ms < EPOCH_MS { "-" } else { "" };
-        let ms = wall_ms.abs_diff(EPOCH_MS);
-        write!(out, "{sign}{}.{:03} s", ms / 1_000, ms % 1_000)
-    }
-}
 
 pub(super) const NETWORK: NetworkId = NetworkId(1);
 
@@ -122,7 +70,7 @@ pub(super) async fn run(peer: Peer) {
     }
     // A legacy node models an earlier release, which counts in memory and so starts from 1 at each boot.
     let legacy_counter = settings.is_legacy(peer.id(), peer.life()).then(AtomicU64::default);
-    let node = Arc::new(Node { config: settings, keys: peer.key_pair(), guard, legacy_counter, peer });
+    let node = Arc::new(Node { settings, keys: peer.key_pair(), guard, legacy_counter, peer });
     loop {
         match node.peer.next().await {
             Work::Send(message) => node.peer.start("sender", Arc::clone(&node).send(message)),
@@ -141,7 +89,7 @@ const fn exit_reason(error: &OpenError) -> &'static str {
 
 struct Node {
     peer: Peer,
-    config: Config,
+    settings: Config,
     keys: KeyPair,
     guard: Arc<ObservedGuard>,
     /// The last sequence issued, if the node runs the legacy release, which keeps its counter only in memory.
@@ -166,9 +114,9 @@ impl Node {
         // `see` records an event for the invariants.
         self.peer.see(&Observed::Signed { message: message.id, node, life, sequence, stamped });
         let bytes = signed.encode();
-        for copy in 0..self.config.copies {
+        for copy in 0..self.settings.copies {
             if copy > 0 {
-                host.sleep(Duration::from_millis(self.config.again_ms)).await;
+                host.sleep(Duration::from_millis(self.settings.again_ms)).await;
             }
             message.copy = copy;
             self.peer.send(&message, bytes.clone());
@@ -182,6 +130,16 @@ impl Node {
         }
     }
 
+    /// The connection on which a packet arrived. If this node checks counters, it includes the kind of
+    /// counter that the other end declares.
+    fn connection_of(&self, packet: &Packet) -> Connection {
+        let declared_counter = self.settings.checks_counters(self.peer.id(), self.peer.life()).then(|| {
+            let is_legacy = self.settings.is_legacy(packet.from, packet.from_life);
+            if is_legacy { Shown::Unproven } else { Shown::Durable }
+        });
+        Connection { peer: self.peer.account_of(packet.from), shown: declared_counter }
+    }
+
     /// Applies an attacker's tampering, if any, and then acts on the packet or refuses it as the guard
     /// decides.
     async fn receive(self: Arc<Self>, packet: Packet) {
@@ -193,13 +151,8 @@ impl Node {
         self.peer.see(&Observed::Arrived { message, node, life, copy, now });
         let mut envelope = Envelope::decode(&packet.bytes).expect("nodes send only well-formed packets");
         let signer = Did::parse(&envelope.from).expect("nodes send their own name");
-        // The kind of counter that the sender declares on its connection, if this node checks it.
-        let declared_counter = self.config.checks_counters(node, life).then(|| {
-            let is_legacy = self.config.is_legacy(packet.from, packet.from_life);
-            if is_legacy { Shown::Unproven } else { Shown::Durable }
-        });
-        let mut connection = Connection { peer: self.peer.account_of(packet.from), shown: declared_counter };
-        let tampering = self.config.tampering(message, copy);
+        let mut connection = self.connection_of(&packet);
+        let tampering = self.settings.tampering(message, copy);
         if let Some(tampering) = tampering {
             tampering.apply(&mut envelope, &mut connection, self.peer.account_of(node));
         }

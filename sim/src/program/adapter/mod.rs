@@ -1,0 +1,267 @@
+//! Adapts a [`Program`] to the [`Protection`] trait, through which the simulator calls it.
+//!
+//! [`protected`] collects the program's keys, invariants and bugs. The callbacks then generate and validate
+//! plans, set up each run, and forward what happens in the run to the `transport` module.
+
+mod own_keys;
+mod sections;
+
+use super::attacks::{self, Attack};
+use super::checkers::ProgramMonitor;
+use super::checks::{Accepted, AcceptedAsGuaranteed, ActedOnce, Authentic, Delivers, RefusalBound};
+use super::event::MessageRoutes;
+use super::guarantee::Guarantee;
+use super::metrics::ProgramInstrument;
+use super::plan_fields::PlanFields;
+use super::tested_topics::TestedTopics;
+use super::transport::{self, Transport};
+use super::{Abilities, Act, Judge, Peer, Program, judged, settle_time, workload};
+use crate::accounts::account;
+use crate::invariants::{About, Invariant, InvariantSelection, NoPanic, NoThread, PerBoot};
+use crate::ledger::names::{AccountOf, Names};
+use crate::ledger::{Readers, mask::EventMask};
+use crate::metrics::Instrument;
+use crate::plan::check::ensure;
+use crate::plan::fault::check_fault_kind;
+use crate::plan::scenario::{Scenario, merge_sections};
+use crate::plan::traffic::Traffic;
+use crate::plan::{Draft, Entry, FaultKind, Plan, PlanError, Section};
+use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
+use crate::recovery::{READY, RESOURCES};
+use crate::units::NodeId;
+use crate::world::network::Frame;
+use crate::world::{DATA_DIRECTORY, Node, World};
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use groundhog_engine::bugs::Bug;
+use groundhog_engine::host::disk::DiskPath;
+use own_keys::{build_config, check_config, named_keys};
+use sections::{ScenarioSections, remove_keys_without_effect};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Wraps a [`Program`] as a [`Protection`].
+pub fn protected<P: Program>(program: P) -> Protected {
+    let invariants = describe_invariants(&program);
+    let ScenarioSections { all: sections, guarantee_keys, has_attacks } =
+        ScenarioSections::new(&program, &invariants);
+    let counts_topics = has_attacks && invariants.iter().any(|about| about.id == ActedOnce::ID);
+    let vocabulary = Vocabulary {
+        sections: merge_sections(sections.iter().map(remove_keys_without_effect)),
+        // The shrinker edits a plan as JSON, so it must know which fields hold a node or a point in time.
+        nodes: &["to", "from", "target", "server"],
+        instants: &["taken_us"],
+        // The shrinker reduces `count` towards 1 instead of 0.
+        usual: &[("count", 1)],
+        config: build_config::<P>(|key| key.default),
+        settings: named_keys::<P>().map(|(name, _)| name).collect(),
+        bugs: P::BUGS.iter().map(|(bug, _)| *bug).collect(),
+        detected_by: Some(detected_by::<P>),
+        invariants,
+        deviations: P::DEVIATIONS.to_vec(),
+        coverage: P::COVERAGE.to_vec(),
+    };
+    ProgramProtection { program: Arc::new(program), vocabulary, guarantee_keys, has_attacks, counts_topics }
+        .into()
+}
+
+/// The program's invariants, followed by those that every program has.
+fn all_invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn Invariant>> {
+    let mut all = program.invariants();
+    let abilities = program.abilities();
+    // If packets can be forged, accepting a forgery is the most severe violation.
+    if abilities.forge.is_some() {
+        all.insert(0, judged(Authentic));
+    }
+    if let Some(accepted) = all.iter_mut().find(|invariant| invariant.about().id == Accepted::ID) {
+        // A guarantee or an ability can permit refusals that `Accepted` would report, so replace it with
+        // the variant that allows them.
+        if guarantee != Guarantee::default() || abilities.declares_anything() {
+            *accepted = judged(AcceptedAsGuaranteed::default());
+        }
+        all.push(judged(RefusalBound::default()));
+    }
+    all.push(Box::<PerBoot<NoPanic>>::default());
+    all.push(Box::<PerBoot<NoThread>>::default());
+    all.push(judged(Delivers::new(P::EXPECTED_REFUSALS, P::LEASE_KEY)));
+    all
+}
+
+/// Describes every invariant that applies to the program, including those that the world itself checks.
+fn describe_invariants<P: Program>(program: &P) -> Vec<About> {
+    let checked_by_world: &[About] = if P::RELEASES_RESOURCES { &[RESOURCES, READY] } else { &[READY] };
+    all_invariants(program, Guarantee::default())
+        .iter()
+        .map(|invariant| *invariant.about())
+        .chain(checked_by_world.iter().copied())
+        .collect()
+}
+
+/// Returns a function that maps an account's identifier (its DID) to its node.
+fn account_of(plan: &Plan) -> AccountOf {
+    let accounts = (0..plan.nodes.len()).map(|node| NodeId(node as u16));
+    let accounts: BTreeMap<_, _> = accounts.map(|node| (account(plan.seed, node), node)).collect();
+    Box::new(move |did| accounts.get(did).copied())
+}
+
+/// The id of the invariant that must detect an injected bug. `Detectors` can also name a second invariant,
+/// which reads the engine's reports, but `Program::BUGS` lists only one.
+fn detected_by<P: Program>(bug: Bug) -> Detectors {
+    let known = P::BUGS.iter().find(|(known, _)| *known == bug);
+    (known.expect("the bug is in Program::BUGS").1, None)
+}
+
+/// Adapts a [`Program`] to the simulator's callbacks. `draw` generates a plan, `told` describes an action and
+/// `live` runs one boot. The state of a run is a [`Transport`].
+struct ProgramProtection<P> {
+    program: Arc<P>,
+    guarantee_keys: Section,
+    /// Whether its scenarios have the common `[attacks]` section.
+    has_attacks: bool,
+    /// Whether runs count the attacks and faults that reached the program (see `tested_topics`). The advice
+    /// on what was not tested needs the keys of `[attacks]` and `[guarantee]`.
+    counts_topics: bool,
+    vocabulary: Vocabulary,
+}
+
+impl<P: Program> Protection for ProgramProtection<P> {
+    fn id(&self) -> &str {
+        P::ID
+    }
+
+    fn vocabulary(&self) -> &Vocabulary {
+        &self.vocabulary
+    }
+
+    fn draw(&self, draft: &mut Draft) {
+        let traffic = Traffic::sample(draft);
+        draft.draw_links();
+        let senders = traffic.map(|traffic| traffic.add_senders(draft)).unwrap_or_default();
+        senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
+        draft.links.iter_mut().for_each(|link| link.channels = 1);
+        draft.config = build_config::<P>(|key| draft.roll(key, &mut draft.dice(key.path, 0)));
+        for (key, remedy) in self.program.unused_keys(&draft.scenario) {
+            draft.report_unused(&[key], remedy);
+        }
+        let guarantee = Guarantee::generate(draft, &self.guarantee_keys);
+        let abilities = self.program.abilities();
+        if self.has_attacks {
+            attacks::generate::add_long_bursts(draft, &abilities);
+        }
+        let routes = workload::generate_sends(draft, &senders);
+        workload::generate_replays(draft, &routes);
+        attacks::guarantee::generate(draft, guarantee, &routes);
+        if self.has_attacks {
+            attacks::generate::add_attacks(draft, &abilities, &routes);
+        }
+        draft.draw_faults();
+        workload::generate_store_faults(draft);
+    }
+
+    fn at_rest_us(&self, plan: &Plan) -> u64 {
+        settle_time::estimate_idle_us(plan, |messages| self.program.work_ms(plan, messages))
+    }
+
+    fn check(&self, plan: &Plan) -> Result<(), PlanError> {
+        Guarantee::check(plan, &self.guarantee_keys)?;
+        let PlanFields { server, call_latency_us, .. } = PlanFields::of(plan);
+        let has_server = server.is_some() && plan.protection.is_external();
+        ensure(has_server || server.is_none(), "server", "only an external program can have one")?;
+        ensure(has_server || call_latency_us == 0, "call_latency_us", "the plan has no server")?;
+        for fault in &plan.faults {
+            if let FaultKind::Own(own) = &fault.kind {
+                // A program has no kinds of fault of its own, so the list of valid kinds is empty.
+                check_fault_kind(fault.id, own, &[])?;
+            }
+        }
+        check_config::<P>(plan)?;
+        workload::parse_actions(plan).map(drop)
+    }
+
+    fn told(&self, node: NodeId, act: &Entry) -> String {
+        if let Ok(attack) = act.read::<Attack>() {
+            return attack.describe(node);
+        }
+        act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
+    }
+
+    fn set_up(&self, plan: &Arc<Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
+        let invariants = all_invariants(&*self.program, Guarantee::of(plan))
+            .into_iter()
+            .filter(|invariant| selection.takes(invariant.about().id, invariant.about().kind));
+        // An external program declares its abilities at each boot.
+        let abilities =
+            if plan.protection.is_external() { Abilities::new() } else { self.program.abilities() };
+        let program = Arc::clone(&self.program);
+        let alter = Box::new(move |packet: &Bytes| program.altered(packet));
+        Ok(Setup {
+            // The state that outlives the crashes of nodes.
+            kept: Box::new(Transport::new(
+                plan,
+                workload::parse_actions(plan)?,
+                &abilities,
+                alter,
+                self.counts_topics,
+            )),
+            store_root: DiskPath::new(DATA_DIRECTORY),
+            // Crash sweeps treat every event as a result that the node must still honour after a crash.
+            gives_out: EventMask::ALL,
+            readers: Readers {
+                monitor: Box::new(ProgramMonitor::new(
+                    plan,
+                    invariants.collect(),
+                    self.counts_topics.then(|| TestedTopics::new(plan)),
+                )),
+                names: Names::new(account_of(plan), &["packet"], plan),
+                subjects: Box::new(MessageRoutes::default()),
+            },
+        })
+    }
+
+    fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
+        self.program.conflict(scenario)
+    }
+
+    fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
+        Some(Box::new(ProgramInstrument { custom: self.program.instrument(plan) }))
+    }
+
+    fn live(&self, node: Node) -> BoxFuture<'static, ()> {
+        // The world is locked here, so a program that used its peer before returning the future would
+        // deadlock.
+        let program = Arc::clone(&self.program);
+        Box::pin(async move { program.live(Peer { node }).await })
+    }
+
+    fn first_due_us(&self, world: &World, index: u32) -> u64 {
+        transport::first_due_us(world, index)
+    }
+
+    fn act(&self, world: &mut World, index: u32, ordinal: u32) {
+        transport::execute_action(world, index, ordinal);
+    }
+
+    fn due(&self, world: &mut World, timer: u32) {
+        attacks::retries::timer_fired(world, timer);
+    }
+
+    fn unfinished(&self, world: &World) -> u64 {
+        transport::unfinished_work(world)
+    }
+
+    fn has_instant_boots(&self, plan: &Plan) -> bool {
+        PlanFields::of(plan).instant_boots
+    }
+
+    fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
+        transport::frame_arrived(world, frame, duplicate);
+    }
+
+    fn ready(&self, world: &mut World, node: NodeId) {
+        transport::node_became_ready(world, node);
+    }
+
+    fn died(&self, world: &mut World, node: NodeId) {
+        transport::node_crashed(world, node);
+    }
+}

@@ -1,0 +1,94 @@
+//! Executes the actions of a plan when they are due.
+//!
+//! An action hands messages to a sender, replays a packet, restores a disk, or *arms* an attack, which then
+//! waits for the next suitable packet. An action with several steps schedules its own next execution.
+
+use super::{Transport, inbox, replays};
+use crate::ledger::event::Event;
+use crate::ledger::loss::LossCause;
+use crate::plan::Action;
+use crate::program::attacks::{forgeries, gaps, history, races, retries};
+use crate::program::work::{Message, Work};
+use crate::program::workload::{Burst, DiskRollback, ParsedAction};
+use crate::units::{Lane, MessageId, SimTime};
+use crate::world::World;
+use std::sync::Arc;
+
+/// The payload size of a message that tests a gap in the numbers.
+const GAP_MESSAGE_BYTES: u32 = 16;
+
+/// When an action is first due. For a restore, that is when its snapshot is taken.
+pub(in crate::program) fn first_due_us(world: &World, index: u32) -> u64 {
+    match &world.protection_state::<Transport>().actions[index as usize] {
+        ParsedAction::Restore(rollback) => rollback.taken_us,
+        _ => world.plan.actions[index as usize].at_us,
+    }
+}
+
+/// Executes the action at `index` in the plan. `ordinal` counts its executions from 0: a burst has one per
+/// message, and a restore has two.
+pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal: u32) {
+    let plan = Arc::clone(&world.plan);
+    let action = &plan.actions[index as usize];
+    let node = action.node;
+    match world.protection_state::<Transport>().actions[index as usize].clone() {
+        ParsedAction::Send(burst) => offer_message(world, index, ordinal, &burst, None),
+        ParsedAction::NumberGaps { to, count, every_us } => {
+            // This attack makes the sender skip to extreme packet numbers. It needs a program that declares
+            // the width of its numbers.
+            let bits = world.protection_state::<Transport>().abilities[node.index()].number_bits;
+            if let Some(skip_to) = bits.and_then(|bits| gaps::skip_target(bits, ordinal)) {
+                let burst = Burst { to, count, every_us, bytes: GAP_MESSAGE_BYTES };
+                offer_message(world, index, ordinal, &burst, Some(skip_to));
+            }
+        }
+        ParsedAction::ReplayAccepted(selection) => {
+            history::replay_when_idle(world, action.id, node, selection)
+        }
+        ParsedAction::Forge { to, ahead } => {
+            let forgery = forgeries::Armed { from: node, to, ahead };
+            world.protection_state_mut::<Transport>().forgeries.push(forgery);
+        }
+        ParsedAction::Race { to, target } => {
+            let race = races::Armed { from: node, to, target };
+            world.protection_state_mut::<Transport>().races.push(race);
+        }
+        ParsedAction::Retry { to, after_us } => {
+            let retry = retries::Armed { from: node, to, after_us };
+            world.protection_state_mut::<Transport>().retries.armed.push(retry);
+        }
+        // The first execution takes the snapshot, and the second restores it.
+        ParsedAction::Restore(_) if ordinal == 0 => {
+            let snapshot = Box::new(world.disk(node).clone());
+            world.protection_state_mut::<Transport>().snapshots.insert(action.id, snapshot);
+            world.act_again(SimTime::from_us(action.at_us), index, ordinal + 1);
+        }
+        ParsedAction::Restore(DiskRollback { down_us, .. }) => {
+            let snapshot = world.protection_state_mut::<Transport>().snapshots.remove(&action.id);
+            world.restore_disk(node, *snapshot.expect("the snapshot is taken first"), down_us);
+        }
+        ParsedAction::Replay { recorded, target } => {
+            replays::replay_recorded(world, action, recorded, target);
+        }
+    }
+}
+
+/// Hands one message of a burst to its sender, and schedules the next. `skip_to` is the packet number to
+/// which the sender must jump for this message, if any.
+fn offer_message(world: &mut World, index: u32, ordinal: u32, burst: &Burst, skip_to: Option<u64>) {
+    let Action { id: action, at_us, node, .. } = world.plan.actions[index as usize];
+    let Burst { to, count, every_us, bytes } = *burst;
+    if ordinal + 1 < count {
+        let after_us = every_us.saturating_mul(u64::from(ordinal) + 1);
+        world.act_again(SimTime::from_us(at_us.saturating_add(after_us)), index, ordinal + 1);
+    }
+    let id = MessageId { action, ordinal };
+    world.record(&Event::Intended { message: id, node, to, lane: Lane(0) });
+    if !world.is_ready(node) {
+        return world.record(&Event::NotSent { message: id, node, cause: LossCause::NOT_READY });
+    }
+    let intended = world.now();
+    let message =
+        Message { id, copy: 0, first_copy: 0, token: None, skip_to, is_repeat: false, intended, to, bytes };
+    inbox(world, node).work.push(Work::Send(message));
+}

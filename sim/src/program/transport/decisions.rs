@@ -1,0 +1,96 @@
+//! Handles a node's decision about a packet.
+//!
+//! An accepted packet is remembered, so that attackers can replay it. A *challenge* refuses the packet, and
+//! asks its sender to send the message again with a token.
+
+use super::inboxes::record_note;
+use super::{CHALLENGE_SALT, FrameHeader, Transport, send_frame};
+use crate::ledger::event::Event;
+use crate::ledger::loss::LossCause;
+use crate::program::event::RETRY_REQUESTED;
+use crate::program::tested_topics::TopicReport;
+use crate::program::work::{Message, Packet, Sent};
+use crate::units::NodeId;
+use crate::world::World;
+use crate::world::network::REPLAYED;
+use bytes::Bytes;
+use std::sync::Arc;
+
+/// The limit on the retries of one message. A receiver that challenges every retry would otherwise keep the
+/// run going forever.
+pub(in crate::program) const MAX_RETRIES: u32 = 8;
+
+/// What a node decided about a packet. A challenge counts as a refusal.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::program) enum Verdict {
+    Accepted,
+    Refused,
+}
+
+/// Releases a packet that a node has decided, and remembers it for replays if the node acts on it.
+pub(in crate::program) fn packet_decided(world: &mut World, node: NodeId, packet: Packet, verdict: Verdict) {
+    let is_accepted = verdict == Verdict::Accepted;
+    let transport = world.protection_state_mut::<Transport>();
+    transport.inboxes[node.index()].undecided_packets.remove(&packet.frame);
+    if is_accepted && packet.is_authentic() {
+        // A crash of the node or of its server can lose the acceptance. The packet is listed under both, so
+        // that it is replayed when either of them restarts.
+        for node_or_server in [node].into_iter().chain(transport.server) {
+            transport.recently_accepted.record(node_or_server, || (packet.from, packet.capture()));
+        }
+        transport.history.record(node, &packet);
+        if packet.copy == REPLAYED || packet.duplicate {
+            transport.accepted_as_copy.insert((node, packet.id()));
+        }
+    }
+    // A *topic* is a kind of attack or fault. The run reports which ones reached the program.
+    if transport.counts_topics {
+        world.observe(node, &TopicReport::Decided { packet, is_accepted });
+    }
+}
+
+/// Whether the sender of `packet` would answer a challenge from `node` with a retry.
+fn would_retry(transport: &Transport, node: NodeId, packet: &Packet) -> bool {
+    // No sender waits for the answer to a network duplicate or a replay.
+    if packet.duplicate || packet.copy == REPLAYED || packet.copy >= MAX_RETRIES {
+        return false;
+    }
+    // A replay or a network duplicate may have overtaken this packet and been accepted. A retry would then
+    // deliver the message a second time, in a new packet. Only a program that declares the `retries` ability
+    // promises to act once in that case.
+    let is_already_accepted = transport.accepted_as_copy.contains(&(node, packet.id()));
+    !is_already_accepted || transport.abilities[packet.sent.sender.index()].retries
+}
+
+/// Sends a challenge to the sender of `packet`. The frame carries the retry, so losing the frame loses the
+/// message.
+pub(in crate::program) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, token: u64) {
+    if !would_retry(world.protection_state::<Transport>(), node, packet) {
+        return;
+    }
+    let Sent { message, sender, number, .. } = *packet.sent;
+    record_note(world, node, packet, RETRY_REQUESTED);
+    // A sender that has crashed since it sent the packet no longer has the message.
+    if !world.is_ready(sender) || world.life(sender) != packet.from_life {
+        return world.record(&Event::NotSent {
+            message: message.id,
+            node: sender,
+            cause: LossCause::SENDER_CRASH,
+        });
+    }
+    let copy = packet.copy + 1;
+    let retry = Arc::new(Message { copy, first_copy: copy, token: Some(token), skip_to: None, ..message });
+    let bytes = Bytes::copy_from_slice(&token.to_be_bytes());
+    let header = FrameHeader {
+        from: node,
+        to: sender,
+        message: Some(message.id),
+        copy: packet.copy,
+        number,
+        salt: CHALLENGE_SALT,
+    };
+    if !send_frame(world, header, retry, bytes) {
+        let cause = world.network().disconnection_cause(sender, node);
+        world.record(&Event::NotSent { message: message.id, node: sender, cause });
+    }
+}

@@ -1,0 +1,145 @@
+//! Sends frames across the simulated network, and puts arriving frames into inboxes.
+//!
+//! A *frame* has bytes, and metadata that only the simulator sees. The type of the metadata identifies what
+//! the frame carries:
+//!
+//! - `Sent`: a packet, which holds a message of the workload.
+//! - `Message`: a challenge, which asks a sender to retry that message with a token.
+//! - `()`: a control message, which a program sends on its own.
+
+use super::{CONTROL_SALT, PACKET_SALT, Transport, inbox};
+use crate::ledger::event::Event;
+use crate::program::attacks::{forgeries, races};
+use crate::program::work::{CapturedPacket, ControlMessage, Message, Packet, Sent, Work};
+use crate::units::{Lane, MessageId, NodeId};
+use crate::world::World;
+use crate::world::network::{Connection, Frame, FrameMetadata, Outgoing, REPLAYED};
+use bytes::Bytes;
+use std::sync::Arc;
+
+/// The addressing and identity of a frame to send.
+#[derive(Clone, Copy)]
+pub(in crate::program) struct FrameHeader {
+    pub from: NodeId,
+    pub to: NodeId,
+    /// The message that is lost if the frame is lost.
+    pub message: Option<MessageId>,
+    /// Which copy of the message it is, or [`REPLAYED`].
+    pub copy: u32,
+    /// Together with the route and `salt`, this selects the frame's random delay and loss.
+    pub number: u64,
+    pub salt: u64,
+}
+
+/// Sends a frame, or returns false if the nodes are not connected.
+pub(in crate::program) fn send_frame(
+    world: &mut World,
+    header: FrameHeader,
+    metadata: FrameMetadata,
+    bytes: Bytes,
+) -> bool {
+    let FrameHeader { from, to, message, copy, number, salt } = header;
+    let Some(Connection { generation, .. }) = world.connection(from, to) else { return false };
+    let identity = [from.0.into(), to.0.into(), number, salt];
+    world.send(Outgoing {
+        from,
+        to,
+        lane: Lane(0),
+        channel: 0,
+        generation,
+        message,
+        copy,
+        identity,
+        carried: metadata,
+        bytes,
+    });
+    true
+}
+
+/// Sends the program's packet for `message`, and records it if the plan replays it.
+pub(in crate::program) fn send_packet(world: &mut World, from: NodeId, message: &Message, bytes: Bytes) {
+    let now = world.now();
+    let to = message.to;
+    let transport = world.protection_state_mut::<Transport>();
+    transport.inboxes[from.index()].unsent_messages.remove(&message.id);
+    let route = transport.routes.entry((from, to)).or_default();
+    let number = route.packets_sent;
+    route.packets_sent += 1;
+    let sent = Arc::new(Sent { message: *message, sender: from, number, at: now, tampering: None });
+    if let Some(slot) = transport.packets_to_replay.get_mut(&(from, to, number))
+        && slot.is_none()
+    {
+        *slot = Some(CapturedPacket { sent: Arc::clone(&sent), bytes: bytes.clone() });
+    }
+    forgeries::send_if_armed(world, &sent, &bytes);
+    let header =
+        FrameHeader { from, to, message: Some(message.id), copy: message.copy, number, salt: PACKET_SALT };
+    if !send_frame(world, header, sent, bytes) {
+        let cause = world.network().disconnection_cause(from, to);
+        world.record(&Event::NotSent { message: message.id, node: from, cause });
+    }
+}
+
+pub(in crate::program) fn send_control_message(world: &mut World, from: NodeId, to: NodeId, bytes: Bytes) {
+    if world.connection(from, to).is_none() {
+        return;
+    }
+    let count = world.protection_state_mut::<Transport>().control_counts.entry((from, to)).or_default();
+    let number = *count;
+    *count += 1;
+    let header = FrameHeader { from, to, message: None, copy: 0, number, salt: CONTROL_SALT };
+    send_frame(world, header, Arc::new(()), bytes);
+}
+
+/// Queues an arriving packet, challenge or control message.
+pub(in crate::program) fn frame_arrived(world: &mut World, frame: Frame, duplicate: bool) {
+    let generation = frame.sent.generation;
+    let Outgoing { from, to, copy, carried, bytes, .. } = frame.sent;
+    // The metadata is a `Message` for a challenge, a `Sent` for a packet, and `()` for a control message.
+    if let Some(retry) = carried.downcast_ref::<Message>() {
+        if !duplicate {
+            inbox(world, to).work.push(Work::Send(*retry));
+        }
+        return;
+    }
+    let Ok(sent) = carried.downcast::<Sent>() else {
+        return inbox(world, to).control_messages.push(ControlMessage { from, bytes });
+    };
+    let from_life = world.life(from);
+    // A forgery counts as an attacker's packet.
+    let copy = if sent.is_forged() { REPLAYED } else { copy };
+    let is_original = !duplicate && is_original_copy(&sent.message, copy);
+    let transport = world.protection_state_mut::<Transport>();
+    let is_newest = transport.record_arrival(&sent, to);
+    let in_order = is_original && is_newest;
+    let connection = generation.0;
+    let packet =
+        Packet { frame: frame.number, duplicate, copy, sent, in_order, from, connection, from_life, bytes };
+    if is_original && !transport.races.is_empty() {
+        races::copy_if_armed(world, to, &packet);
+    }
+    inbox(world, to).work.push(Work::Packet(packet));
+}
+
+/// Whether this copy of `message` is not a replay, a retransmission or a retry by the application.
+fn is_original_copy(message: &Message, copy: u32) -> bool {
+    // `first_copy` is the copy number with which the sender's program was given the message, so a replay or
+    // a retransmission has a different number.
+    copy == message.first_copy && !message.is_repeat
+}
+
+impl Transport {
+    /// Records that a packet has arrived at `to`. Returns whether its number is the highest so far from its
+    /// sender.
+    fn record_arrival(&mut self, sent: &Sent, to: NodeId) -> bool {
+        let highest_arrived = &mut self.routes.entry((sent.sender, to)).or_default().highest_arrived;
+        let is_newest = *highest_arrived < Some(sent.number);
+        // An attacker's packets must not make later genuine packets look out of order. The number of a
+        // redirected packet belongs to another route.
+        let is_redirected = sent.message.to != to;
+        if is_newest && !is_redirected && !sent.is_forged() {
+            *highest_arrived = Some(sent.number);
+        }
+        is_newest
+    }
+}

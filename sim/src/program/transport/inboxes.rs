@@ -1,0 +1,136 @@
+//! The inbox of each node, from which its program takes messages to send and packets to decide.
+//!
+//! A program receives each item once. The inbox keeps track of the item until the program has finished with
+//! it, so that a crash can record everything that the node held as lost.
+
+use super::Transport;
+use crate::ledger::event::Event;
+use crate::ledger::loss::LossCause;
+use crate::program::attacks::history;
+use crate::program::event::{NodeEvent, TAKEN};
+use crate::program::work::{ControlMessage, Packet, Work};
+use crate::sorted::{SortedMap, SortedSet};
+use crate::units::{FrameNumber, MessageId, NodeId};
+use crate::world::World;
+use std::collections::VecDeque;
+use std::task::Waker;
+
+/// What waits for a node's program, and what the program has taken and not finished.
+#[derive(Default)]
+pub(in crate::program) struct Inbox {
+    pub work: Queue<Work>,
+    pub control_messages: Queue<ControlMessage>,
+    /// Messages that the program has taken and not sent.
+    pub unsent_messages: SortedSet<MessageId>,
+    /// Packets that the program has taken and not decided, each with its message unless it is a replay.
+    pub(super) undecided_packets: SortedMap<FrameNumber, Option<MessageId>>,
+}
+
+/// A queue with a single waiting task.
+pub(in crate::program) struct Queue<T> {
+    waiting: VecDeque<T>,
+    waker: Option<Waker>,
+}
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Self { waiting: VecDeque::new(), waker: None }
+    }
+}
+
+impl<T> Queue<T> {
+    pub fn push(&mut self, item: T) {
+        self.waiting.push_back(item);
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+
+    /// Takes the next item. If there is none, the next `push` wakes `waker`.
+    pub fn pop(&mut self, waker: &Waker) -> Option<T> {
+        let next = self.waiting.pop_front();
+        if next.is_none() {
+            self.waker = Some(waker.clone());
+        }
+        next
+    }
+}
+
+impl Transport {
+    /// Whether the node is waiting for work.
+    pub fn is_idle(&self, node: NodeId) -> bool {
+        self.inboxes[node.index()].work.waker.is_some()
+    }
+}
+
+/// The amount of unfinished work for which the end of the run must wait. The world already waits for the
+/// workload's messages, but not for replays. If the plan replays accepted packets, this therefore counts all
+/// queued work, undecided packets and frames in flight. Otherwise it is 0.
+pub(in crate::program) fn unfinished_work(world: &World) -> u64 {
+    let transport = world.protection_state::<Transport>();
+    if !transport.history.is_enabled {
+        return 0;
+    }
+    let held: usize =
+        transport.inboxes.iter().map(|inbox| inbox.work.waiting.len() + inbox.undecided_packets.len()).sum();
+    held as u64 + u64::from(world.has_frames_in_flight())
+}
+
+pub(in crate::program) fn inbox(world: &mut World, node: NodeId) -> &mut Inbox {
+    &mut world.protection_state_mut::<Transport>().inboxes[node.index()]
+}
+
+/// Hands the next item to a program, or registers `waker`.
+pub(in crate::program) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Option<Work> {
+    let inbox = inbox(world, node);
+    let Some(work) = inbox.work.pop(waker) else {
+        // The node has just become idle, which an armed replay may be waiting for.
+        history::replay_to_idle_nodes(world);
+        return None;
+    };
+    match &work {
+        Work::Send(message) => {
+            inbox.unsent_messages.insert(message.id);
+        }
+        Work::Packet(packet) => {
+            // Losing a network duplicate loses nothing.
+            if !packet.duplicate {
+                inbox.undecided_packets.insert(packet.frame, packet.message_at_stake());
+            }
+            if world.protection_state::<Transport>().has_horizon && packet.is_authentic() {
+                record_note(world, node, packet, TAKEN);
+            }
+        }
+    }
+    Some(work)
+}
+
+/// Records an event that tells the invariants what happened to `packet`. `what` is `TAKEN` when the packet is
+/// handed to the program, and `RETRY_REQUESTED` when the program answers it with a challenge.
+pub(super) fn record_note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
+    let life = world.life(node);
+    world.see(&NodeEvent::Noted { message: packet.id(), node, life, copy: packet.copy, what });
+}
+
+/// Records everything that a crashed node held as lost.
+pub(in crate::program) fn node_crashed(world: &mut World, node: NodeId) {
+    let Inbox { work, unsent_messages, undecided_packets, .. } = std::mem::take(inbox(world, node));
+    let mut lost_packets = undecided_packets;
+    for queued in work.waiting {
+        match queued {
+            Work::Send(message) => {
+                world.record(&Event::NotSent { message: message.id, node, cause: LossCause::SENDER_CRASH });
+            }
+            Work::Packet(packet) if !packet.duplicate => {
+                lost_packets.insert(packet.frame, packet.message_at_stake());
+            }
+            Work::Packet(_) => {}
+        }
+    }
+    for message in unsent_messages {
+        world.record(&Event::NotSent { message, node, cause: LossCause::SENDER_CRASH });
+    }
+    for (frame, message) in lost_packets {
+        world.record(&Event::FrameLost { frame, message, cause: LossCause::RECEIVER_CRASH });
+    }
+}

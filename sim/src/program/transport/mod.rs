@@ -1,0 +1,168 @@
+//! The state with which the simulator executes a plan's actions and carries packets between programs.
+//!
+//! A message passes through the child modules in this order:
+//!
+//! 1. `actions` puts it into its sender's inbox.
+//! 2. `inboxes` hands it to the program, which encodes it as bytes.
+//! 3. `frames` carries the bytes across the network, and puts them into the receiver's inbox as a packet.
+//! 4. `decisions` handles the receiver's decision about the packet.
+//! 5. `replays` may later send the packet again, as an attacker.
+//!
+//! A *route* is a sender and a receiver, and the packets of each route are numbered from 0. Some attacks are
+//! *armed* by an action, and then wait for the next suitable packet on their route.
+
+mod actions;
+mod decisions;
+mod frames;
+mod inboxes;
+mod replays;
+
+pub(super) use actions::{execute_action, first_due_us};
+pub(super) use decisions::{MAX_RETRIES, Verdict, packet_decided, request_retry};
+pub(super) use frames::{FrameHeader, frame_arrived, send_control_message, send_frame, send_packet};
+pub(super) use inboxes::{inbox, next_work, node_crashed, unfinished_work};
+pub(super) use replays::replay;
+
+use super::abilities::Abilities;
+use super::attacks::history::History;
+use super::attacks::retries::Retries;
+use super::attacks::{forgeries, races};
+use super::guarantee::Guarantee;
+use super::plan_fields::PlanFields;
+use super::tested_topics::TopicReport;
+use super::work::{CapturedPacket, Sent, Tampering};
+use super::workload::ParsedAction;
+use crate::plan::Plan;
+use crate::sorted::{SortedMap, SortedSet};
+use crate::units::{ActionId, MessageId, NodeId};
+use crate::world::World;
+use crate::world::disk::Disk;
+use crate::world::recently_accepted::RecentlyAccepted;
+use bytes::Bytes;
+use groundhog_engine::identity::Did;
+use inboxes::Inbox;
+use std::sync::Arc;
+
+// A frame's delay and loss are derived from its route, number and salt. The salts keep frames of different
+// kinds independent if they have the same number. The replays of a plan use their action's id plus 1.
+const PACKET_SALT: u64 = 0;
+const CONTROL_SALT: u64 = u64::MAX;
+const CHALLENGE_SALT: u64 = u64::MAX - 1;
+const RECENT_REPLAY_SALT: u64 = 1 << 63;
+
+/// Calls [`Program::altered`](super::Program::altered) on the bytes of a packet.
+pub(super) type Alter = Box<dyn Fn(&Bytes) -> Bytes + Send>;
+
+/// The simulator's state for one run of a program. The [`World`] stores it, so that it outlives crashes.
+pub(super) struct Transport {
+    /// The plan's actions, in the same order.
+    actions: Vec<ParsedAction>,
+    inboxes: Vec<Inbox>,
+    /// The packets that the plan replays, by sender, receiver and number. Each is `None` until it is sent.
+    packets_to_replay: SortedMap<(NodeId, NodeId, u64), Option<CapturedPacket>>,
+    /// The packets to replay after a crash, each with the neighbour that delivered it. The list of a shared
+    /// server holds the packets that any of its replicas accepted.
+    recently_accepted: RecentlyAccepted<(NodeId, CapturedPacket)>,
+    /// Disk snapshots that have not been restored yet.
+    snapshots: SortedMap<ActionId, Box<Disk>>,
+    /// The packet counters, by sender and receiver.
+    routes: SortedMap<(NodeId, NodeId), RouteCounters>,
+    /// The number of control messages sent, by sender and receiver.
+    control_counts: SortedMap<(NodeId, NodeId), u64>,
+    /// The account of each node. This is a cache, because deriving a key is slow.
+    pub accounts: SortedMap<NodeId, Did>,
+    /// The messages that a node has accepted in an attacker's packet or a network duplicate.
+    accepted_as_copy: SortedSet<(NodeId, MessageId)>,
+    /// The node that runs the server which the replicas of an external program share.
+    server: Option<NodeId>,
+    /// Whether the guarantee has a time horizon, for which invariants must know when a packet was taken.
+    has_horizon: bool,
+    /// Whether the run counts the [attacks and faults that reached the program](super::tested_topics).
+    counts_topics: bool,
+    alter: Alter,
+    /// The optional features that each node has declared, such as retries or authentication.
+    pub abilities: Vec<Abilities>,
+    /// The accepted packets that a `ReplayAccepted` action can replay.
+    pub history: History,
+    /// The armed attacks that send a forged packet just before a genuine one.
+    pub forgeries: Vec<forgeries::Armed>,
+    /// The armed attacks that hand a copy of a packet to a second node as the original arrives.
+    pub races: Vec<races::Armed>,
+    /// The state of the retries in which the sending application repeats a message.
+    pub retries: Retries,
+}
+
+#[derive(Default)]
+struct RouteCounters {
+    packets_sent: u64,
+    highest_arrived: Option<u64>,
+}
+
+impl Transport {
+    pub fn new(
+        plan: &Plan,
+        actions: Vec<ParsedAction>,
+        abilities: &Abilities,
+        alter: Alter,
+        counts_topics: bool,
+    ) -> Self {
+        let mut packets_to_replay = SortedMap::new();
+        let mut history = History::default();
+        for action in &actions {
+            match action {
+                ParsedAction::Replay { recorded: packet, .. } => {
+                    packets_to_replay.insert((packet.from, packet.to, packet.number), None);
+                }
+                ParsedAction::ReplayAccepted(_) => history.is_enabled = true,
+                _ => {}
+            }
+        }
+        Self {
+            actions,
+            inboxes: plan.nodes.iter().map(|_| Inbox::default()).collect(),
+            packets_to_replay,
+            recently_accepted: RecentlyAccepted::new(plan),
+            accepted_as_copy: SortedSet::new(),
+            snapshots: SortedMap::new(),
+            routes: SortedMap::new(),
+            control_counts: SortedMap::new(),
+            accounts: SortedMap::new(),
+            server: PlanFields::of(plan).server,
+            has_horizon: Guarantee::of(plan).horizon_ms > 0,
+            counts_topics,
+            alter,
+            abilities: vec![abilities.clone(); plan.nodes.len()],
+            history,
+            forgeries: Vec::new(),
+            races: Vec::new(),
+            retries: Retries::default(),
+        }
+    }
+
+    /// Applies the program's alteration, and marks the packet as altered if that changed its bytes.
+    pub fn altered(&self, packet: CapturedPacket) -> CapturedPacket {
+        let bytes = (self.alter)(&packet.bytes);
+        if bytes == packet.bytes {
+            return packet;
+        }
+        CapturedPacket { sent: Arc::new(Sent { tampering: Some(Tampering::Altered), ..*packet.sent }), bytes }
+    }
+}
+
+/// Shows a node's abilities to the invariants. If it has restarted from a crash, replays the packets that it
+/// accepted last.
+pub(super) fn node_became_ready(world: &mut World, node: NodeId) {
+    let abilities = world.protection_state::<Transport>().abilities[node.index()].clone();
+    if abilities.declares_anything() || world.plan.protection.is_external() {
+        world.observe(node, &abilities);
+    }
+    if world.protection_state::<Transport>().counts_topics {
+        for topic in abilities.undeclared_topics() {
+            world.observe(node, &TopicReport::Unavailable(topic));
+        }
+    }
+    // Attackers replay only after a planned crash, and only during the period with faults.
+    if world.is_exposed_by_crash(node) {
+        replays::replay_recently_accepted(world, node);
+    }
+}

@@ -1,0 +1,119 @@
+//! Parses and validates the actions of a plan.
+//!
+//! A plan stores each action as JSON, which is either an [`Act`] or an [`Attack`]. Both become a
+//! [`ParsedAction`], so that the simulator executes a single type.
+
+use super::{Act, Burst, DiskRollback, RecordedPacket, ReplayMode};
+use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
+use crate::plan::message_limits::{MessageTotal, check_message_size};
+use crate::plan::{Action, Entry, Plan, PlanError};
+use crate::program::attacks::{Attack, ReplaySelection};
+use crate::sorted::SortedSet;
+use crate::units::NodeId;
+
+/// An [`Act`] or an [`Attack`], in the form in which the simulator executes it.
+#[derive(Clone)]
+pub(in crate::program) enum ParsedAction {
+    /// Sends a series of messages.
+    Send(Burst),
+    /// Sends a recorded packet to `target`.
+    Replay { recorded: RecordedPacket, target: NodeId },
+    /// Restores the node's disk from a snapshot.
+    Restore(DiskRollback),
+    /// Replays packets that the node has accepted, as soon as it is ready and idle.
+    ReplayAccepted(ReplaySelection),
+    /// Precedes the node's next packet to `to` with a forgery whose number is higher by `ahead`.
+    Forge { to: NodeId, ahead: u64 },
+    /// Makes the node retry the next message that `to` accepts from it, `after_us` later.
+    Retry { to: NodeId, after_us: u64 },
+    /// Sends up to `count` messages whose packet numbers skip ahead to each power of two.
+    NumberGaps { to: NodeId, count: u32, every_us: u64 },
+    /// Hands `target` a copy of the node's next packet to `to`, at the instant when `to` gets the original.
+    Race { to: NodeId, target: NodeId },
+}
+
+impl From<Attack> for ParsedAction {
+    fn from(attack: Attack) -> Self {
+        match attack {
+            Attack::Redirect { from, to, number, target } => Self::Replay {
+                recorded: RecordedPacket { from, to, number, manner: ReplayMode::Plain },
+                target,
+            },
+            Attack::ReplayAccepted(selection) => Self::ReplayAccepted(selection),
+            Attack::Forge { to, ahead } => Self::Forge { to, ahead },
+            Attack::Retry { to, after_us } => Self::Retry { to, after_us },
+            Attack::NumberGaps { to, count, every_us } => Self::NumberGaps { to, count, every_us },
+            Attack::Race { to, target } => Self::Race { to, target },
+        }
+    }
+}
+
+impl ParsedAction {
+    pub fn parse(entry: &Entry) -> Result<Self, serde_json::Error> {
+        match entry.read() {
+            Ok(Act::Send(burst)) => Ok(Self::Send(burst)),
+            Ok(Act::PutBack(snapshot)) => Ok(Self::Restore(snapshot)),
+            Ok(Act::Replay(recorded)) => {
+                let target =
+                    if recorded.manner == ReplayMode::Returned { recorded.from } else { recorded.to };
+                Ok(Self::Replay { recorded, target })
+            }
+            Err(_) if Attack::is_named_by(entry) => entry.read::<Attack>().map(Self::from),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// Parses and validates the actions of a plan.
+pub(in crate::program) fn parse_actions(plan: &Plan) -> Result<Vec<ParsedAction>, PlanError> {
+    let mut validator = Validator {
+        links: plan.links.iter().map(|link| (link.a, link.b)).collect(),
+        messages: MessageTotal::default(),
+    };
+    plan.actions.iter().map(|action| validator.parse(action)).collect()
+}
+
+struct Validator {
+    /// The two ends of each link, with the lower id first.
+    links: SortedSet<(NodeId, NodeId)>,
+    /// The number of messages in the bursts so far, which has a limit.
+    messages: MessageTotal,
+}
+
+impl Validator {
+    fn parse(&mut self, action: &Action) -> Result<ParsedAction, PlanError> {
+        let location = format_args!("action {}", action.id.0);
+        let parsed = ParsedAction::parse(&action.act).map_err(|error| PlanError::wrong(location, error))?;
+        let ensure_linked = |a: NodeId, b: NodeId| {
+            let are_linked = self.links.contains(&(a.min(b), a.max(b)));
+            ensure(are_linked, location, format_args!("{a} and {b} are not linked"))
+        };
+        match parsed {
+            ParsedAction::Send(Burst { to, count, bytes, .. }) => {
+                ensure(count > 0, location, "`count` must be at least 1")?;
+                self.messages.add(action.id, count.into())?;
+                check_message_size(action.id, bytes)?;
+                ensure_linked(action.node, to)?;
+            }
+            ParsedAction::NumberGaps { to, count, .. } => {
+                ensure(count > 0, location, "`count` must be at least 1")?;
+                ensure_linked(action.node, to)?;
+            }
+            ParsedAction::Replay { target, .. } => ensure_linked(action.node, target)?,
+            ParsedAction::Forge { to, .. } => ensure_linked(action.node, to)?,
+            ParsedAction::Retry { to, after_us } => {
+                ensure_in_range(format_args!("after_us of action {}", action.id.0), after_us, 0, MAX_RUN_US)?;
+                ensure_linked(action.node, to)?;
+            }
+            ParsedAction::Race { to, target } => {
+                ensure_linked(to, target)?;
+                ensure_linked(action.node, to)?;
+            }
+            ParsedAction::Restore(DiskRollback { taken_us, .. }) => {
+                ensure(taken_us <= action.at_us, location, "`taken_us` must not be after `at_us`")?;
+            }
+            ParsedAction::ReplayAccepted(_) => {}
+        }
+        Ok(parsed)
+    }
+}
