@@ -18,6 +18,15 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, NodeId, SimTime};
 use groundhog_engine::host::observe::Step;
 
+/// A crash that is due at a disk operation.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CrashAtOperation {
+    /// The crash's index in the plan.
+    pub(super) fault_index: usize,
+    /// The phase of the operation in which the crash strikes.
+    pub(super) phase: Phase,
+}
+
 /// A crash that waits for its trigger.
 #[derive(Debug)]
 struct ArmedCrash {
@@ -63,9 +72,8 @@ impl WaitingCrashes {
         armed.filter(|armed| armed.trigger.after.is_none_or(|earlier| self.struck.contains(&earlier)))
     }
 
-    /// Counts a disk operation, if it changes or flushes the disk. Returns the plan index of the first crash
-    /// that is due at it, and the phase of the operation in which that crash strikes.
-    pub fn at_operation(&mut self, call: &DiskCallMeta) -> Option<(usize, Phase)> {
+    /// Counts a disk operation, if it changes or flushes the disk. Returns the first crash that is due at it.
+    pub fn at_operation(&mut self, call: &DiskCallMeta) -> Option<CrashAtOperation> {
         let mut due = None;
         for armed in self.counting_crashes(call.node) {
             if !call.request.changes_the_disk() {
@@ -80,7 +88,7 @@ impl WaitingCrashes {
                 _ => continue,
             };
             if armed.count_occurrence() {
-                due.get_or_insert((armed.fault_index, phase));
+                due.get_or_insert(CrashAtOperation { fault_index: armed.fault_index, phase });
             }
         }
         due
@@ -115,26 +123,30 @@ impl World {
         if let Some((trigger, deadline_us)) = self.plan.trigger(fault).zip(fault.until_us)
             && crashes.ever_armed.insert(fault_index)
         {
-            crashes.armed.entry(node).or_default().push(ArmedCrash {
-                fault_index,
-                trigger,
-                last_operation_kind: None,
-            });
-            // `begin_crash` runs again at the deadline, in case the trigger never fires.
-            self.schedule_crash(SimTime::from_us(deadline_us), fault_index);
-            // Start counting the node's task polls. If the node is not ready, `resume_crashes` does that
-            // later.
-            if trigger.on == Point::Poll && trigger.after.is_none() && self.is_ready(node) {
-                self.wait_for_polls(node, fault_index, trigger.count);
-            }
-        } else if self.is_up(node) {
-            self.strike_crash(fault_index, self.survival(fault_index, node));
-        } else if self.plan.crash_model().waits_for_restart && fault.at.life().is_none() {
-            // Only a crash that is aimed at no particular boot (`life`) can move to the next one.
+            return self.arm_crash(fault_index, node, trigger, SimTime::from_us(deadline_us));
+        }
+        if self.is_up(node) {
+            return self.strike_crash(fault_index, self.survival(fault_index, node));
+        }
+        // The node is down. A crash that is aimed at one particular boot cannot move to the next one.
+        let is_aimed_at_a_boot = fault.at.life().is_some();
+        if self.plan.crash_model().waits_for_restart && !is_aimed_at_a_boot {
             self.faults.crashes.deferred.entry(node).or_default().push(fault_index);
         }
     }
 
+    /// Makes a crash wait for its trigger, but no longer than until `deadline`.
+    fn arm_crash(&mut self, fault_index: usize, node: NodeId, trigger: Trigger, deadline: SimTime) {
+        let crash = ArmedCrash { fault_index, trigger, last_operation_kind: None };
+        self.faults.crashes.armed.entry(node).or_default().push(crash);
+        self.schedule_crash(deadline, fault_index);
+        // Start counting the node's task polls. If the node is not ready, `resume_crashes` does that later.
+        if trigger.on == Point::Poll && trigger.after.is_none() && self.is_ready(node) {
+            self.wait_for_polls(node, fault_index, trigger.count);
+        }
+    }
+
+    /// Schedules another call to `begin_crash`.
     fn schedule_crash(&mut self, at: SimTime, fault_index: usize) {
         let fault_index = u32::try_from(fault_index).expect("a plan holds fewer than 2^32 faults");
         self.timeline.schedule(at, QueueEntry::FaultBegin(fault_index));

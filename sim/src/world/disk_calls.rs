@@ -11,8 +11,9 @@
 
 use super::World;
 use super::completions::SlotKey;
+use super::crash_triggers::CrashAtOperation;
 use super::disk::Request;
-use super::faults::DiskEffect;
+use super::disk_faults::DiskEffect;
 use super::survival::Survival;
 use super::timeline::QueueEntry;
 use crate::ledger::event::Event;
@@ -40,11 +41,36 @@ pub struct DiskCallMeta {
     /// The disk fault that has struck it. One that decides its result takes precedence over one that delays
     /// it.
     pub(super) struck_by: Option<FaultId>,
-    /// The plan index of a crash that strikes at this operation, and the phase at which it does.
-    pub(super) planned_crash: Option<(usize, Phase)>,
+    /// A crash of the plan that strikes at this operation.
+    pub(super) planned_crash: Option<CrashAtOperation>,
 }
 
 impl DiskCallMeta {
+    /// An operation that no fault has affected yet.
+    fn new(node: NodeId, life: Life, number: u64, request: Request, dsync: bool) -> Self {
+        Self {
+            node,
+            life,
+            number,
+            request,
+            dsync,
+            abandoned: false,
+            queued: false,
+            effect: DiskEffect { fault: None, slow_factor: 1, held_by_fault: None },
+            struck_by: None,
+            planned_crash: None,
+        }
+    }
+
+    /// The error with which the operation fails if a stuck disk gives up on it.
+    fn error_after_hang(&self) -> DiskFault {
+        match self.queue_class() {
+            DiskOperation::Flush => DiskFault::FailedFlush,
+            DiskOperation::FlushDirectory => DiskFault::FailedDirectoryFlush { read_only: false },
+            _ => DiskFault::Error,
+        }
+    }
+
     /// The key from which its random values, such as its latency, are derived.
     pub(super) fn identity(&self, seed: u64) -> Identity {
         RandomSource::new(seed).identity([self.node.0.into(), self.life.0.into(), self.number])
@@ -59,19 +85,8 @@ impl World {
         }
         let number = self.node(node).next_operation;
         self.node(node).next_operation += 1;
-        let effect = DiskEffect { fault: None, slow_factor: 1, held_by_fault: None };
-        let mut call = DiskCallMeta {
-            node,
-            life,
-            number,
-            dsync: self.disks[node.index()].is_dsync(&request),
-            request,
-            abandoned: false,
-            queued: false,
-            effect,
-            struck_by: None,
-            planned_crash: None,
-        };
+        let dsync = self.disks[node.index()].is_dsync(&request);
+        let mut call = DiskCallMeta::new(node, life, number, request, dsync);
         // Start the faults that wait for this operation, and find any crash that is aimed at it.
         call.planned_crash = self.begin_faults_at_operation(&call);
         // A fault that this operation triggered may have stopped the node.
@@ -98,10 +113,15 @@ impl World {
     /// Called at each phase of an operation. If a planned crash is aimed at this phase, frees the slot,
     /// crashes the node and returns `true`.
     #[inline]
-    fn crash_at_phase(&mut self, key: SlotKey, planned_crash: Option<(usize, Phase)>, phase: Phase) -> bool {
+    fn crash_at_phase(
+        &mut self,
+        key: SlotKey,
+        planned_crash: Option<CrashAtOperation>,
+        phase: Phase,
+    ) -> bool {
         // A crash sweep lists every phase as a crash point.
         self.probe_operation(key, phase);
-        let Some((fault_index, crash_phase)) = planned_crash else { return false };
+        let Some(CrashAtOperation { fault_index, phase: crash_phase }) = planned_crash else { return false };
         if crash_phase != phase {
             return false;
         }
@@ -138,14 +158,14 @@ impl World {
         }
         // Execute the operation, and record what it read and what its fault did.
         let answer = self.execute_recorded(key);
-        let meta = self.disk_calls.meta(key).expect("the slot is open");
-        let DiskCallMeta { life, number, abandoned, .. } = *meta;
-        let injected = meta.effect.fault.is_some();
-        let bytes = meta.request.payload().map_or(0, |(_, bytes)| bytes.len());
+        let call = self.disk_calls.meta(key).expect("the slot is open");
+        let DiskCallMeta { life, number, abandoned, .. } = *call;
+        let injected = call.effect.fault.is_some();
+        let bytes = call.request.payload().map_or(0, |(_, bytes)| bytes.len());
         let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");
         let error = answer.as_ref().err().map(|error| error.kind);
         // Name the files in the timeline's line for the next event.
-        self.ledger.annotate(|| Annotation::Files(self.disks[node.index()].files_of(&meta.request)));
+        self.ledger.annotate(|| Annotation::Files(self.disks[node.index()].files_of(&call.request)));
         if self.crash_at_phase(key, planned_crash, Phase::After) {
             return;
         }
@@ -172,8 +192,8 @@ impl World {
     /// The numbers and slots of an incarnation's outstanding operations, in submission order.
     pub(super) fn outstanding_disk_calls(&self, node: NodeId, life: Life) -> Vec<(u64, SlotKey)> {
         let calls = self.disk_calls.open_slots();
-        let calls = calls.filter(|(_, meta)| meta.node == node && meta.life == life);
-        let mut outstanding: Vec<_> = calls.map(|(key, meta)| (meta.number, key)).collect();
+        let calls = calls.filter(|(_, call)| call.node == node && call.life == life);
+        let mut outstanding: Vec<_> = calls.map(|(key, call)| (call.number, key)).collect();
         outstanding.sort_unstable();
         outstanding
     }
@@ -181,20 +201,15 @@ impl World {
     /// Completes the operations that the fault at `fault_index` held, with an error if `fails`.
     pub(super) fn release_held_calls(&mut self, fault_index: usize, fails: bool) {
         let held =
-            self.disk_calls.open_slots().filter(|(_, meta)| meta.effect.held_by_fault == Some(fault_index));
-        let mut held: Vec<_> = held.map(|(key, meta)| (meta.node, meta.number, key)).collect();
+            self.disk_calls.open_slots().filter(|(_, call)| call.effect.held_by_fault == Some(fault_index));
+        let mut held: Vec<_> = held.map(|(key, call)| (call.node, call.number, key)).collect();
         held.sort_unstable();
         for (node, _, key) in held {
             // An earlier completion may have crashed the node, which frees its other operations.
-            let Some(meta) = self.disk_calls.meta(key) else { continue };
-            meta.effect.held_by_fault = None;
+            let Some(call) = self.disk_calls.meta(key) else { continue };
+            call.effect.held_by_fault = None;
             if fails {
-                let fault = match meta.queue_class() {
-                    DiskOperation::Flush => DiskFault::FailedFlush,
-                    DiskOperation::FlushDirectory => DiskFault::FailedDirectoryFlush { read_only: false },
-                    _ => DiskFault::Error,
-                };
-                meta.effect.fault = Some(fault.into());
+                call.effect.fault = Some(call.error_after_hang().into());
             }
             if self.node(node).clock.is_paused() {
                 // A paused machine gets the result when it resumes.
@@ -230,7 +245,8 @@ mod tests {
     use super::*;
     use crate::plan::Crypto;
     use crate::protections::streams::workload::benchmark_plans;
-    use crate::world::{DATA_DIRECTORY, new_disk};
+    use crate::world::DATA_DIRECTORY;
+    use crate::world::setup::new_disk;
     use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
 
     #[test]
@@ -254,19 +270,8 @@ mod tests {
         let write = DiskRequest::Write { file: writer, offset: 0, bytes: vec![1; file_bytes].into() };
         disk.apply(&write, None).expect("there is room");
         for request in [write, DiskRequest::Read { file: reader }] {
-            let effect = DiskEffect { fault: None, slow_factor: 1, held_by_fault: None };
-            let call = DiskCallMeta {
-                node: NodeId(0),
-                life: Life(0),
-                number: 0,
-                dsync: false,
-                request: Request::Basic(request),
-                abandoned: false,
-                queued: false,
-                effect,
-                struck_by: None,
-                planned_crash: None,
-            };
+            let dsync = false;
+            let call = DiskCallMeta::new(NodeId(0), Life(0), 0, Request::Basic(request), dsync);
             assert_eq!(call.latency_ns(&plan, &disk), transfer_units * plan.profile.disk_latency.transfer_ns);
         }
     }

@@ -116,22 +116,8 @@ impl World {
     fn serve_disk_calls(&mut self, group: &[SlotKey]) {
         let factors = group.iter().filter_map(|key| Some(self.disk_calls.meta(*key)?.effect.slow_factor));
         let slow_factor = factors.max().unwrap_or(1);
-        let first = self.disk_calls.meta(group[0]).expect("the slot is open");
-        let node = first.node;
-        let first_ns = first.latency_ns(&self.plan, &self.disks[node.index()]);
-        let ns_per_merged_flush = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
-        let merged_flushes = group.len() as u64 - 1;
-        let mut latency_ns = first_ns + ns_per_merged_flush * merged_flushes;
-        if first.queue_class() == DiskOperation::FlushDirectory
-            && let Some(queues) = self.disk_queues.get_mut(&first.node)
-        {
-            latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
-        }
-        // Some protections specify that booting takes no disk time.
-        if self.has_instant_boots && !self.is_ready(node) {
-            // Time must still advance, or a long boot would count as a livelock.
-            latency_ns = 1;
-        }
+        let node = self.disk_calls.meta(group[0]).expect("the slot is open").node;
+        let latency_ns = self.take_group_latency_ns(group);
         let completes_at = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
         // Record the busy time of the disk for the metrics.
         self.capacity.use_disk(node, self.timeline.now()..completes_at);
@@ -141,6 +127,25 @@ impl World {
             call.effect.slow_factor = slow_factor;
             self.timeline.schedule(completes_at, QueueEntry::Disk(*key));
         }
+    }
+
+    /// The service time of calls that are served as one, without faults. A directory flush also takes over
+    /// the time that has accumulated in `unflushed_names_ns`, and resets that sum.
+    fn take_group_latency_ns(&mut self, group: &[SlotKey]) -> u64 {
+        let first = self.disk_calls.meta(group[0]).expect("the slot is open");
+        let node = first.node;
+        let first_ns = first.latency_ns(&self.plan, &self.disks[node.index()]);
+        let ns_per_merged_flush = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
+        let merged_flushes = group.len() as u64 - 1;
+        let mut latency_ns = first_ns + ns_per_merged_flush * merged_flushes;
+        if first.queue_class() == DiskOperation::FlushDirectory
+            && let Some(queues) = self.disk_queues.get_mut(&node)
+        {
+            latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
+        }
+        // Some protections specify that booting takes no disk time. Time must still advance, or a long boot
+        // would count as a livelock.
+        if self.has_instant_boots && !self.is_ready(node) { 1 } else { latency_ns }
     }
 }
 
@@ -168,43 +173,43 @@ impl DiskCallMeta {
         let latency = &plan.profile.disk_latency;
         let default_model = DiskModel::default();
         let model = plan.disk_model().unwrap_or(&default_model);
-        let transfer_ns = self
-            .transferred_bytes(disk)
-            .map(|bytes| latency.transfer_ns * bytes.div_ceil(TRANSFER_UNIT_BYTES).max(1));
-        let operation = self.queue_class();
-        // A latency of 0 in the model means that it is not set, so the profile applies.
-        let fixed_ns = match (operation, &self.request) {
-            (DiskOperation::Flush, _) => latency.flush_ns,
-            (DiskOperation::FlushDirectory, _) => latency.flush_directory_ns,
-            (DiskOperation::Create, _) if model.create_ns > 0 => model.create_ns,
-            // This rename replaces an existing file.
-            (_, Request::Basic(DiskRequest::Rename { to, .. }))
-                if model.replace_ns > 0 && disk.inode_at(to).is_some() =>
-            {
-                model.replace_ns
-            }
-            (DiskOperation::Rename, _) if model.rename_ns > 0 => model.rename_ns,
+        let transferred_bytes = self.transferred_bytes(disk);
+        let transfer_ns = transferred_bytes
+            .map_or(0, |bytes| latency.transfer_ns * bytes.div_ceil(TRANSFER_UNIT_BYTES).max(1));
+        let (fixed_ns, flush_distribution) = match self.queue_class() {
+            DiskOperation::Flush => (latency.flush_ns, Some(&model.flush)),
+            DiskOperation::FlushDirectory => (latency.flush_directory_ns, Some(&model.flush_directory)),
             // A read or a write costs only its transfer.
-            _ if transfer_ns.is_some() => 0,
-            _ => latency.metadata_ns,
-        };
-        let transfer_ns = transfer_ns.unwrap_or(0);
-        let percentiles = match operation {
-            DiskOperation::Flush => Some(&model.flush),
-            DiskOperation::FlushDirectory => Some(&model.flush_directory),
-            _ => None,
+            _ if transferred_bytes.is_some() => (0, None),
+            _ => (self.modelled_metadata_ns(model, disk).unwrap_or(latency.metadata_ns), None),
         };
         let random = self.identity(plan.seed).draw(Purpose::DiskLatency);
-        // If the model specifies a distribution for this kind of flush, sample it. Otherwise add uniform
-        // jitter.
-        if let Some(percentiles) = percentiles.filter(|percentiles| percentiles.highest_ns().is_some()) {
+        // A flush samples the model's distribution, if the model specifies one. `fixed_ns` is its minimum.
+        if let Some(distribution) = flush_distribution
+            && distribution.highest_ns().is_some()
+        {
             let quantile = random.between(0, QUANTILES);
-            // `fixed_ns` is the minimum of the distribution.
-            return transfer_ns + percentiles.latency_ns(fixed_ns, quantile);
+            return transfer_ns + distribution.latency_ns(fixed_ns, quantile);
         }
+        // Any other latency gets uniform jitter.
         let base_ns = fixed_ns + transfer_ns;
         let max_jitter_ns = u128::from(base_ns) * u128::from(latency.jitter_per_mille) / 1_000;
         let max_jitter_ns = u64::try_from(max_jitter_ns).expect("a latency in nanoseconds is below 2^64");
         base_ns + random.below(max_jitter_ns + 1)
+    }
+
+    /// The latency that the disk model sets for a creation or a rename. In the model, 0 means "not set".
+    fn modelled_metadata_ns(&self, model: &DiskModel, disk: &Disk) -> Option<u64> {
+        match self.queue_class() {
+            DiskOperation::Create if model.create_ns > 0 => Some(model.create_ns),
+            _ if model.replace_ns > 0 && self.replaces_a_file(disk) => Some(model.replace_ns),
+            DiskOperation::Rename if model.rename_ns > 0 => Some(model.rename_ns),
+            _ => None,
+        }
+    }
+
+    /// Whether this is a rename to a name that exists.
+    fn replaces_a_file(&self, disk: &Disk) -> bool {
+        matches!(&self.request, Request::Basic(DiskRequest::Rename { to, .. }) if disk.inode_at(to).is_some())
     }
 }

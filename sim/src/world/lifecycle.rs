@@ -1,4 +1,4 @@
-//! Boots and crashes of nodes, and the [`Node`] handle through which a protection's code runs on one.
+//! Boots and crashes of nodes, and the state that the world keeps for each node.
 //!
 //! An incarnation (`Life`) lasts from one boot of a node to its next crash, after which it runs no further
 //! code. A crash (`Death`) is of one of two kinds. A process crash keeps the wall clock and the page cache. A
@@ -8,7 +8,7 @@
 //! disk.
 
 use super::clock::Clock;
-use super::disk::{Disk, Request};
+use super::disk::{Disk, EffectOrigin};
 use super::machine::SimMachine;
 use super::panics::Panic;
 use super::processor::Processor;
@@ -16,21 +16,18 @@ use super::record::NodeRecord;
 use super::survival::Survival;
 use super::tasks::IncarnationState;
 use super::timeline::QueueEntry;
-use super::{Shared, World};
+use super::{Node, World};
 use crate::executor;
 use crate::ledger::actor::Task;
 use crate::ledger::event::{Event, LastStep};
 use crate::plan::{Death, Fault, FaultKind, NodePlan};
 use crate::units::{Life, NodeId};
-use futures_util::future::BoxFuture;
-use groundhog_engine::host::Host;
-use groundhog_engine::host::disk::{DiskError, DiskPath};
 use groundhog_engine::host::observe::{CommitEvent, Step};
 use std::any::Any;
 use std::sync::Arc;
 
 /// The delay before a node restarts after it failed to open or panicked.
-const REOPEN_AFTER_US: u64 = 50_000;
+pub(super) const REOPEN_AFTER_US: u64 = 50_000;
 
 /// The stage of a node's lifecycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,94 +42,6 @@ pub enum Status {
 
 /// A callback that returns the state that a node publishes to invariants, or `None` while it is unavailable.
 pub type StateProvider = Box<dyn Fn() -> Option<Box<dyn Any>> + Send>;
-
-/// The handle through which a protection's code uses one incarnation of a node. Cheap to clone for each task.
-#[derive(Clone)]
-pub struct Node {
-    host: Host,
-    machine: SimMachine,
-}
-
-impl Node {
-    /// The node's id.
-    pub const fn id(&self) -> NodeId {
-        self.machine.node
-    }
-
-    /// The incarnation.
-    pub const fn life(&self) -> Life {
-        self.machine.life
-    }
-
-    /// The host on which an engine opens: the node's clocks, disk and processor.
-    pub const fn host(&self) -> &Host {
-        &self.host
-    }
-
-    /// Inspects the node's disk without an event, a fault or simulated time. `inspect` must not call back
-    /// into the node. A node that does this before it is ready counts as having read all damage on the disk.
-    pub fn inspect_disk<T>(&self, inspect: impl FnOnce(&Disk) -> T) -> T {
-        self.shared().with(|world| {
-            world.record_inspection(self.id());
-            inspect(&world.disks[self.id().index()])
-        })
-    }
-
-    /// Gives a second name to a file. [`Host`] has no such operation.
-    #[cfg_attr(
-        not(feature = "external"),
-        expect(dead_code, reason = "only external programs make hard links")
-    )]
-    pub(crate) async fn link(&self, from: DiskPath, to: DiskPath) -> Result<(), DiskError> {
-        self.machine.submit(Request::Link { from, to }).await.map(drop)
-    }
-
-    /// The world that the node belongs to.
-    pub const fn shared(&self) -> &Shared {
-        &self.machine.shared
-    }
-
-    /// Spawns a task, which runs until it finishes or the node crashes.
-    pub fn start(&self, task: Task, future: BoxFuture<'static, ()>) {
-        self.machine.start(task, future);
-    }
-
-    /// Marks the node as ready, connects it and starts its workload. `state_provider` publishes its state to
-    /// invariants.
-    pub fn ready(&self, state_provider: Option<StateProvider>) {
-        let (node, life) = (self.id(), self.life());
-        self.alive(|world| {
-            let state = world.node(node);
-            state.status = Status::Ready;
-            state.current_step = None;
-            state.state_provider = state_provider;
-            state.expected_engine_tasks = state.incarnation.engine_tasks();
-            world.record(&Event::Ready { node, life });
-            // The network returns the connections that open now that the node is ready.
-            for connection in world.network.ready(node) {
-                world.notify_connected(node, connection);
-            }
-            world.protection().ready(world, node);
-            // Some planned crashes have waited for the node to become ready.
-            world.resume_crashes(node);
-        });
-    }
-
-    /// Reports that the engines failed to open. The process exits and restarts a little later. `reason` is in
-    /// kebab case.
-    pub fn open_failed(&self, reason: &'static str) {
-        let (node, life) = (self.id(), self.life());
-        self.alive(|world| {
-            world.record(&Event::OpenFailed { node, life, reason });
-            world.crash_and_reboot(node, Death::Process, REOPEN_AFTER_US);
-        });
-    }
-
-    /// Calls `operation` with the world, unless this incarnation has ended.
-    pub fn alive<T>(&self, operation: impl FnOnce(&mut World) -> T) -> Option<T> {
-        self.machine.if_alive(operation)
-    }
-}
 
 /// The world's state for one node.
 pub struct NodeState {
@@ -226,7 +135,7 @@ impl World {
         let life = state.life;
         state.status = Status::Opening;
         // A fault can be triggered by the n-th poll of the incarnation's tasks, counted from 0.
-        let first_fault_poll = self.faults.next_fault_poll(node, life, 0);
+        let first_fault_poll = self.faults.waiting.next_fault_poll(node, life, 0);
         state.incarnation = IncarnationState::new(first_fault_poll);
         state.next_operation = 0;
         state.fault_record.reads.start_boot();
@@ -248,9 +157,8 @@ impl World {
         self.with_effects(node, self.origin_without_fault(node), Disk::start_life);
         self.record(&Event::Booted { node, life, wall });
         self.clock_changed(node, clock_change);
-        let host = Host::new(Arc::new(machine.clone()));
         // `Protection::live` is the node's main task.
-        machine.start(Task::Open, self.protection().live(Node { host, machine: machine.clone() }));
+        machine.start(Task::Open, self.protection().live(Node::new(machine.clone())));
     }
 
     /// Executes the crash at `index` in the plan, unless its node is down.
@@ -318,16 +226,7 @@ impl World {
         self.protection().died(self, node);
         self.end_timers(node, life);
         self.node(node).fault_record.delays.crash(origin.at);
-
-        // Decide what remains on the disk.
-        self.disks[node.index()].set_effect_origin(origin);
-        self.interrupt_disk_calls(node, life, &mut survival);
-        self.with_effects(node, origin, Disk::process_crash);
-        if death == Death::Power {
-            let cut_power = |disk: &mut Disk| disk.record_power_failure(|disk| survival.power_failure(disk));
-            let report = self.with_effects(node, origin, cut_power);
-            self.record(&Event::PowerLost { node, kept: report.kept, lost: report.lost });
-        }
+        self.crash_disk(death, origin, &mut survival);
         // If crash points are being inspected, record the disk that this crash has left.
         self.probe_crash(&survival);
 
@@ -337,6 +236,20 @@ impl World {
         state.life = Life(life.0 + 1);
         self.executor.kill(state.executor);
         self.boot_at(self.now().plus_ns(down_us.saturating_mul(1_000)), node);
+    }
+
+    /// Decides what a crash leaves on the node's disk. `with_effects` adds each loss to the node's fault
+    /// record, labelled with `origin`.
+    fn crash_disk(&mut self, death: Death, origin: EffectOrigin, survival: &mut Survival) {
+        let Survival { node, life, .. } = *survival;
+        self.disks[node.index()].set_effect_origin(origin);
+        self.interrupt_disk_calls(node, life, survival);
+        self.with_effects(node, origin, Disk::process_crash);
+        if death == Death::Power {
+            let cut_power = |disk: &mut Disk| disk.record_power_failure(|disk| survival.power_failure(disk));
+            let report = self.with_effects(node, origin, cut_power);
+            self.record(&Event::PowerLost { node, kept: report.kept, lost: report.lost });
+        }
     }
 
     /// Records a task's panic, which violates `engine/no-panic` or `engine/no-thread`, and crashes the node.

@@ -9,7 +9,8 @@
 use super::completions::SlotKey;
 use super::disk::Request;
 use super::processor::cost_ns;
-use super::tasks::{IncarnationState, NodeTask, ReadyTasks};
+use super::ready_tasks::ReadyTasks;
+use super::tasks::{IncarnationState, NodeTask};
 use super::{Shared, World};
 use crate::executor;
 use crate::ledger::actor::Task;

@@ -1,112 +1,25 @@
 //! Wraps every task in a [`NodeTask`], which counts polls, detects livelock, catches panics and stops the
 //! task when its node crashes.
 //!
-//! Simulated time may advance only when no task can run, and the executor does not report that. Each task
-//! therefore has its own waker, which keeps a count of the runnable tasks in [`ReadyTasks`]. The *driver* is
-//! the loop that advances simulated time, and it waits until that count is zero.
+//! Each task has its own waker, so that [`ReadyTasks`] can count the tasks that can run. Simulated time
+//! advances only when there are none.
 //!
 //! An incarnation (`Life`) is the time from one boot of a node to its next crash.
 
 use super::Shared;
 use super::machine::SimMachine;
 use super::panics::last_panic;
+use super::ready_tasks::ReadyTasks;
 use crate::ledger::actor::{Actor, Task};
-use crate::outcome::{Cut, LastPoll};
+use crate::outcome::LastPoll;
 use crate::units::{Life, NodeId};
 use futures_util::future::BoxFuture;
 use futures_util::task::AtomicWaker;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
-
-/// The maximum number of polls at one instant. It is far more than the largest plan needs, and takes about a
-/// second of real time.
-pub const POLLS_AT_ONE_INSTANT: u64 = 4_000_000;
-
-/// Counts the runnable tasks of all nodes, wakes the driver when there are none, and enforces the poll
-/// limits.
-#[derive(Debug, Default)]
-pub struct ReadyTasks {
-    ready_count: AtomicU64,
-    polls: AtomicU64,
-    /// The poll count at which to stop: the run's budget or this instant's limit, whichever is lower.
-    limit: AtomicU64,
-    poll_budget: u64,
-    /// The task that exceeded the limit. Once this is set, no task runs again.
-    exhausted_by: OnceLock<LastPoll>,
-    driver_waker: AtomicWaker,
-    /// Whether the world must track which task is running.
-    pub(super) tracks_task: bool,
-}
-
-impl ReadyTasks {
-    /// Allows `poll_budget` polls in total. With `tracks_task`, each poll sets the world's current task.
-    pub fn new(poll_budget: u64, tracks_task: bool) -> Arc<Self> {
-        Arc::new(Self { poll_budget, tracks_task, ..Self::default() })
-    }
-
-    /// Resets the limit per instant. Call this when simulated time advances.
-    pub fn reset_limit_per_instant(&self) {
-        let at_this_instant = self.polls.load(Ordering::Relaxed).saturating_add(POLLS_AT_ONE_INSTANT);
-        self.limit.store(at_this_instant.min(self.poll_budget), Ordering::Relaxed);
-    }
-
-    /// Completes once no task is ready.
-    pub async fn wait_until_idle(&self) {
-        std::future::poll_fn(|context| {
-            if !self.any_ready() {
-                return Poll::Ready(());
-            }
-            self.driver_waker.register(context.waker());
-            Poll::Pending
-        })
-        .await;
-    }
-
-    /// Whether any task is ready.
-    pub fn any_ready(&self) -> bool {
-        self.ready_count.load(Ordering::Relaxed) != 0
-    }
-
-    /// The reason to stop the run early (a [`Cut`]), if a poll limit was exceeded.
-    pub fn exceeded_limit(&self) -> Option<Cut> {
-        let last = Some(self.exhausted_by.get()?.clone());
-        Some(if self.polls.load(Ordering::Relaxed) > self.poll_budget {
-            Cut::Polls { limit: self.poll_budget, last }
-        } else {
-            Cut::Livelock { limit: POLLS_AT_ONE_INSTANT, last }
-        })
-    }
-
-    /// Counts one poll, and returns whether it is within the limits.
-    fn count_poll(&self, describe_poll: impl FnOnce() -> LastPoll) -> bool {
-        if self.exhausted_by.get().is_some() {
-            return false;
-        }
-        if self.polls.fetch_add(1, Ordering::Relaxed) < self.limit.load(Ordering::Relaxed) {
-            return true;
-        }
-        self.exhausted_by.get_or_init(describe_poll);
-        false
-    }
-
-    fn add_ready(&self) {
-        self.ready_count.fetch_add(1, Ordering::Relaxed);
-    }
-
-    fn remove_ready(&self) {
-        let before = self.ready_count.fetch_sub(1, Ordering::Relaxed);
-        assert!(before > 0, "a task left the ready set that had not entered it");
-    }
-
-    fn wake_driver_if_idle(&self) {
-        if !self.any_ready() {
-            self.driver_waker.wake();
-        }
-    }
-}
 
 /// The state that an incarnation's tasks share with the world.
 #[derive(Debug, Default)]

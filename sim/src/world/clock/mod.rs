@@ -134,24 +134,8 @@ impl Clock {
             if clock.quiesced {
                 return;
             }
-            // Each `BehindAtBoot` fault sets the clock back once, at the first boot after it began.
-            let mut behind_units = 0;
-            for active in clock.faults.iter_mut().filter(|active| !active.applied) {
-                if let ClockFault::BehindAtBoot { by_ms } = active.fault {
-                    active.applied = true;
-                    behind_units += i128::from(by_ms) * UNITS_PER_MS;
-                }
-            }
-            clock.step_wall_clock(-behind_units);
-            // Apart from faults, the plan can make the clock wrong after every boot of the machine. That
-            // error is corrected after a delay.
-            let ClockPlan { corrected_after_us, wrong_at_boot_ms, .. } = clock.plan;
-            if corrected_after_us != 0 && wrong_at_boot_ms != 0 {
-                let by_units = clamp_to_century(i128::from(wrong_at_boot_ms) * UNITS_PER_MS);
-                let correct_at = now.plus_ns(SimTime::from_us(corrected_after_us).0);
-                clock.step_wall_clock(by_units);
-                clock.boot_error = Some(BootError { by_units, correct_at });
-            }
+            clock.apply_behind_at_boot_faults();
+            clock.apply_planned_boot_error(now);
         });
         ClockChange { correct_at: self.boot_error.map(|boot_error| boot_error.correct_at), ..change }
     }
@@ -208,13 +192,37 @@ impl Clock {
             clock.faults.clear();
             clock.frozen = None;
             clock.boot_error = None;
-            // A clock that is behind steps forward now. One that is ahead keeps its error, which `error_at`
-            // then reduces over time.
+            // A clock that is behind steps forward now. One that is ahead keeps its error, which
+            // `unfrozen_error_units` then reduces over time.
             clock.error = clock.error.max(0);
             clock.quiesced = true;
         });
         assert!(self.wall_now(now) >= before, "quiescing never steps a clock back");
         change
+    }
+
+    /// Sets the wall clock back for each `BehindAtBoot` fault that no earlier boot has applied.
+    fn apply_behind_at_boot_faults(&mut self) {
+        let mut behind_units = 0;
+        for active in self.faults.iter_mut().filter(|active| !active.applied) {
+            if let ClockFault::BehindAtBoot { by_ms } = active.fault {
+                active.applied = true;
+                behind_units += i128::from(by_ms) * UNITS_PER_MS;
+            }
+        }
+        self.step_wall_clock(-behind_units);
+    }
+
+    /// Adds the temporary error that the plan gives the wall clock at every boot of the machine, if any.
+    fn apply_planned_boot_error(&mut self, now: SimTime) {
+        let ClockPlan { corrected_after_us, wrong_at_boot_ms, .. } = self.plan;
+        if corrected_after_us == 0 || wrong_at_boot_ms == 0 {
+            return;
+        }
+        let by_units = clamp_to_century(i128::from(wrong_at_boot_ms) * UNITS_PER_MS);
+        let correct_at = now.plus_ns(SimTime::from_us(corrected_after_us).0);
+        self.step_wall_clock(by_units);
+        self.boot_error = Some(BootError { by_units, correct_at });
     }
 
     fn has_fault(&self, predicate: impl Fn(&ClockFault) -> bool) -> bool {
@@ -226,7 +234,7 @@ impl Clock {
         let old_wall = self.wall_now(now);
         let old_rate = self.monotonic_rate();
         let old_monotonic = self.monotonic_now(now);
-        let error = self.error_at(now);
+        let error = self.unfrozen_error_units(now);
         let monotonic_units = self.monotonic_units(now);
         assert!(now >= self.anchor, "true time never goes back");
         self.anchor = now;
@@ -268,7 +276,7 @@ impl Clock {
     }
 
     /// The error of the wall clock as it would be if it were not frozen.
-    fn error_at(&self, now: SimTime) -> i128 {
+    fn unfrozen_error_units(&self, now: SimTime) -> i128 {
         let elapsed_ns = self.elapsed_ns(now);
         if self.quiesced {
             (self.error + i128::from(SLEW_PPM) * elapsed_ns).max(0)
@@ -289,7 +297,7 @@ impl Clock {
 
     /// What the wall clock shows, in units since the Unix epoch.
     fn wall_units(&self, now: SimTime) -> i128 {
-        self.frozen.unwrap_or_else(|| true_units(now) + self.error_at(now))
+        self.frozen.unwrap_or_else(|| true_units(now) + self.unfrozen_error_units(now))
     }
 }
 

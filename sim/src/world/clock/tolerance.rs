@@ -7,9 +7,9 @@
 //! No run of the plan exceeds the bound. It is exact up to rounding if every clock fault has a start time and
 //! no machine reboots with a wrong clock.
 
-use super::{Clock, ClockChange, UNITS_PER_NS};
+use super::{Clock, UNITS_PER_NS};
 use crate::plan::{ClockFault, Death, Fault, FaultKind, NodePlan, When};
-use crate::units::SimTime;
+use crate::units::{FaultId, SimTime};
 
 const NS_PER_MS: i128 = 1_000_000;
 const MILLION: i128 = 1_000_000;
@@ -27,7 +27,7 @@ pub fn spread(nodes: &[NodePlan], faults: &[Fault], quiesce: SimTime) -> u128 {
         let at = simultaneous[0].at;
         widest = widest.max(max_difference(&clocks, &slack, at));
         for change in simultaneous {
-            let _ = (change.apply)(&mut clocks[change.node_index], at);
+            change.apply_to(&mut clocks[change.node_index]);
         }
         widest = widest.max(max_difference(&clocks, &slack, at));
     }
@@ -44,42 +44,58 @@ fn max_difference(clocks: &[Clock], slack: &[Slack], at: SimTime) -> u128 {
     units.unsigned_abs().div_ceil(UNITS_PER_NS.unsigned_abs())
 }
 
-type ApplyChange<'a> = Box<dyn Fn(&mut Clock, SimTime) -> ClockChange + 'a>;
-
 /// A change to one node's clock at a known time.
-struct TimedChange<'a> {
+struct TimedChange {
     at: SimTime,
     node_index: usize,
-    apply: ApplyChange<'a>,
+    kind: ChangeKind,
+}
+
+enum ChangeKind {
+    FirstBoot,
+    /// A clock that was wrong at boot is corrected.
+    Correction,
+    BeginFault(FaultId, ClockFault),
+    EndFault(FaultId),
+}
+
+impl TimedChange {
+    fn apply_to(&self, clock: &mut Clock) {
+        let _ = match self.kind {
+            ChangeKind::FirstBoot => clock.boot(self.at, None),
+            ChangeKind::Correction => clock.correct(self.at),
+            ChangeKind::BeginFault(id, fault) => clock.begin_fault(self.at, id, fault),
+            ChangeKind::EndFault(id) => clock.end_fault(self.at, id),
+        };
+    }
 }
 
 /// The clock changes before quiescence whose times the plan fixes, in order.
-fn timed_changes<'a>(nodes: &[NodePlan], faults: &'a [Fault], quiesce: SimTime) -> Vec<TimedChange<'a>> {
-    let mut changes: Vec<TimedChange<'a>> = Vec::new();
-    // Each node's first boot, and the correction of a clock that is wrong at boot.
+fn timed_changes(nodes: &[NodePlan], faults: &[Fault], quiesce: SimTime) -> Vec<TimedChange> {
+    let mut changes = Vec::new();
     for (node_index, plan) in nodes.iter().enumerate() {
-        let apply: ApplyChange<'a> = Box::new(|clock, at| clock.boot(at, None));
-        changes.push(TimedChange { at: SimTime(0), node_index, apply });
+        changes.push(TimedChange { at: SimTime(0), node_index, kind: ChangeKind::FirstBoot });
         if plan.clock.corrected_after_us > 0 && plan.clock.wrong_at_boot_ms != 0 {
             let at = SimTime::from_us(plan.clock.corrected_after_us);
-            changes.push(TimedChange { at, node_index, apply: Box::new(Clock::correct) });
+            changes.push(TimedChange { at, node_index, kind: ChangeKind::Correction });
         }
     }
-    // The start and end of each timed clock fault.
     for fault in faults {
-        let (When::Time { us }, FaultKind::Clock { node, fault: kind }) = (fault.at, &fault.kind) else {
-            continue;
-        };
+        let When::Time { us } = fault.at else { continue };
+        let FaultKind::Clock { node, fault: clock_fault } = fault.kind else { continue };
         let node_index = node.index();
-        if node_index < nodes.len() {
-            let begin = SimTime::from_us(us);
-            let apply: ApplyChange<'a> = Box::new(move |clock, at| clock.begin_fault(at, fault.id, *kind));
-            changes.push(TimedChange { at: begin, node_index, apply });
-            if let Some(until_us) = fault.until_us {
-                let end = SimTime::from_us(until_us).max(begin);
-                let apply: ApplyChange<'a> = Box::new(move |clock, at| clock.end_fault(at, fault.id));
-                changes.push(TimedChange { at: end, node_index, apply });
-            }
+        if node_index >= nodes.len() {
+            continue;
+        }
+        let begin = SimTime::from_us(us);
+        changes.push(TimedChange {
+            at: begin,
+            node_index,
+            kind: ChangeKind::BeginFault(fault.id, clock_fault),
+        });
+        if let Some(until_us) = fault.until_us {
+            let end = SimTime::from_us(until_us).max(begin);
+            changes.push(TimedChange { at: end, node_index, kind: ChangeKind::EndFault(fault.id) });
         }
     }
     changes.retain(|change| change.at < quiesce);

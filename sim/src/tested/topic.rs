@@ -1,0 +1,89 @@
+//! The list of attacks and faults (*topics*) that the `not tested` line of a report can name.
+//!
+//! Runs count how often they try most topics. The exceptions are `LongerRuns` and the *caveats*: gaps that
+//! only certain programs have, such as a clock that is not simulated.
+
+use serde::{Deserialize, Serialize};
+
+/// Declares [`Topic`] from a table of `Variant = id, description;`.
+macro_rules! topics {
+    ($($topic:ident = $id:literal, $description:literal;)*) => {
+        /// An attack or a fault.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        pub(crate) enum Topic {
+            $(#[serde(rename = $id)] $topic,)*
+        }
+
+        impl Topic {
+            /// All topics, most important first.
+            pub(super) const ALL: &[Self] = &[$(Self::$topic,)*];
+
+            /// Its name in metrics and JSON.
+            pub(super) const fn id(self) -> &'static str {
+                match self {
+                    $(Self::$topic => $id,)*
+                }
+            }
+
+            /// A noun phrase for the `not tested` line.
+            pub(super) const fn description(self) -> &'static str {
+                match self {
+                    $(Self::$topic => $description,)*
+                }
+            }
+        }
+    };
+}
+
+topics! {
+    OutsideServer = "outside-server", "everything that the server behind an allowed socket stores, which survives each crash and seed";
+    Replays = "replays", "replays";
+    RealClock = "real-clock", "expiry and clock faults in code that reads the system's clocks";
+    IgnoredClock = "ignored-clock", "expiry and clock faults in a process that ignores the simulated clocks, as static and Go executables do";
+    BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
+    Durability = "durability", "durability, because no power failure was followed by a replay";
+    Crashes = "crashes", "replays after a crash";
+    Races = "races", "one packet at two replicas at the same time";
+    Outages = "outages", "replays during an outage of the server";
+    LostReplies = "lost-replies", "lost replies of the server";
+    ClientTimeouts = "client-timeouts", "timeouts of calls to the server, which run in real time";
+    RealTimers = "real-timers", "expiry that only a timed wait triggers, such as Java's Thread.sleep, or that uses file timestamps";
+    LongRuns = "long-runs", "replays after 1,000 newer messages";
+    LongerRuns = "longer-runs", "replays after more messages";
+    SeveralSenders = "several-senders", "several senders for one receiver";
+    Reordering = "reordering", "reordering";
+    AlteredReplays = "altered-replays", "altered replays";
+    ClockSteps = "clock-steps", "clock steps";
+    Forgeries = "forgeries", "forged packets";
+    Retries = "retries", "retries of accepted messages";
+    NumberGaps = "number-gaps", "gaps in numbers";
+    CrashAfterSkip = "crash-after-skip", "reuse of numbers by a sender that crashes right after skip_to";
+    OtherReceivers = "other-receivers", "replays to other nodes";
+    StrictDisk = "strict-disk", "a missing fsync of a directory";
+    Sweep = "sweep", "a crash at every file operation";
+    Corruption = "corruption", "corrupt files";
+    Backups = "backups", "restored backups";
+    DiskErrors = "disk-errors", "disk errors";
+    CpuTime = "cpu-time", "the program's CPU time, which counts as zero";
+}
+
+impl Topic {
+    /// Whether runs count how often it was tried. The other topics are the caveats and `LongerRuns`.
+    pub(super) const fn is_counted(self) -> bool {
+        !matches!(
+            self,
+            Self::BlockingForgeries
+                | Self::LongerRuns
+                | Self::CrashAfterSkip
+                | Self::OutsideServer
+                | Self::RealClock
+                | Self::IgnoredClock
+                | Self::ClientTimeouts
+                | Self::RealTimers
+        )
+    }
+
+    pub(super) const fn needs_server(self) -> bool {
+        matches!(self, Self::Races | Self::Outages | Self::LostReplies)
+    }
+}

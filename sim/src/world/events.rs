@@ -1,0 +1,62 @@
+//! Passes each event of a run to everything that follows the run: the ledger, which hashes the event and
+//! checks the invariants, and the trackers of recovery, crash points and metrics.
+
+use super::World;
+use super::view::DiskView;
+use crate::ledger::event::{Event, Observation};
+use crate::metrics::Gauge;
+use crate::units::NodeId;
+use std::any::Any;
+
+impl World {
+    /// Records an event. Events after the end of the run, such as those from destructors, are ignored.
+    pub fn record(&mut self, event: &Event<'_>) {
+        if self.ended {
+            return;
+        }
+        self.recovery.event(self.timeline.now(), event);
+        if let Some(prober) = &mut self.prober {
+            prober.event(self.timeline.now(), event);
+        }
+        let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
+            .with_fault_record(&self.link_delays, &self.explanations);
+        self.ledger.record(self.timeline.now(), event, &self.actor, &view);
+        self.update_metrics(event);
+    }
+
+    #[inline]
+    fn update_metrics(&mut self, event: &Event<'_>) {
+        let wall_now = |node: NodeId| self.nodes[node.index()].clock.wall_now(self.timeline.now());
+        let clocks_differ = |node, peer| wall_now(node) != wall_now(peer);
+        self.capacity.event(self.timeline.now(), event, clocks_differ);
+        if let Some(meter) = &mut self.meter {
+            // A message is settled once it has been delivered or lost. A closed-loop sender then sends
+            // another in its place.
+            for settled in meter.event(self.timeline.now(), event) {
+                self.pacer.replace_settled(settled, &mut self.timeline);
+            }
+            self.capacity.set_backlog(self.timeline.now(), meter.backlog());
+        }
+    }
+
+    /// Records the current value of a gauge that no event reports. This does not change the fingerprint.
+    pub fn sample(&mut self, gauge: Gauge, _node: NodeId, value: u64) {
+        if let Some(meter) = &mut self.meter {
+            meter.sample(self.timeline.now(), gauge, value);
+        }
+    }
+
+    /// Records a protection-specific observation.
+    pub fn see(&mut self, event: &dyn Observation) {
+        self.record(&Event::Seen { event });
+    }
+
+    /// Shows a value to the checkers without recording an event.
+    pub(crate) fn observe(&mut self, node: NodeId, value: &dyn Any) {
+        if !self.ended {
+            let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
+                .with_fault_record(&self.link_delays, &self.explanations);
+            self.ledger.observe(self.timeline.now(), node, value, &view);
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Builds the outcome of a run that has ended: runs the final checks, adds the metrics, and explains the
+//! violations.
+
+use super::drain::Drain;
+use super::view::DiskView;
+use super::{World, footprint};
+use crate::ledger::effects::Explanation;
+use crate::outcome::{Cut, Outcome, Violation};
+
+impl World {
+    /// Finishes the checks and metrics, and returns the run's outcome. `cut` is why it ended early, if it
+    /// did.
+    pub fn outcome(&mut self, cut: Option<Cut>) -> Outcome {
+        // Let the protection record its final events, which `record` would ignore after the end.
+        self.ended = false;
+        self.protection().over(self);
+        self.ended = true;
+        let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
+            .with_fault_record(&self.link_delays, &self.explanations);
+        // End-of-run checks would misjudge a run that stopped with work in progress. That happens if the run
+        // was cut short, or if it reached the time limit while it was still draining its backlog.
+        let is_complete = cut.is_none() && !self.drain.as_ref().is_some_and(Drain::is_abandoned);
+        let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, is_complete) };
+        // Omit the faults that began but never had an effect.
+        outcome.fault_spans.retain(|span| !self.faults.without_effect.contains(&span.fault));
+        if is_complete && self.checks_readiness {
+            self.check_readiness(&mut outcome);
+        }
+        if is_complete {
+            self.audit_resources();
+        }
+        self.report_resources(&mut outcome);
+        if let Some(drain) = &self.drain {
+            drain.report(&mut outcome);
+        }
+        if let Some(nondeterminism) = &self.nondeterminism {
+            nondeterminism.alter_outcome(&mut outcome);
+        }
+        self.report_metrics(&mut outcome);
+        outcome
+    }
+
+    fn report_metrics(&mut self, outcome: &mut Outcome) {
+        if let Some(meter) = self.meter.take() {
+            meter.finish(outcome, |memory_per_record| {
+                footprint::metric(&self.disks, &self.store_root, memory_per_record)
+            });
+        }
+        self.capacity.finish(
+            &self.plan,
+            self.timeline.now(),
+            &self.faults.without_effect,
+            &mut outcome.figures,
+        );
+    }
+
+    /// Explains each violation of the run's outcome.
+    pub(crate) fn explain(&self, outcome: &Outcome) -> Vec<Explanation> {
+        let explanations = self.explanations.borrow();
+        let explanation_of = |violation: &Violation| {
+            let entry = explanations.iter().find(|(explained, _)| explained == violation);
+            entry.map_or_else(Explanation::default, |(_, explanation)| explanation.clone())
+        };
+        outcome.violations.iter().map(explanation_of).collect()
+    }
+}

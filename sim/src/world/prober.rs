@@ -1,0 +1,238 @@
+//! Carries out a [`Probe`]: records each crash point of one incarnation (one boot of a node, `Life`), with
+//! the disk states that a crash there could leave. The module `probe` defines the results and their terms.
+//!
+//! The world calls a `probe_*` method at each phase of a disk operation, at each step of the engine and after
+//! each crash. These calls do nothing in a run without a probe.
+
+use super::World;
+use super::completions::SlotKey;
+use super::disk::{CrashStates, Images, IsDeletedUnread, Request, State};
+use super::lifecycle::Status;
+use super::probe::{CrashImages, ObservedCrash, Point, Probe, Probed, ProbedIncarnation};
+use super::survival::Survival;
+use crate::ledger::event::Event;
+use crate::ledger::mask::EventMask;
+use crate::plan::{Death, FaultKind, Phase, When};
+use crate::sorted::{SortedMap, SortedSet};
+use crate::units::{Life, NodeId, SimTime};
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::observe::Step;
+use groundhog_engine::store::name::FileName;
+use sha2::{Digest, Sha256};
+
+/// The numbers of the operations that a crash would interrupt, starting with the one that it strikes.
+type InterruptedOperations = Vec<u64>;
+
+/// The probe of one run.
+#[derive(Debug, Default)]
+pub(super) struct Prober {
+    /// The incarnation whose crash points are listed, if any.
+    target: Option<ProbedIncarnation>,
+    /// The kinds of event that others can observe, such as passing a message to the application.
+    visible_events: EventMask,
+    results: Probed,
+    /// Whether the incarnation is running.
+    is_running: bool,
+    /// A hash chain over the incarnation's externally visible events so far.
+    visible_events_digest: u128,
+    /// How often the engine has reached each step.
+    step_counts: SortedMap<Step, u32>,
+    /// The states already reported for each kind of crash, if each is to be reported only once.
+    reported_states: SortedSet<(Death, State)>,
+    /// The states of the previous point. They are valid until the disk or the interrupted operations change.
+    cached_states: Option<(InterruptedOperations, CrashStates)>,
+}
+
+impl Prober {
+    pub(super) fn new(probe: Probe, visible_events: EventMask) -> Self {
+        Self { target: probe.life, visible_events, ..Self::default() }
+    }
+
+    /// Tracks the probed incarnation's lifecycle and externally visible events.
+    pub(super) fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        let Some(ProbedIncarnation { node, life, opening: is_startup_only, .. }) = self.target else {
+            return;
+        };
+        let (event_node, event_life) = event.place();
+        let concerns_node = event_node == Some(node);
+        let concerns_target = concerns_node && event_life == Some(life);
+        match event {
+            Event::Booted { .. } if concerns_target => {
+                self.is_running = true;
+                // `late` means that quiescence, the end of all faults, came during the probed startup. Assume
+                // that it will, until the node becomes ready or crashes.
+                self.results.late = is_startup_only;
+            }
+            Event::Ready { .. } if concerns_target => self.results.late = false,
+            Event::Died { .. } if concerns_target => {
+                self.is_running = false;
+                self.results.late = false;
+            }
+            // Stop probing, so that no later event clears `late`.
+            Event::Quiesced if self.results.late => self.target = None,
+            _ if self.is_running && concerns_node && self.visible_events.holds(event.number()) => {
+                self.hash_visible_event(at, event);
+            }
+            _ => {}
+        }
+    }
+
+    /// Extends the hash chain of externally visible events.
+    fn hash_visible_event(&mut self, at: SimTime, event: &Event<'_>) {
+        let mut bytes = self.visible_events_digest.to_le_bytes().to_vec();
+        event.encode(at, &mut bytes);
+        let digest = Sha256::digest(&bytes);
+        self.visible_events_digest =
+            u128::from_le_bytes(*digest.first_chunk().expect("a digest has 32 bytes"));
+    }
+
+    /// Prepares the images of one kind of crash for the results. With `only_new`, omits those reported
+    /// before.
+    fn report_images(&mut self, crash_kind: Death, possible: Images, only_new: bool) -> CrashImages {
+        let Images { mut images, complete } = possible;
+        let state_count = images.len() as u64;
+        if only_new {
+            images.retain(|state, _| self.reported_states.insert((crash_kind, *state)));
+        }
+        CrashImages { seen: state_count, images, more: !complete }
+    }
+}
+
+/// Whether a path is one of the store's temporary files, which `open` deletes without reading.
+fn is_temporary_store_file(root: &DiskPath, path: &DiskPath) -> bool {
+    let text = path.as_str();
+    let is_in_store = text.rfind('/').is_some_and(|slash| text[..slash] == *root.as_str());
+    is_in_store && matches!(FileName::parse(path.name()), FileName::Temporary(_))
+}
+
+impl World {
+    /// Takes the results of the probe.
+    pub fn probed(&mut self) -> Probed {
+        self.prober.take().map(|prober| prober.results).unwrap_or_default()
+    }
+
+    /// Records a crash point at one phase of a disk operation.
+    #[inline]
+    pub(super) fn probe_operation(&mut self, key: SlotKey, phase: Phase) {
+        let Some(prober) = self.prober.as_mut().filter(|prober| prober.target.is_some()) else { return };
+        let call = self.disk_calls.meta(key).expect("the slot is open");
+        let (node, life, operation) = (call.node, call.life, call.number);
+        if phase == Phase::After && call.request.changes_the_disk() {
+            prober.cached_states = None;
+        }
+        let crash_index = call.planned_crash.map(|crash| crash.fault_index);
+        if self.is_probed(node, life) {
+            self.record_point(When::Operation { node, life, operation, phase }, crash_index.as_slice());
+        }
+    }
+
+    /// Records a crash point at a step of the engine. `due_faults` holds the indices of the plan's faults
+    /// that are due at it.
+    pub(super) fn probe_step(&mut self, node: NodeId, life: Life, step: Step, due_faults: &[usize]) {
+        if !self.is_probed(node, life) {
+            return;
+        }
+        let prober = self.prober.as_mut().expect("a probe is active");
+        let count = prober.step_counts.entry(step).or_default();
+        *count += 1;
+        let at = When::Step { node, life, step, table: None, count: *count };
+        self.record_point(at, due_faults);
+    }
+
+    /// Records the disk state after a crash, if the plan lists its survivors.
+    pub(super) fn probe_crash(&mut self, survival: &Survival) {
+        let Some(prober) = &mut self.prober else { return };
+        let Some(fault) = survival.fault else { return };
+        let Some(decided_changes) = survival.decided_count() else { return };
+        // Selects the files that the next boot deletes without reading them.
+        let unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
+        let decided_changes = u32::try_from(decided_changes).unwrap_or(u32::MAX);
+        let state = self.disks[survival.node.index()].state(unread);
+        prober.results.deaths.push(ObservedCrash { fault, of: decided_changes, state });
+    }
+
+    /// Invalidates the cached states. Call this when a disk changes other than by a node's operation.
+    pub(super) fn invalidate_probe_cache(&mut self) {
+        if let Some(prober) = &mut self.prober {
+            prober.cached_states = None;
+        }
+    }
+
+    /// Whether this incarnation's crash points are being listed now.
+    fn is_probed(&self, node: NodeId, life: Life) -> bool {
+        let Some(target) = self.prober.as_ref().and_then(|prober| prober.target.as_ref()) else {
+            return false;
+        };
+        let is_target = target.node == node && target.life == life;
+        let is_in_probed_stage = !target.opening || self.nodes[node.index()].status == Status::Opening;
+        is_target && is_in_probed_stage && !self.quiesced && self.is_alive(node, life)
+    }
+
+    /// Adds a crash point to the results. `due_faults` holds the indices of the plan's faults that are due at
+    /// it.
+    fn record_point(&mut self, at: When, due_faults: &[usize]) {
+        let mut prober = self.prober.take().expect("a probe is active");
+        let target = prober.target.clone().expect("an incarnation is being probed");
+        let faults = due_faults.iter().map(|index| &self.plan.faults[*index]);
+        let crashes = faults.filter(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
+        let mut point = Point {
+            at,
+            time: self.now(),
+            given_out: prober.visible_events_digest,
+            own: crashes.map(|fault| fault.id).collect(),
+            process: CrashImages::default(),
+            power: CrashImages::default(),
+        };
+        let point_index = prober.results.points.len() as u64;
+        if target.images_of.contains(&point_index) {
+            let states = self.crash_states(&mut prober, &target, at);
+            let only_new = target.once;
+            point.process = prober.report_images(Death::Process, states.process, only_new);
+            point.power = prober.report_images(Death::Power, states.power, only_new);
+        }
+        prober.results.points.push(point);
+        self.prober = Some(prober);
+    }
+
+    /// The number and request of each operation that a crash at `at` would interrupt, in the order in which a
+    /// real crash decides them. Operations that do not change the disk are omitted.
+    fn interrupted_operations(&mut self, target: &ProbedIncarnation, at: When) -> Vec<(u64, Request)> {
+        let mut interrupted: Vec<(u64, Request)> = Vec::new();
+        for (number, key) in self.outstanding_disk_calls(target.node, target.life) {
+            let Some(call) = self.disk_calls.meta_if_waiting(key) else { continue };
+            let request = call.request.clone();
+            match at {
+                // The struck operation is in flight only in the `Partly` phase.
+                When::Operation { operation, phase, .. } if operation == number => {
+                    if phase == Phase::Partly {
+                        interrupted.insert(0, (number, request));
+                    }
+                }
+                _ => interrupted.push((number, request)),
+            }
+        }
+        interrupted.retain(|(_, request)| request.changes_the_disk());
+        interrupted
+    }
+
+    /// The disk states that a crash at the current point, `at`, could leave.
+    fn crash_states(&mut self, prober: &mut Prober, target: &ProbedIncarnation, at: When) -> CrashStates {
+        let interrupted = self.interrupted_operations(target, at);
+        let (numbers, requests): (InterruptedOperations, Vec<Request>) = interrupted.into_iter().unzip();
+        if let Some((cached_numbers, states)) = &prober.cached_states
+            && *cached_numbers == numbers
+        {
+            return states.clone();
+        }
+        let unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
+        let disk = &self.disks[target.node.index()];
+        // An external program leaves too many unflushed changes to enumerate, so its states are sampled.
+        let states = if self.protection().is_external() {
+            disk.sampled_crash_states(&requests, unread, target.most_images)
+        } else {
+            disk.crash_states(&requests, unread, target.most_images)
+        };
+        prober.cached_states = Some((numbers, states.clone()));
+        states
+    }
+}
