@@ -53,20 +53,24 @@ pub(super) fn estimate_idle_us(plan: &Plan, work_ms: impl FnOnce(u64) -> u64) ->
         *packets_per_link.entry(link_ends).or_default() += u64::from(count);
     }
     let packet_bytes = packet_bytes(plan);
-    let link_time_us = |link: &LinkPlan| {
+    let bytes_on = |link: &LinkPlan| {
         let packets = packets_per_link.get(&(link.a, link.b)).copied().unwrap_or(0);
-        let bytes = packets.saturating_mul(packet_bytes);
-        // A bandwidth of 0 is unlimited.
-        let transmission_us =
-            bytes.saturating_mul(1_000_000).checked_div(link.bandwidth_bytes_per_s).unwrap_or(0);
-        // Allow for a reply.
-        let round_trip_us = link.latency_us.saturating_add(link.jitter_us).saturating_mul(2);
-        round_trip_us.saturating_add(transmission_us)
+        packets.saturating_mul(packet_bytes)
     };
-    let slowest_link_us = plan.links.iter().map(link_time_us).max().unwrap_or(0);
+    let slowest_link_us = plan.links.iter().map(|link| link_time_us(link, bytes_on(link))).max().unwrap_or(0);
     let most_packets = packets_per_node.into_values().max().unwrap_or(0);
     let busiest_node_us = work_ms(most_packets).saturating_mul(1_000);
     last_due_us.saturating_add(slowest_link_us).saturating_add(busiest_node_us)
+}
+
+/// The time that a link needs to carry `bytes`, in microseconds.
+fn link_time_us(link: &LinkPlan, bytes: u64) -> u64 {
+    // A bandwidth of 0 is unlimited.
+    let transmission_us =
+        bytes.saturating_mul(1_000_000).checked_div(link.bandwidth_bytes_per_s).unwrap_or(0);
+    // Allow for a reply.
+    let round_trip_us = link.latency_us.saturating_add(link.jitter_us).saturating_mul(2);
+    round_trip_us.saturating_add(transmission_us)
 }
 
 /// Milliseconds that a node needs to sign and verify `messages`, and to save `records` sequentially.

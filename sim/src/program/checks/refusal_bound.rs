@@ -43,6 +43,16 @@ pub(in crate::program) struct RefusalBound {
 }
 
 impl RefusalBound {
+    /// Whether refusing or challenging this copy can no longer change the decision about its message.
+    fn is_settled(&self, message: MessageId, copy: u32) -> bool {
+        match self.decisions.get(&message) {
+            Some(Decision::Acted) => true,
+            // Refusing a duplicate of the challenged copy does not decide the retry.
+            Some(Decision::Challenged { copy: challenged }) => copy <= *challenged,
+            Some(Decision::Refused { .. }) | None => false,
+        }
+    }
+
     /// The messages that have been refused and not acted on, each with the reason.
     fn refusals(&self) -> impl Iterator<Item = (MessageId, &'static str)> {
         self.decisions.iter().filter_map(|(message, decision)| match decision {
@@ -71,14 +81,12 @@ impl Judge for RefusalBound {
     fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {
         let Some(node_event) = event.seen::<NodeEvent>() else { return };
         let EventContext { message, copy, .. } = node_event.context();
-        let decision = match (node_event, self.decisions.get(&message)) {
-            (NodeEvent::Acted { .. }, _) => Decision::Acted,
-            (_, Some(Decision::Acted)) => return,
-            // Refusing a duplicate of the challenged copy does not decide the retry.
-            (_, Some(Decision::Challenged { copy: challenged })) if copy <= *challenged => return,
+        let decision = match node_event {
+            NodeEvent::Acted { .. } => Decision::Acted,
+            _ if self.is_settled(message, copy) => return,
             // Refusing an attacker's copy is not a refusal of the message.
-            (NodeEvent::Refused { why, .. }, _) if copy != REPLAYED => Decision::Refused { reason: why },
-            (NodeEvent::Noted { what: RETRY_REQUESTED, .. }, _) => Decision::Challenged { copy },
+            NodeEvent::Refused { why, .. } if copy != REPLAYED => Decision::Refused { reason: why },
+            NodeEvent::Noted { what: RETRY_REQUESTED, .. } => Decision::Challenged { copy },
             _ => return,
         };
         self.decisions.insert(message, decision);
