@@ -1,13 +1,11 @@
-//! Parses and validates plans. The world runs only validated plans, so it may assert what is checked here.
+//! Validates plans. The world runs only validated plans, so it may assert what is checked here.
 
-use super::{
-    DiskFault, FORMAT, Fault, FaultKind, LinkFault, LinkPlan, MAX_NODES, NodePlan, Plan, Survivors, When,
-};
-use crate::plan::traffic;
-use crate::protection::Protected;
+mod faults;
+
+use super::{FORMAT, LinkPlan, MAX_NODES, NodePlan, Plan, traffic};
 use crate::sorted::SortedSet;
 use crate::units::{MAX_DRIFT_PPM, NodeId};
-use std::fmt::{Arguments, Display};
+use std::fmt::Display;
 
 /// The most actions that a plan may hold.
 pub const MAX_ACTIONS: usize = 1_000_000;
@@ -21,7 +19,7 @@ pub const MAX_SURVIVORS: u32 = 1 << 20;
 /// A plan is malformed, invalid or in an unsupported format.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct PlanError(String);
+pub struct PlanError(pub(super) String);
 
 /// The longest run, in microseconds: a hundred days.
 pub(crate) const MAX_RUN_US: u64 = 100 * 86_400 * 1_000_000;
@@ -34,8 +32,6 @@ pub(crate) const MAX_WAIT_US: u64 = 60_000_000;
 
 /// [`MAX_WAIT_US`] in nanoseconds.
 pub(super) const MAX_WAIT_NS: u64 = MAX_WAIT_US * 1_000;
-
-const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// The error message for a `per_mille` value above 1,000.
 pub(crate) const SHARE_TOO_HIGH: &str = "a value in thousandths is above 1,000";
@@ -69,99 +65,45 @@ pub(crate) fn ensure_in_range(
     ensure(is_valid, location, format_args!("{value} is not between {min} and {max}"))
 }
 
-/// Checks a crash's list of the disk changes that survive it.
-fn check_survivors(survivors: &Survivors, location: Arguments<'_>) -> Result<(), PlanError> {
-    let Survivors { of: change_count, kept } = survivors;
-    let problem = format_args!("more than {MAX_SURVIVORS} changes of one disk");
-    ensure(*change_count <= MAX_SURVIVORS, location, problem)?;
-    let in_order = kept.is_sorted_by(|index, next| index < next);
-    ensure(in_order, location, "the changes in `kept` are not in order, or one is listed twice")?;
-    let problem = format_args!("an index in `kept` is not below the number of changes, {change_count}");
-    ensure(kept.last().is_none_or(|last| last < change_count), location, problem)
-}
-
-/// Whether the plan must be edited as a JSON value before it can be deserialized: it has the old format, or a
-/// tool that stores numbers as doubles has rounded one of its seeds.
-fn needs_rewriting(outline: &serde_json::Value) -> bool {
-    // `restore` repairs rounded seeds, and returns whether there were any.
-    outline["format"] == 1 || super::exact_seeds::restore(&mut outline.clone()) == Ok(true)
-}
-
 impl Plan {
-    /// Like [`Plan::from_json`], but looks for the plan's protection in `protections` first.
-    ///
-    /// # Errors
-    /// If the text is not a plan in a supported format, or the plan is invalid.
-    pub fn from_json_of(text: &str, protections: &[Protected]) -> Result<Self, PlanError> {
-        let text = text.trim_start_matches(BYTE_ORDER_MARK);
-        // The outline is the plan without its actions and faults, which take much memory as JSON values. It
-        // is enough for the checks below, unless the whole plan must be rewritten.
-        let mut value = match super::outline::read(text)? {
-            Some(outline) if !needs_rewriting(&outline) => outline,
-            _ => serde_json::from_str(text)?,
-        };
-        let is_migrated = crate::compat::plan_format_1::migrate(&mut value);
-        // If it looks like a plan, report a malformed `format` instead of "this is not a plan" below.
-        if let Some(format) = value.get("format")
-            && value["actions"].is_array()
-        {
-            ensure(format.is_u64(), "format", format_args!("expected a plain integer, found {format}"))?;
-        }
-        // The summary of a campaign also has a `format`, but unlike a plan it has a `kind`.
-        let plan_format = if value["kind"].is_null() { value["format"].as_u64() } else { None };
-        let Some(plan_format) = plan_format else {
-            let message = "this is not a plan; `groundhog run --out DIR` writes one, as plan.json";
-            return Err(PlanError(message.to_owned()));
-        };
-        if plan_format != u64::from(FORMAT) {
-            let writer_version = value["groundhog"].as_str().unwrap_or("unknown");
-            return Err(PlanError(format!(
-                "the plan has format {plan_format}, but this build reads format {FORMAT} and format 1; the plan was written by groundhog {writer_version}"
-            )));
-        }
-        let was_rounded = super::exact_seeds::restore(&mut value)?;
-        let mut plan: Self = if is_migrated || was_rounded {
-            serde_json::from_value(value)?
-        } else {
-            // Read again from the text, so that errors carry line and column.
-            serde_json::from_str(text)?
-        };
-        // Protections are equal if their ids are, so this substitutes the caller's implementation.
-        if let Some(supplied) = protections.iter().find(|candidate| **candidate == plan.protection) {
-            plan.protection = *supplied;
-        }
-        plan.check()?;
-        Ok(plan)
-    }
-
     /// Validates the plan's references and limits.
     ///
     /// # Errors
     /// The first problem found.
     pub fn check(&self) -> Result<(), PlanError> {
         let format = self.format;
-        let node_count = self.nodes.len();
         ensure(format == FORMAT, "plan", format_args!("this build does not read format {format}"))?;
-        let problem = format_args!("it has {node_count} nodes, but 1 to {MAX_NODES} are allowed");
-        // Counting the nodes that steady traffic adds parses the actions, so do it only if necessary.
-        let is_within_limit = node_count <= MAX_NODES || node_count <= MAX_NODES + traffic::extra_nodes(self);
-        ensure(node_count > 0 && is_within_limit, "plan", problem)?;
+        self.check_node_count()?;
         // `quiesce_us` is the time by which all faults must have ended.
         ensure(self.quiesce_us <= self.end_us, "plan", "quiesce_us comes after end_us")?;
         ensure(self.actions.len() <= MAX_ACTIONS, "plan", format_args!("more than {MAX_ACTIONS} actions"))?;
         ensure(self.faults.len() <= MAX_FAULTS, "plan", format_args!("more than {MAX_FAULTS} faults"))?;
         self.check_ids()?;
-        for (node, number) in self.nodes.iter().zip(0..) {
-            let location = format_args!("node {number}");
-            ensure(node.id == NodeId(number), location, format_args!("its id is {}", node.id.0))?;
-            ensure(node.cores > 0, location, "it has no cores")?;
-        }
+        self.check_nodes()?;
         self.check_ranges()?;
         self.check_links()?;
         self.check_actions()?;
         self.check_faults()?;
         self.protection.check(self)?;
         traffic::check(self)
+    }
+
+    fn check_node_count(&self) -> Result<(), PlanError> {
+        let node_count = self.nodes.len();
+        // Steady traffic may add nodes beyond the limit. Counting those parses the actions, so do it only if
+        // necessary.
+        let is_within_limit = node_count <= MAX_NODES || node_count <= MAX_NODES + traffic::extra_nodes(self);
+        let problem = format_args!("it has {node_count} nodes, but 1 to {MAX_NODES} are allowed");
+        ensure(node_count > 0 && is_within_limit, "plan", problem)
+    }
+
+    fn check_nodes(&self) -> Result<(), PlanError> {
+        for (node, index) in self.nodes.iter().zip(0..) {
+            let location = format_args!("node {index}");
+            ensure(node.id == NodeId(index), location, format_args!("its id is {}", node.id.0))?;
+            ensure(node.cores > 0, location, "it has no cores")?;
+        }
+        Ok(())
     }
 
     /// Checks that the protection declares every bug, kind of fault, invariant and deviation that the plan
@@ -250,87 +192,6 @@ impl Plan {
             self.node_exists(action.node, location)?;
         }
         Ok(())
-    }
-
-    fn check_faults(&self) -> Result<(), PlanError> {
-        let mut ids = SortedSet::new();
-        for fault in &self.faults {
-            let location = format_args!("fault {}", fault.id.0);
-            ensure(ids.insert(fault.id), location, "another fault has the same id")?;
-            let ends_in_time = fault.until_us.is_none_or(|until_us| until_us <= self.quiesce_us);
-            ensure(ends_in_time, location, "it ends after quiesce_us")?;
-            self.check_fault_start(fault, location)?;
-            match &fault.kind {
-                FaultKind::Link { from, to, number, fault, .. } => {
-                    self.check_link_fault(*from, *to, *number, *fault, location)?;
-                }
-                // The protection validates its own kinds of fault.
-                FaultKind::Own(_) => {}
-                kind => kind.nodes().into_iter().try_for_each(|node| self.node_exists(node, location))?,
-            }
-            if let FaultKind::Crash { survivors: Some(survivors), .. } = &fault.kind {
-                check_survivors(survivors, location)?;
-            }
-            if let FaultKind::SlowProcessor { factor, .. }
-            | FaultKind::Disk { fault: DiskFault::Slow { factor }, .. } = &fault.kind
-            {
-                let problem = format_args!("the factor is {factor}, but must be at least 2");
-                ensure(*factor >= 2, location, problem)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Checks a fault of the links between two nodes, or only of the link with this `number` if one is given.
-    fn check_link_fault(
-        &self,
-        from: NodeId,
-        to: NodeId,
-        number: Option<u8>,
-        fault: LinkFault,
-        location: Arguments<'_>,
-    ) -> Result<(), PlanError> {
-        let mut links = self.links_between(from, to);
-        ensure(!links.is_empty(), location, format_args!("{from} and {to} are not linked"))?;
-        if let Some(number) = number {
-            links.retain(|link| link.number == number);
-            let problem = format_args!("no link between {from} and {to} has the number {number}");
-            ensure(!links.is_empty(), location, problem)?;
-        }
-        if let LinkFault::Loss { per_mille } | LinkFault::Duplicate { per_mille } = fault {
-            ensure(per_mille <= 1_000, location, SHARE_TOO_HIGH)?;
-        }
-        if let LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel } = fault {
-            let channels = links.iter().map(|link| link.channels).min().unwrap_or(0);
-            let problem =
-                format_args!("the link has {channels} channels, counted from 0, and no channel {channel}");
-            ensure(channel < channels, location, problem)?;
-        }
-        Ok(())
-    }
-
-    /// Checks the fault's start, which is its field `at`.
-    fn check_fault_start(&self, fault: &Fault, location: Arguments<'_>) -> Result<(), PlanError> {
-        match fault.at {
-            When::Time { us } => {
-                let until_us = fault.until_us.unwrap_or(self.quiesce_us);
-                return ensure(us <= until_us, location, "it begins after it ends, or after quiesce_us");
-            }
-            When::Step { count, .. } => ensure(count > 0, location, "steps are counted from 1")?,
-            When::Operation { node, .. } => {
-                if let FaultKind::Crash { node: crashed, .. } = fault.kind {
-                    let problem =
-                        format_args!("an operation of {node} can only crash {node} itself, not {crashed}");
-                    ensure(crashed == node, location, problem)?;
-                }
-            }
-            When::Poll { .. } => {}
-        }
-        // Every start other than a time counts events in one boot of one node.
-        match fault.at.life() {
-            Some((node, _boot)) => self.node_exists(node, location),
-            None => Ok(()),
-        }
     }
 
     /// Checks that there is a node of this id.

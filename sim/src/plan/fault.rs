@@ -1,20 +1,23 @@
-//! The faults of a plan: their start, effect and end, with their JSON form and their descriptions in words.
+//! The faults of a plan. Each has a start ([`When`]), an effect ([`FaultKind`]), and possibly an end.
 //!
-//! An *incarnation* is one boot of a node, numbered by [`Life`]. A [`FaultDescription`] holds the pieces of a
-//! label, `{kind}{detail}, {whom}`, and of a sentence, `{what} TIME{more}`.
-//! `FaultDescription::lasting` builds one from the kind, the node and `what`. Its field `lasts` is set to
-//! `false` for a fault without a duration.
+//! An *incarnation* is one boot of a node, numbered by [`Life`].
 
+mod clock;
+mod description;
 mod disk;
+mod json;
+mod link;
 
+pub use clock::ClockFault;
 pub use disk::{DiskFault, DiskOperation};
+pub(crate) use json::check_fault_kind;
+pub use link::LinkFault;
 
-use super::{Entry, FaultDescription, Plan, PlanError};
+use super::Entry;
 use crate::units::{FaultId, Life, NodeId};
-use crate::words::{count, time};
 use groundhog_engine::host::observe::Step;
 pub use groundhog_engine::host::observe::Table;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 /// One fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -209,90 +212,6 @@ impl FaultKind {
     }
 }
 
-impl Plan {
-    /// Describes a fault.
-    #[doc(hidden)]
-    pub fn describe_fault(&self, fault: &Fault) -> FaultDescription {
-        match &fault.kind {
-            FaultKind::Crash { node, death, down_us, survivors } => {
-                describe_crash(*node, *death, *down_us, survivors.as_ref())
-            }
-            FaultKind::Disk { node, fault, operations, skip, count } => {
-                let affected = disk::describe_operations(
-                    operations,
-                    fault.describe_default_operations(),
-                    (*skip).into(),
-                    (*count).into(),
-                );
-                let effect = fault.describe_effect();
-                let sentence = format!("{affected} at the disk of {node} {effect}");
-                let mut description = FaultDescription::lasting(fault.id(), *node, sentence);
-                if let DiskFault::Slow { factor } = fault {
-                    description.detail = format!(" x{factor}");
-                }
-                description
-            }
-            FaultKind::Link { from, to, number, one_way, fault } => {
-                let other = if from == to { "itself".to_owned() } else { to.to_string() };
-                let arrow = if *one_way { "->" } else { "<->" };
-                let mut link_label = format!("node {}{arrow}{}", from.0, to.0);
-                let mut link_phrase = if *one_way {
-                    format!("from {from} to {other}")
-                } else {
-                    format!("between {from} and {other}")
-                };
-                if let Some(number) = number {
-                    link_label.push_str(&format!(", link {number}"));
-                    link_phrase = format!("on link {number} {link_phrase}");
-                }
-                FaultDescription {
-                    detail: fault.label_suffix(),
-                    whom: link_label,
-                    ..FaultDescription::lasting(fault.id(), *from, fault.describe(&link_phrase))
-                }
-            }
-            FaultKind::Clock { node, fault } => {
-                let is_instantaneous =
-                    matches!(fault, ClockFault::Step { .. } | ClockFault::BehindAtBoot { .. });
-                FaultDescription {
-                    lasts: !is_instantaneous,
-                    ..FaultDescription::lasting(fault.id(), *node, fault.describe(*node))
-                }
-            }
-            FaultKind::SlowProcessor { node, factor } => {
-                let sentence = format!("the processors of {node} are {factor} times slower");
-                FaultDescription {
-                    detail: format!(" x{factor}"),
-                    ..FaultDescription::lasting("slow-processor", *node, sentence)
-                }
-            }
-            // The protection describes its own kinds of fault.
-            FaultKind::Own(own) => self.protection.told_fault(self, fault, own),
-        }
-    }
-}
-
-fn describe_crash(
-    node: NodeId,
-    crash_kind: Death,
-    down_us: u64,
-    survivors: Option<&Survivors>,
-) -> FaultDescription {
-    let sentence = format!("{} at {node}", crash_kind.id().replace('-', " "));
-    let mut description = FaultDescription {
-        more: format!(", down {}", time(down_us)),
-        lasts: false,
-        ..FaultDescription::lasting(crash_kind.id(), node, sentence)
-    };
-    if let Some(survivors) = survivors {
-        let kept = survivors.kept.len();
-        let total = survivors.of;
-        description.whom.push_str(&format!(", keeping {kept} of {total} changes"));
-        description.more.push_str(&format!(", {kept} of {total} unflushed changes survive"));
-    }
-    description
-}
-
 impl Death {
     /// The id under which this kind of crash is counted.
     pub const fn id(self) -> &'static str {
@@ -301,186 +220,4 @@ impl Death {
             Death::Power => "power-failure",
         }
     }
-}
-
-impl LinkFault {
-    /// The id under which this kind of fault is counted.
-    const fn id(self) -> &'static str {
-        match self {
-            Self::Partition => "partition",
-            Self::Loss { .. } => "link-loss",
-            Self::Duplicate { .. } => "duplicates",
-            Self::Delay { .. } => "delay",
-            Self::Bandwidth { .. } => "low-bandwidth",
-            Self::StallChannel { .. } => "stalled-channel",
-            Self::StallReceiver { .. } => "stalled-receiver",
-            Self::DropConnection => "dropped-connection",
-        }
-    }
-
-    /// The fault's parameter, which follows the id in its label.
-    fn label_suffix(self) -> String {
-        match self {
-            Self::Partition | Self::DropConnection => String::new(),
-            Self::Loss { per_mille } | Self::Duplicate { per_mille } => format!(" {per_mille}/1000"),
-            Self::Delay { us } => format!(" {us} us"),
-            Self::Bandwidth { bytes_per_s } => format!(" {bytes_per_s} B/s"),
-            Self::StallChannel { channel } | Self::StallReceiver { channel } => format!(" {channel}"),
-        }
-    }
-
-    /// Describes the fault's effect. `link` is a phrase such as `from node 1 to node 2`.
-    fn describe(self, link: &str) -> String {
-        let share = |per_mille| match per_mille {
-            1_000 => format!("every frame {link} is"),
-            per_mille => format!("{per_mille} of 1,000 frames {link} are"),
-        };
-        match self {
-            Self::Partition => format!("nothing passes {link}"),
-            Self::Loss { per_mille } => format!("{} lost", share(per_mille)),
-            Self::Duplicate { per_mille } => format!("{} delivered twice", share(per_mille)),
-            Self::Delay { us } => format!("frames {link} take {} longer", time(us)),
-            Self::Bandwidth { bytes_per_s } => {
-                format!("at most {} bytes a second pass {link}", count(bytes_per_s))
-            }
-            Self::StallChannel { channel } => format!("channel {channel} {link} delivers nothing"),
-            Self::StallReceiver { channel } => {
-                format!("the receiver's transport holds what arrives on channel {channel} {link}")
-            }
-            Self::DropConnection => format!("the connection {link} is torn down"),
-        }
-    }
-}
-
-impl ClockFault {
-    /// The id under which this kind of fault is counted.
-    const fn id(self) -> &'static str {
-        match self {
-            Self::Step { .. } => "clock-step",
-            Self::Drift { .. } => "clock-drift",
-            Self::Freeze => "clock-frozen",
-            Self::Pause => "machine-paused",
-            Self::BehindAtBoot { .. } => "clock-behind-at-boot",
-        }
-    }
-
-    /// Describes the fault's effect on `node`.
-    fn describe(self, node: NodeId) -> String {
-        match self {
-            Self::Step { by_ms } => format!("the wall clock of {node} jumps by {by_ms} ms"),
-            Self::Drift { ppm } => format!("the clocks of {node} run {ppm:+} ppm off"),
-            Self::Freeze => format!("the wall clock of {node} is frozen"),
-            Self::Pause => format!("the machine of {node} is paused"),
-            Self::BehindAtBoot { by_ms } => {
-                format!("the wall clock of {node} is {by_ms} ms behind at its first boot")
-            }
-        }
-    }
-}
-
-/// Rejects a fault whose kind is not one of the protection's `own_kinds`. `fault` is the JSON of a
-/// [`FaultKind::Own`], so its kind is not built in.
-pub(crate) fn check_fault_kind(id: FaultId, fault: &Entry, own_kinds: &[&str]) -> Result<(), PlanError> {
-    let fields = fault.fields();
-    let kind = fields.get("kind").and_then(serde_json::Value::as_str).unwrap_or_default();
-    if own_kinds.contains(&kind) {
-        return Ok(());
-    }
-    let known = [own_kinds, &BUILT_IN_KINDS].concat().join("`, `");
-    let problem = format!("unknown kind `{kind}`, expected one of `{known}`");
-    Err(PlanError::wrong(format_args!("fault {}", id.0), problem))
-}
-
-/// The `kind` values of the built-in faults. Any other value belongs to the protection.
-const BUILT_IN_KINDS: [&str; 5] = ["crash", "disk", "link", "clock", "slow-processor"];
-
-// `#[serde(remote = "Self")]` turns the derived code into the inherent functions `Self::serialize` and
-// `Self::deserialize`. These two impls call them for the built-in kinds, and keep any other kind as plain
-// JSON.
-impl Serialize for FaultKind {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Self::Own(own) => own.serialize(serializer),
-            _ => Self::serialize(self, serializer),
-        }
-    }
-}
-
-impl<'de> Deserialize<'de> for FaultKind {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let entry = Entry::deserialize(deserializer)?;
-        let fields = serde_json::Value::Object(entry.fields());
-        if BUILT_IN_KINDS.iter().any(|kind| fields["kind"] == *kind) {
-            return Self::deserialize(fields).map_err(serde::de::Error::custom);
-        }
-        Ok(Self::Own(entry))
-    }
-}
-
-/// How a link misbehaves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum LinkFault {
-    /// Nothing passes.
-    Partition,
-    /// Frames are lost.
-    Loss {
-        /// The share of frames, per 1,000.
-        per_mille: u16,
-    },
-    /// Frames are delivered twice.
-    Duplicate {
-        /// The share of frames, per 1,000.
-        per_mille: u16,
-    },
-    /// Frames take longer.
-    Delay {
-        /// The extra latency, in microseconds.
-        us: u64,
-    },
-    /// Bandwidth is limited.
-    Bandwidth {
-        /// The limit, in bytes per second.
-        bytes_per_s: u64,
-    },
-    /// One channel delivers nothing while this lasts, and then delivers everything that it held.
-    StallChannel {
-        /// The channel.
-        channel: u8,
-    },
-    /// The receiver's transport accepts the frames of one channel, but holds them while this lasts. The
-    /// sender's lane continues until its credit runs out.
-    StallReceiver {
-        /// The channel.
-        channel: u8,
-    },
-    /// The connection is closed while both ends stay up. When this ends, it reopens as a new generation of
-    /// the link.
-    DropConnection,
-}
-
-/// How a clock misbehaves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum ClockFault {
-    /// The wall clock steps at once.
-    Step {
-        /// Forwards, or backwards when negative.
-        by_ms: i64,
-    },
-    /// Both the wall clock and the monotonic clock run at a wrong rate while this lasts.
-    Drift {
-        /// Parts per million.
-        ppm: i32,
-    },
-    /// The wall clock is frozen while this lasts, and then steps to where it would have been.
-    Freeze,
-    /// The machine is paused while this lasts: the wall clock moves on, the monotonic clock and the node's
-    /// tasks do not.
-    Pause,
-    /// At the node's next boot the wall clock is behind by this much (a restored snapshot).
-    BehindAtBoot {
-        /// The lag, in milliseconds.
-        by_ms: u64,
-    },
 }

@@ -8,7 +8,6 @@ use crate::plan::series::keys::SeriesKeys;
 use crate::plan::{Draw, Kind};
 use crate::protection::Protection;
 use crate::protections::streams::Streams;
-use std::collections::BTreeMap;
 
 /// The keys that set the details of faults whose number another key sets.
 const DETAILS: &[&str] = &[
@@ -128,43 +127,41 @@ fn levels_occur_in_proportion_to_their_weights() {
     }
 }
 
-#[test]
-fn an_unused_kind_has_no_level_and_does_not_affect_others() {
+/// The levels of one seed, in a scenario that sets only these keys.
+fn levels_with(settings: &[(&'static str, Draw)]) -> Levels {
+    const NODES: u32 = 8;
     const SEED: u64 = 4;
-    // A scenario with every key at its default. `levels` reads only the protection and `draws`, which holds
-    // the distribution of each key that the scenario sets. The other fields are arbitrary.
-    let mut scenario = Scenario {
-        name: String::new(),
-        about: String::new(),
-        protection: Streams.into(),
-        nodes: 8,
-        counts_for: 8,
-        crypto: Vec::new(),
-        disk: Vec::new(),
-        seeds_per_thousand: 1_000,
-        draws: BTreeMap::new(),
-        deviations: BTreeMap::new(),
-        may_rise_percent: BTreeMap::new(),
-    };
-    let default_levels = levels(&scenario, SEED);
-    assert_eq!(
-        default_levels.keys().collect::<Vec<_>>(),
-        ["unordered-channels"],
-        "this kind is on by default"
-    );
-    // Enable three kinds. Only partitions get a level, because the other two each depend on a key that is
-    // still off.
-    scenario.draws.insert("network.partitions", Draw::Between(0, 2));
-    scenario.draws.insert("crashes.in_open_per_mille", Draw::Fixed(300));
-    scenario.draws.insert("clocks.offset_ms", Draw::Between(-5, 5));
-    let current_levels = levels(&scenario, SEED);
-    assert_eq!(current_levels.keys().collect::<Vec<_>>(), ["unordered-channels", "partitions"]);
-    assert_eq!(current_levels["unordered-channels"], default_levels["unordered-channels"]);
-    // A kind that depends on another key appears once that key is set.
-    scenario.draws.insert("crashes.in_commit", Draw::Fixed(1));
-    scenario.draws.insert("clocks.skewed_per_mille", Draw::Fixed(100));
-    let current_levels = levels(&scenario, SEED);
-    assert!(["deaths-in-open", "clock-offsets"].iter().all(|kind| current_levels.contains_key(*kind)));
+    let mut scenario = Scenario::new("", Streams.into(), NODES);
+    scenario.draws.extend(settings.iter().cloned());
+    levels(&scenario, SEED)
+}
+
+#[test]
+fn only_unordered_channels_have_a_level_by_default() {
+    assert_eq!(levels_with(&[]).keys().collect::<Vec<_>>(), ["unordered-channels"]);
+}
+
+#[test]
+fn enabling_a_kind_does_not_change_the_level_of_another() {
+    let with_partitions = levels_with(&[("network.partitions", Draw::Between(0, 2))]);
+    assert_eq!(with_partitions["unordered-channels"], levels_with(&[])["unordered-channels"]);
+}
+
+#[test]
+fn a_kind_has_a_level_only_once_the_key_that_it_depends_on_is_set() {
+    // Partitions depend on no other key, but the other two kinds do.
+    let mut settings = vec![
+        ("network.partitions", Draw::Between(0, 2)),
+        ("crashes.in_open_per_mille", Draw::Fixed(300)),
+        ("clocks.offset_ms", Draw::Between(-5, 5)),
+    ];
+    assert_eq!(levels_with(&settings).keys().collect::<Vec<_>>(), ["unordered-channels", "partitions"]);
+
+    settings.push(("crashes.in_commit", Draw::Fixed(1)));
+    settings.push(("clocks.skewed_per_mille", Draw::Fixed(100)));
+    let with_dependencies = levels_with(&settings);
+    assert!(with_dependencies.contains_key("deaths-in-open"));
+    assert!(with_dependencies.contains_key("clock-offsets"));
 }
 
 /// The intensities off, light and heavy of a kind whose heavy factor is 3.

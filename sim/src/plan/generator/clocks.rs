@@ -1,35 +1,28 @@
 //! Generates the nodes of a plan with their clocks, and the clock faults.
 //!
-//! A protection may declare a *tolerance*: the largest difference between two clocks that it supports. Each
-//! node then has an *allowance* of half the tolerance. Every clock error uses up part of it, and an error
-//! that exceeds the rest is reduced.
+//! A protection may declare a *tolerance*: the largest difference between two clocks that it supports. Every
+//! clock error is therefore taken from the node's `Allowance`, which reduces it if necessary.
 //!
-//! [`Draft`] is the plan that is being generated, and [`Dice`] is a seeded random stream. [`Draft::roll`]
-//! samples a scenario key, and [`Draft::intensity`] scales a sampled value for swarm testing.
+//! [`Draft`] is the plan that is being generated. [`Draft::roll`] samples a scenario key from a random
+//! stream, and [`Draft::intensity`] scales a sampled value for swarm testing.
 
+mod allowance;
+mod faults;
+
+use super::Draft;
 use super::machines::MACHINES;
-use super::{Draft, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::series::keys::Target;
-use crate::plan::{ClockFault, ClockPlan, Death, Dice, FaultKind, Key, NodePlan, When};
-use crate::units::{EPOCH_MS, MAX_DRIFT_PPM, NodeId};
+use crate::plan::{ClockPlan, NodePlan};
+use crate::units::{EPOCH_MS, NodeId};
+use allowance::{Allowance, MARGIN_MS};
 use std::ops::RangeInclusive;
 
 /// The largest error that a key can request: the time from 1970 to the start of a run.
 const MAX_ERROR_MS: i64 = EPOCH_MS.cast_signed();
 
-/// The part of each allowance that is left unused, to absorb rounding: wall clocks count whole milliseconds,
-/// which can also delay a correction.
-const MARGIN_MS: i64 = 5;
-
-/// A rate error of 1 ppm adds up to 1 ms in this many microseconds.
-const US_PER_MS_AT_1_PPM: u64 = 1_000_000_000;
-
 /// The range of a protection's tolerance. Its maximum permits a clock in 1970.
 pub const TOLERANCE_MS: RangeInclusive<i64> = 0..=2 * (MAX_ERROR_MS + MARGIN_MS);
-
-/// The configuration field in which a protection declares its tolerance.
-const TOLERANCE_FIELD: &str = "clock_tolerance_ms";
 
 crate::section! {
     /// Clocks. If the protection has a key `clock_tolerance_ms`, faults are reduced so that any two clocks stay within it.
@@ -70,62 +63,6 @@ crate::section! {
     }
 }
 
-/// The clock error that each node may still be given.
-struct Allowance {
-    /// Indexed by node.
-    left_ms: Vec<i64>,
-    /// The advice that is reported with a reduced error.
-    remedy: String,
-}
-
-impl Allowance {
-    fn new(draft: &Draft) -> Self {
-        let tolerance_ms = draft.config.fields().get(TOLERANCE_FIELD).and_then(serde_json::Value::as_i64);
-        let per_node_ms = tolerance_ms.map_or(i64::MAX, |tolerance_ms| (tolerance_ms / 2 - MARGIN_MS).max(0));
-        // Find the full path of the tolerance's scenario key, to name it in the remedy.
-        let mut paths = draft.scenario.protection.vocabulary().keys().map(|key| key.path);
-        let key = paths.find(|path| path.ends_with(TOLERANCE_FIELD)).unwrap_or(TOLERANCE_FIELD);
-        // `more` lists the nodes that were added to those of the scenario, such as the senders of steady
-        // traffic.
-        let extra_nodes = draft.more.len();
-        Self {
-            left_ms: vec![per_node_ms; draft.scenario.nodes as usize + extra_nodes],
-            remedy: format!("raise {key} above twice the sum of a node's clock errors"),
-        }
-    }
-
-    /// Takes as much of `wanted_ms` as the node has left, and returns that amount. Reports a reduction under
-    /// `key`.
-    fn take(&mut self, draft: &Draft, key: &Key, node: NodeId, wanted_ms: i64) -> i64 {
-        let left_ms = &mut self.left_ms[node.index()];
-        let granted_ms = wanted_ms.clamp(-*left_ms, *left_ms);
-        *left_ms -= granted_ms.abs();
-        draft.report_change(key.path, wanted_ms, granted_ms, &self.remedy);
-        granted_ms
-    }
-
-    /// Like [`Self::take`], for a rate error that accumulates over `duration_us`.
-    fn take_drift(
-        &mut self,
-        draft: &Draft,
-        key: &Key,
-        node: NodeId,
-        wanted_ppm: i64,
-        duration_us: u64,
-    ) -> i32 {
-        // Swarm can multiply a legal value beyond what a clock supports.
-        let wanted_ppm = i128::from(wanted_ppm.clamp(-MAX_DRIFT_PPM, MAX_DRIFT_PPM));
-        let left_ms = &mut self.left_ms[node.index()];
-        let duration_us = i128::from(duration_us.max(1));
-        let max_ppm = i128::from(*left_ms) * i128::from(US_PER_MS_AT_1_PPM) / duration_us;
-        let ppm = wanted_ppm.clamp(-max_ppm, max_ppm);
-        let used_ms = (ppm.abs() * duration_us).unsigned_abs().div_ceil(u128::from(US_PER_MS_AT_1_PPM));
-        *left_ms = left_ms.saturating_sub(i64::try_from(used_ms).unwrap_or(i64::MAX)).max(0);
-        draft.report_change(key.path, wanted_ppm, ppm, &self.remedy);
-        i32::try_from(ppm).expect("the key's range fits")
-    }
-}
-
 /// Generates the nodes, and adds their clock faults to the draft.
 pub(super) fn generate_nodes(draft: &mut Draft) -> Vec<NodePlan> {
     let mut allowance = Allowance::new(draft);
@@ -139,11 +76,11 @@ pub(super) fn generate_nodes(draft: &mut Draft) -> Vec<NodePlan> {
         if *original == id {
             nodes.push(sample_node(draft, id, &mut allowance));
         } else {
-            allowance.left_ms[id.index()] = allowance.left_ms[original.index()];
+            allowance.copy_from(*original, id);
             nodes.push(NodePlan { id, ..nodes[original.index()].clone() });
         }
     }
-    add_faults(draft, &mut allowance);
+    faults::add_faults(draft, &mut allowance);
     nodes
 }
 
@@ -176,110 +113,4 @@ fn sample_node(draft: &Draft, node: NodeId, allowance: &mut Allowance) -> NodePl
         }
     }
     NodePlan { id: node, cores, clock }
-}
-
-/// One kind of clock fault.
-struct ClockFaultKind {
-    /// The key that sets the number of these faults.
-    count_key: &'static Key,
-    /// The name of their random streams.
-    purpose: &'static str,
-    build: BuildFault,
-}
-
-/// Builds a clock fault for a node within a span of time. Returns `None` if the fault would have no effect,
-/// for example because the node's allowance is used up.
-type BuildFault = fn(&Draft, &mut Allowance, NodeId, Span, &mut Dice) -> Option<BuiltFault>;
-
-struct BuiltFault {
-    fault: ClockFault,
-    /// `None` for a fault without a duration.
-    until_us: Option<u64>,
-}
-
-const FAULT_KINDS: [ClockFaultKind; 5] = [
-    ClockFaultKind { count_key: &CLOCKS.steps, purpose: "clock-step", build: build_step },
-    ClockFaultKind { count_key: &CLOCKS.drifts, purpose: "clock-drift", build: build_drift },
-    ClockFaultKind { count_key: &CLOCKS.freezes, purpose: "clock-freeze", build: build_freeze },
-    ClockFaultKind { count_key: &CLOCKS.pauses, purpose: "clock-pause", build: build_pause },
-    ClockFaultKind { count_key: &CLOCKS.snapshots, purpose: "snapshot", build: build_snapshot },
-];
-
-fn build_step(
-    draft: &Draft,
-    allowance: &mut Allowance,
-    node: NodeId,
-    _: Span,
-    dice: &mut Dice,
-) -> Option<BuiltFault> {
-    let wanted_ms = draft.roll(&CLOCKS.step_ms, dice);
-    let by_ms = allowance.take(draft, &CLOCKS.step_ms, node, wanted_ms);
-    (by_ms != 0).then_some(BuiltFault { fault: ClockFault::Step { by_ms }, until_us: None })
-}
-
-fn build_drift(
-    draft: &Draft,
-    allowance: &mut Allowance,
-    node: NodeId,
-    span: Span,
-    dice: &mut Dice,
-) -> Option<BuiltFault> {
-    let duration_us = span.until_us - span.from_us;
-    let wanted_ppm = draft.roll(&CLOCKS.drifts_ppm, dice);
-    let ppm = allowance.take_drift(draft, &CLOCKS.drifts_ppm, node, wanted_ppm, duration_us);
-    (ppm != 0).then_some(BuiltFault { fault: ClockFault::Drift { ppm }, until_us: Some(span.until_us) })
-}
-
-/// A frozen clock falls behind by the duration of the freeze, so the allowance limits that duration.
-fn build_freeze(
-    draft: &Draft,
-    allowance: &mut Allowance,
-    node: NodeId,
-    span: Span,
-    _: &mut Dice,
-) -> Option<BuiltFault> {
-    let wanted_ms = i64::try_from((span.until_us - span.from_us).div_ceil(1_000)).unwrap_or(i64::MAX);
-    let duration_us = allowance.take(draft, &CLOCKS.lasts_ms, node, wanted_ms).unsigned_abs() * 1_000;
-    let until_us = span.until_us.min(span.from_us + duration_us);
-    (until_us > span.from_us).then_some(BuiltFault { fault: ClockFault::Freeze, until_us: Some(until_us) })
-}
-
-/// The wall clock keeps running during a pause, so this takes nothing from the allowance.
-fn build_pause(_: &Draft, _: &mut Allowance, _: NodeId, span: Span, _: &mut Dice) -> Option<BuiltFault> {
-    Some(BuiltFault { fault: ClockFault::Pause, until_us: Some(span.until_us) })
-}
-
-fn build_snapshot(
-    draft: &Draft,
-    allowance: &mut Allowance,
-    node: NodeId,
-    _: Span,
-    dice: &mut Dice,
-) -> Option<BuiltFault> {
-    let wanted_ms = draft.roll(&CLOCKS.snapshot_behind_ms, dice);
-    let by_ms = allowance.take(draft, &CLOCKS.snapshot_behind_ms, node, wanted_ms).unsigned_abs();
-    (by_ms != 0).then_some(BuiltFault { fault: ClockFault::BehindAtBoot { by_ms }, until_us: None })
-}
-
-fn add_faults(draft: &mut Draft, allowance: &mut Allowance) {
-    for ClockFaultKind { count_key, purpose, build } in FAULT_KINDS {
-        // Each fault has its own random stream.
-        for mut dice in draft.each_fault(count_key, purpose) {
-            // A clock fault matters only at a node that has work.
-            let node = draft.busy_node(&mut dice);
-            let lasts_ms = draft.roll(&CLOCKS.lasts_ms, &mut dice);
-            let span = draft.span(&mut dice, lasts_ms);
-            let Some(BuiltFault { fault, until_us }) = build(draft, allowance, node, span, &mut dice) else {
-                continue;
-            };
-            if until_us.is_some() {
-                draft.report_if_shortened(&CLOCKS.lasts_ms, lasts_ms, span);
-            }
-            draft.fault(When::Time { us: span.from_us }, until_us, FaultKind::Clock { node, fault });
-            if let ClockFault::BehindAtBoot { .. } = fault {
-                // This fault takes effect at the next boot, so cause one.
-                draft.add_crash(When::Time { us: span.from_us + 1 }, node, Death::Power, &mut dice);
-            }
-        }
-    }
 }

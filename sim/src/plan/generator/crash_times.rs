@@ -91,14 +91,21 @@ fn bursts_by_node(draft: &Draft) -> SortedMap<NodeId, NodeBursts> {
 /// Picks a time in one of the node's earlier bursts, so that the later ones can still reach the trigger.
 /// Returns 0 if the node has no suitable burst.
 fn sample_start_us(trigger: Trigger, node_bursts: &NodeBursts, dice: &mut Dice) -> u64 {
+    let NodeBursts { sent, received } = node_bursts;
     let waits_for_sender_commit = matches!(trigger.on, Point::Step { table: Some(Table::Sender), .. });
-    let uses_sent_bursts = waits_for_sender_commit || node_bursts.received.is_empty();
-    let bursts = if uses_sent_bursts { &node_bursts.sent } else { &node_bursts.received };
-    // A sender might write only at its first message of a boot, so use the first eighth of its bursts, and
-    // start at a burst's beginning. A receiver keeps writing, so use the first half of its bursts, and any
-    // time in a burst's first half.
-    let candidate_count =
-        if waits_for_sender_commit { bursts.len().div_ceil(8) } else { bursts.len().div_ceil(2) };
-    let Some(burst) = dice.pick(&bursts[..candidate_count]) else { return 0 };
-    if uses_sent_bursts { burst.start_us } else { burst.start_us + dice.below(burst.length_us / 2 + 1) }
+    if waits_for_sender_commit {
+        // A sender might write only at its first message of a boot, so use the first eighth of its bursts.
+        let earliest = &sent[..sent.len().div_ceil(8)];
+        return dice.pick(earliest).map_or(0, |burst| burst.start_us);
+    }
+    if received.is_empty() {
+        return dice.pick(first_half(sent)).map_or(0, |burst| burst.start_us);
+    }
+    // A receiver keeps writing, so any time in the first half of a burst will do.
+    let burst = dice.pick(first_half(received)).expect("the node receives a burst");
+    burst.start_us + dice.below(burst.length_us / 2 + 1)
+}
+
+fn first_half(bursts: &[Burst]) -> &[Burst] {
+    &bursts[..bursts.len().div_ceil(2)]
 }

@@ -6,7 +6,7 @@
 use super::adjust::Dependency;
 
 /// The keys of the faults that strike only hubs, the nodes that many others are linked to.
-pub(super) const AT_HUBS: &[&str] =
+pub(super) const KEYS_THAT_NEED_A_HUB: &[&str] =
     &["crashes.in_commit", "disks.failing_batches", "disks.lost_markers", "network.stalled_channels"];
 
 /// The advice that is reported with a key that needs a hub.

@@ -1,4 +1,4 @@
-//! Generates disk faults: single faults, and two sequences of faults that target group commit.
+//! Generates single disk faults. The module `sequences` combines several faults to target group commit.
 //!
 //! A fault has an effect only on a disk that has work, so most start at a *wave*: a time at which many bursts
 //! start at a hub. With steady traffic, the time and node are instead chosen in advance. They are then in
@@ -8,7 +8,9 @@
 //! matches every kind of operation. The fault lets `skip` matching operations pass, and affects the next
 //! `count`.
 
-use super::{Draft, Hub, Span};
+mod sequences;
+
+use super::{Draft, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS};
 use crate::plan::{Death, Dice, DiskFault, DiskOperation, FaultKind, Key, When};
 use crate::units::NodeId;
@@ -85,20 +87,6 @@ impl Draft {
         let node = self.busy_node(dice);
         let span = self.span(dice, lasts_ms);
         (node, self.report_if_shortened(&DISKS.lasts_ms, lasts_ms, span))
-    }
-
-    /// The times at which work begins at a hub, in order. Without waves, these are the actions of the hub and
-    /// its spokes.
-    fn busy_times_us(&self, hub: &Hub) -> Vec<u64> {
-        if !hub.waves_us.is_empty() {
-            return hub.waves_us.clone();
-        }
-        let hub_actions =
-            self.actions.iter().filter(|action| action.node == hub.node || hub.spokes.contains(&action.node));
-        let mut times_us: Vec<u64> =
-            hub_actions.map(|action| action.at_us).filter(|at_us| *at_us < self.chaos_us).collect();
-        times_us.sort_unstable();
-        times_us
     }
 }
 
@@ -196,8 +184,8 @@ fn fault_on_any_kind(dice: &mut Dice, node: NodeId, fault: DiskFault, extent: Ex
 
 /// Adds the faults that the `[disks]` section asks for.
 pub(super) fn add_faults(draft: &mut Draft) {
-    add_failing_batches(draft);
-    add_lost_markers(draft);
+    sequences::add_failing_batches(draft);
+    sequences::add_lost_markers(draft);
     for DiskFaultKind { count_key, purpose, build } in DISK_FAULT_KINDS {
         for mut dice in draft.each_fault(count_key, purpose) {
             let (node, span) = draft.pick_disk_target(&mut dice);
@@ -208,7 +196,11 @@ pub(super) fn add_faults(draft: &mut Draft) {
         let (node, span) = draft.pick_disk_target(&mut dice);
         draft.add_slow_disk(node, span, &mut dice);
     }
-    // A file system that turns read-only, and the restart that ends it.
+    add_read_only_disks(draft);
+}
+
+/// Adds file systems that turn read-only, each with the crash and restart that make it writable again.
+fn add_read_only_disks(draft: &mut Draft) {
     for mut dice in draft.each_fault(&DISKS.read_only, "read-only") {
         let (node, span) = draft.pick_disk_target(&mut dice);
         let fault = DiskFault::FailedDirectoryFlush { read_only: true };
@@ -216,73 +208,5 @@ pub(super) fn add_faults(draft: &mut Draft) {
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count: 1 });
         let at = When::Time { us: span.until_us.saturating_sub(1) };
         draft.add_crash(at, node, Death::Process, &mut dice);
-    }
-}
-
-/// Slows a hub's disk during a wave, so that state changes (transitions) queue up for the next batch of its
-/// group commit. Then fails one operation of the first batches. A power failure may follow.
-fn add_failing_batches(draft: &mut Draft) {
-    let swarm_intensity = draft.intensity(&DISKS.power_after_failure_per_mille);
-    for mut dice in draft.each_fault(&DISKS.failing_batches, "failing-batch") {
-        let Some(hub) = dice.pick(&draft.hubs) else { return };
-        let (node, wave_us) = match dice.aim {
-            Some(aim) => (aim.node.unwrap_or(hub.node), aim.at_us),
-            None => (hub.node, dice.pick(&draft.busy_times_us(hub)).copied().unwrap_or(0)),
-        };
-        let lasts_ms = draft.roll(&DISKS.lasts_ms, &mut dice);
-        let span = draft.report_if_shortened(&DISKS.lasts_ms, lasts_ms, draft.span_from(wave_us, lasts_ms));
-        draft.add_slow_disk(node, span, &mut dice);
-        let (fault, operation) = *dice
-            .pick(&[
-                (DiskFault::FailedFlush, DiskOperation::Flush),
-                (DiskFault::FailedDirectoryFlush { read_only: false }, DiskOperation::FlushDirectory),
-                (DiskFault::Error, DiskOperation::Write),
-                (DiskFault::Error, DiskOperation::Rename),
-                (DiskFault::NoSpace, DiskOperation::Flush),
-            ])
-            .expect("there are five ways to fail");
-        let operations = vec![operation];
-        // Each pair is (operations to skip, weight).
-        let skip = dice.weighted(&[(0, 3), (1, 2), (2, 1)]);
-        draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip, count: 1 });
-        let power_failure_per_mille =
-            swarm_intensity.share(draft.roll(&DISKS.power_after_failure_per_mille, &mut dice));
-        if dice.per_mille(power_failure_per_mille) {
-            let us = dice.between(span.from_us, span.until_us);
-            draft.add_crash(When::Time { us }, node, Death::Power, &mut dice);
-        }
-    }
-}
-
-/// Fails a directory flush that would have made markers durable. This happens in a late wave, when most
-/// crashes of the hub are over. Batches succeed again in the next wave, and then power fails.
-///
-/// A marker is an empty file beside a record, which reveals if the record is lost.
-fn add_lost_markers(draft: &mut Draft) {
-    for mut dice in draft.each_fault(&DISKS.lost_markers, "lost-markers") {
-        let Some(hub) = dice.pick(&draft.hubs) else { return };
-        let node = hub.node;
-        let waves_us = draft.busy_times_us(hub);
-        let wave_count = waves_us.len() as u64;
-        if wave_count < 2 {
-            draft.report_unused(
-                &[DISKS.lost_markers.path],
-                "a hub needs two waves of work; raise load.waves or load.bursts",
-            );
-            continue;
-        }
-        // The fault lasts from one wave to the next, which is the first good one.
-        let good_wave = dice.between(wave_count / 2, wave_count - 1) as usize;
-        let from_us = waves_us[good_wave - 1];
-        let good_wave_us = waves_us[good_wave];
-        let span = Span { from_us, until_us: good_wave_us.clamp(from_us + 1, draft.chaos_us) };
-        let fault = DiskFault::FailedDirectoryFlush { read_only: false };
-        let operations = vec![DiskOperation::FlushDirectory];
-        // Each pair is (flushes to skip, weight).
-        let skip = dice.weighted(&[(1, 3), (2, 2), (3, 1)]);
-        draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip, count: 1 });
-        let power_failure_delay_us = dice.between(10_000, 60_000);
-        let us = good_wave_us.saturating_add(power_failure_delay_us).min(draft.chaos_us - 1);
-        draft.add_crash(When::Time { us }, node, Death::Power, &mut dice);
     }
 }

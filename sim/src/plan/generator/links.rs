@@ -1,12 +1,13 @@
-//! Generates the topology (a ring of neighbours, hubs with spokes, and random links) and the faults of links.
+//! Generates the topology, and picks links and nodes from it for the other generators.
 //!
-//! [`Draft::roll`] samples a scenario key, and [`Draft::each_fault`] returns one random stream ([`Dice`]) for
-//! each fault of a kind. With steady traffic, the fault's time and link are chosen in advance, and are in
-//! `dice.aim`. A *wave* is a time at which many of a hub's bursts start together.
+//! Neighbours on a ring are always linked. A *hub* is also linked to each of its *spokes*, and *chords* join
+//! random pairs of nodes. [`Draft::roll`] samples a scenario key from a random stream, a [`Dice`].
+
+pub use super::network::{NETWORK, Network};
 
 use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
-use crate::plan::scenario::{COUNT, PER_MILLE, SIZE, TIME_MS, TIME_US, WAIT_US};
+use crate::plan::scenario::{COUNT, PER_MILLE, SIZE, WAIT_US};
 use crate::plan::{Dice, FaultKind, Key, LinkFault, LinkPlan};
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
@@ -39,41 +40,8 @@ crate::section! {
     }
 }
 
-crate::section! {
-    /// Temporary network faults.
-    NETWORK Network network {
-        /// Periods in which a link is partitioned.
-        partitions = 0, COUNT => "partitions" x 3 "Temporary partitions of a link.";
-        /// Share of partitions, losses and delays that affect only one direction, per 1,000.
-        one_way_per_mille = 300, PER_MILLE;
-        /// Periods in which frames are lost.
-        losses = 0, COUNT => "losses" x 3 "Periods in which a link loses frames.";
-        /// Share of frames lost during a loss period, per 1,000.
-        loss_per_mille = 200, PER_MILLE;
-        /// Periods in which frames are delivered twice.
-        duplicates = 0, COUNT => "duplicates" x 3 "Periods in which a link delivers frames twice.";
-        /// Share of frames duplicated during a duplication period, per 1,000.
-        duplicate_per_mille = 300, PER_MILLE;
-        /// Periods in which a link has extra latency.
-        delays = 0, COUNT => "delays" x 3 "Periods in which a link has extra latency.";
-        /// Extra latency during a delay period, in microseconds.
-        delay_us = 20_000, TIME_US;
-        /// Periods in which bandwidth is low.
-        narrow = 0, COUNT => "narrow-links" x 3 "Periods in which a link has little bandwidth.";
-        /// Bandwidth during a low-bandwidth period, in bytes per second.
-        narrow_bytes_per_s = 100_000, 1..=1_000_000_000_000;
-        /// Periods in which one channel of a connection delivers nothing.
-        stalled_channels = 0, COUNT => "stalled-channels" x 3 "Channels that deliver nothing for a while.";
-        /// Duration of a network fault, in milliseconds.
-        lasts_ms = 200, TIME_MS;
-    }
-}
-
 /// The share of link faults that strike between a hub and one of its spokes.
 const AT_HUB_PER_MILLE: u64 = 850;
-
-/// A channel stalls less than this long after a wave of bursts has started.
-const MAX_STALL_DELAY_US: u64 = 3_000;
 
 /// The ends of a link in the order in which a plan stores them: the lower id first.
 fn sorted_ends(one: NodeId, other: NodeId) -> (NodeId, NodeId) {
@@ -90,7 +58,6 @@ impl Draft {
         for hub in &self.hubs {
             pairs.extend(hub.spokes.iter().map(|spoke| sorted_ends(hub.node, *spoke)));
         }
-        // A chord is an extra link between two random nodes.
         let mut dice = self.dice("chords", 0);
         let chord_count = self.scale_to_nodes(&LINKS.chords, self.roll(&LINKS.chords, &mut dice));
         for _ in 0..chord_count {
@@ -213,7 +180,8 @@ impl Draft {
         self.fault_within(span, FaultKind::Link { from, to, number: None, one_way, fault });
     }
 
-    /// Picks a link, usually one of a hub.
+    /// Picks a link, usually one of a hub. With steady traffic, the link that was chosen in advance
+    /// (`dice.aim`) takes precedence.
     pub fn busy_link(&self, dice: &mut Dice) -> (NodeId, NodeId) {
         if let Some(link) = dice.aim.and_then(|aim| aim.link) {
             return link;
@@ -230,91 +198,5 @@ impl Draft {
             // pairs that can connect in that way. If it is empty too, any two nodes will do.
             None => dice.pick(&self.near).copied().unwrap_or_else(|| self.pair(dice)),
         }
-    }
-}
-
-/// One kind of fault that affects a whole link.
-struct LinkFaultKind {
-    /// The key that sets the number of these faults.
-    count_key: &'static Key,
-    /// The name of their random streams.
-    purpose: &'static str,
-    build: fn(&Draft, &mut Dice) -> LinkFault,
-}
-
-const LINK_FAULT_KINDS: [LinkFaultKind; 5] = [
-    LinkFaultKind {
-        count_key: &NETWORK.partitions,
-        purpose: "partition",
-        build: |_, _| LinkFault::Partition,
-    },
-    LinkFaultKind {
-        count_key: &NETWORK.losses,
-        purpose: "loss",
-        build: |draft, dice| LinkFault::Loss { per_mille: draft.roll(&NETWORK.loss_per_mille, dice) },
-    },
-    LinkFaultKind {
-        count_key: &NETWORK.duplicates,
-        purpose: "duplicate",
-        build: |draft, dice| LinkFault::Duplicate {
-            per_mille: draft.roll(&NETWORK.duplicate_per_mille, dice),
-        },
-    },
-    LinkFaultKind {
-        count_key: &NETWORK.delays,
-        purpose: "delay",
-        build: |draft, dice| LinkFault::Delay { us: draft.roll(&NETWORK.delay_us, dice) },
-    },
-    LinkFaultKind {
-        count_key: &NETWORK.narrow,
-        purpose: "narrow",
-        build: |draft, dice| LinkFault::Bandwidth {
-            bytes_per_s: draft.roll(&NETWORK.narrow_bytes_per_s, dice),
-        },
-    },
-];
-
-/// Adds the faults that the `[network]` section asks for.
-pub(super) fn add_faults(draft: &mut Draft) {
-    for LinkFaultKind { count_key, purpose, build } in LINK_FAULT_KINDS {
-        for mut dice in draft.each_fault(count_key, purpose) {
-            let ends = draft.busy_link(&mut dice);
-            let span = draft.sample_span(&NETWORK.lasts_ms, &mut dice);
-            // Steady traffic measures the worse case, a fault in both directions, unless the scenario asks
-            // for one-way faults.
-            let scenario_sets_one_way = draft.scenario.draws.contains_key(NETWORK.one_way_per_mille.path);
-            let may_be_one_way = dice.aim.is_none() || scenario_sets_one_way;
-            let one_way = draft.chance(&NETWORK.one_way_per_mille, &mut dice) && may_be_one_way;
-            let fault = build(draft, &mut dice);
-            draft.link_fault(ends, one_way, span, fault);
-        }
-    }
-    add_stalled_channels(draft);
-}
-
-/// Stalls channels that carry traffic, so that frames pile up behind them.
-fn add_stalled_channels(draft: &mut Draft) {
-    let one_way = true;
-    for mut dice in draft.each_fault(&NETWORK.stalled_channels, "stalled-channel") {
-        // With steady traffic, stall the channel that the traffic's lane uses.
-        if dice.aim.is_some()
-            && let Some(steady) = &draft.steady
-        {
-            let ends = draft.busy_link(&mut dice);
-            let span = draft.sample_span(&NETWORK.lasts_ms, &mut dice);
-            let channel = steady.lane % draft.channels(ends);
-            draft.link_fault(ends, one_way, span, LinkFault::StallChannel { channel });
-            continue;
-        }
-        // Otherwise stall a channel between a hub and a spoke during a wave, when many bursts start together.
-        let lasts_ms = draft.roll(&NETWORK.lasts_ms, &mut dice);
-        let Some(hub) = dice.pick(&draft.hubs) else { return };
-        let Some(spoke) = dice.pick(&hub.spokes).copied() else { return };
-        let wave_us = dice.pick(&hub.waves_us).copied().unwrap_or(0);
-        let span = draft.span_from(wave_us.saturating_add(dice.below(MAX_STALL_DELAY_US)), lasts_ms);
-        let span = draft.report_if_shortened(&NETWORK.lasts_ms, lasts_ms, span);
-        let ends = if dice.per_mille(500) { (hub.node, spoke) } else { (spoke, hub.node) };
-        let channel = dice.below(draft.channels(ends).into()) as u8;
-        draft.link_fault(ends, one_way, span, LinkFault::StallChannel { channel });
     }
 }

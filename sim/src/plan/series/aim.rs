@@ -9,9 +9,9 @@
 //! of [`Draft`] that pick a node, link or time return the aim if there is one, so a generator works with and
 //! without steady traffic.
 
-use super::keys::{SeriesKeys, Target};
+use super::keys::Target;
 use super::kinds::Subject;
-use super::timing::Timing;
+use super::timing::{Offset, Timing};
 use super::{Series, section_target};
 use crate::plan::{Dice, Draft, Key};
 use crate::sorted::{SortedMap, SortedSet};
@@ -79,72 +79,41 @@ impl Steady {
 
     /// The places that one occurrence strikes at once. If the senders take turns, `turn` selects the sender.
     fn places(&self, series: &Series<'_>, turn: usize) -> Vec<Place> {
-        let targeted_senders = match series.target() {
-            Target::AllSenders => &self.senders[..],
-            _ => std::slice::from_ref(&self.senders[turn % self.senders.len()]),
-        };
-        // In the arms for nodes and links, `_` stands for the two targets that select senders.
-        match (series.group.subject, series.target()) {
-            (Subject::Attack | Subject::Unplaced, _) | (_, Target::Any) => vec![Place::RANDOM],
-            (Subject::Burst, _) => {
-                let burst_from =
-                    |sender: &NodeId| Place { node: Some(*sender), link: Some(self.last_link(*sender)) };
-                targeted_senders.iter().map(burst_from).collect()
-            }
-            (Subject::Node, Target::Auto | Target::Receiver) => vec![Place::at_node(self.receiver)],
-            (Subject::Node, _) => targeted_senders.iter().copied().map(Place::at_node).collect(),
-            (Subject::Link, Target::Auto | Target::Receiver) => {
-                // Senders that share a relay share its link, so remove duplicates.
-                let links: SortedSet<_> = self.senders.iter().map(|sender| self.last_link(*sender)).collect();
-                links.into_iter().map(Place::on_link).collect()
-            }
-            (Subject::Link, _) => {
-                targeted_senders.iter().map(|sender| Place::on_link(self.first_link(*sender))).collect()
-            }
+        let target = series.target();
+        if target == Target::Any {
+            return vec![Place::RANDOM];
         }
+        let senders = self.targeted_senders(target, turn).iter().copied();
+        let targets_receiver = matches!(target, Target::Auto | Target::Receiver);
+        match series.group.subject {
+            Subject::Attack | Subject::Unplaced => vec![Place::RANDOM],
+            Subject::Burst => senders
+                .map(|sender| Place { node: Some(sender), link: Some(self.last_link(sender)) })
+                .collect(),
+            Subject::Node if targets_receiver => vec![Place::at_node(self.receiver)],
+            Subject::Node => senders.map(Place::at_node).collect(),
+            Subject::Link if targets_receiver => {
+                self.receiver_links().into_iter().map(Place::on_link).collect()
+            }
+            Subject::Link => senders.map(|sender| Place::on_link(self.first_link(sender))).collect(),
+        }
+    }
+
+    /// Every sender for the target `AllSenders`, and otherwise the one whose turn it is.
+    fn targeted_senders(&self, target: Target, turn: usize) -> &[NodeId] {
+        if target == Target::AllSenders {
+            return &self.senders;
+        }
+        std::slice::from_ref(&self.senders[turn % self.senders.len()])
+    }
+
+    /// The links on which the traffic reaches the receiver. Senders that share a relay share one of them.
+    fn receiver_links(&self) -> SortedSet<(NodeId, NodeId)> {
+        self.senders.iter().map(|sender| self.last_link(*sender)).collect()
     }
 }
 
 impl Draft {
-    /// Converts a sampled count to a number per run. The count is a rate if its section specifies a period,
-    /// and is returned unchanged otherwise.
-    pub(crate) fn count_per_run(&self, key: &Key, count: u64) -> u64 {
-        let has_period = SeriesKeys::for_path(key.path)
-            .is_some_and(|keys| self.scenario.draws.contains_key(keys.period_ms.path));
-        if !has_period {
-            return count;
-        }
-        let Some(series) = Series::for_path(&self.scenario, key.path) else { return count };
-        match &self.steady {
-            Some(steady) if series.is_placed() => self.count_in_window(&series, count, &steady.window_us),
-            // Otherwise the rate applies to the whole period with faults.
-            _ => series.count_in(count, self.chaos_us),
-        }
-    }
-
-    /// The number of occurrences in the measured time, at `count` per period.
-    ///
-    /// The measured time need not be a whole number of this series' periods, so the number is rounded up.
-    /// For example, one fault per 4 s gives three faults in 10 s, which is one per 3.3 s. The user is warned
-    /// if the resulting period is more than 1 % shorter than the requested one.
-    fn count_in_window(&self, series: &Series<'_>, count: u64, window_us: &Range<u64>) -> u64 {
-        let measured_us = window_us.end - window_us.start;
-        let total = series.count_in(count, measured_us);
-        if total == 0 {
-            return 0;
-        }
-        // The time in which `count` occurrences really happen.
-        let applied_period_ms = measured_us.saturating_mul(count).div_ceil(1_000) / total;
-        let requested_period_ms = series.period_ms().unwrap_or(applied_period_ms);
-        let is_noticeably_shorter = applied_period_ms * 100 < requested_period_ms * 99;
-        if is_noticeably_shorter {
-            let remedy = "the rate was rounded up; raise traffic.duration_ms";
-            // Warn that the plan uses another value than the scenario requested.
-            self.adjusted(series.section_keys.period_ms, requested_period_ms, applied_period_ms, remedy);
-        }
-        total
-    }
-
     /// The random streams of `count` faults or bursts. With steady traffic, there is one for each place that
     /// they strike.
     pub(crate) fn occurrence_streams(&self, key: &Key, count: u64, purpose: &str) -> Vec<Dice> {
@@ -176,16 +145,7 @@ impl Draft {
         };
         let mut timing_dice = self.dice(&format!("times of {}", series.count_key.path), 0);
         let first_sender = timing_dice.below(steady.senders.len() as u64) as usize;
-        let starts_us = if series.is_poisson() {
-            timing.independent_starts(count, &mut timing_dice)
-        } else {
-            // If the scenario has only this series, it starts early, so that the recovery from it is measured
-            // too. Passing `cycle_us` requests that, and keeps every point of the traffic's cycle equally
-            // likely. Several series that all started early would coincide, so they may start at any offset.
-            let is_only_series = Series::all(&self.scenario).len() == 1;
-            let cycle_us = if is_only_series { Some(steady.cycle_us) } else { None };
-            timing.even_starts(count, cycle_us, &mut timing_dice)
-        };
+        let starts_us = self.sample_starts_us(steady, series, &timing, count, &mut timing_dice);
         let mut streams = Vec::new();
         for (index, &at_us) in starts_us.iter().enumerate() {
             // An occurrence should end before the next one starts, and the last one inside the measured time.
@@ -204,10 +164,27 @@ impl Draft {
         streams
     }
 
+    /// The start of each occurrence, in ascending order.
+    fn sample_starts_us(
+        &self,
+        steady: &Steady,
+        series: &Series<'_>,
+        timing: &Timing,
+        count: u64,
+        dice: &mut Dice,
+    ) -> Vec<u64> {
+        if series.is_poisson() {
+            return timing.independent_starts(count, dice);
+        }
+        let is_only_series = Series::all(&self.scenario).len() == 1;
+        let offset = if is_only_series { Offset::Early { cycle_us: steady.cycle_us } } else { Offset::Any };
+        timing.even_starts(count, offset, dice)
+    }
+
     /// Whether `node` is among the `per_mille` of nodes that have a permanent fault, such as a skewed clock.
     ///
-    /// Without steady traffic this is random. With it, the `target` of the key's section decides, and `auto`
-    /// means `auto_target`. Among the senders the share is exact, rounded up.
+    /// Without steady traffic, the answer is random. With steady traffic, the `target` key of `key`'s section
+    /// decides which nodes are affected. If that key is `auto`, `auto_target` decides instead.
     pub(crate) fn is_in_share(
         &self,
         key: &Key,
@@ -234,33 +211,6 @@ impl Draft {
                 let affected_among_first = |senders: u64| (senders * per_mille).div_ceil(1_000);
                 sender_index
                     .is_some_and(|index| affected_among_first(index + 1) > affected_among_first(index))
-            }
-        }
-    }
-
-    /// Reports the `period_ms`, `target` and `arrivals` keys that the scenario sets but nothing uses.
-    pub(in crate::plan) fn check_series_keys(&self) {
-        let is_set = |key: &&Key| self.scenario.draws.contains_key(key.path);
-        // Each section of faults has its own copy of the three keys.
-        for keys in SeriesKeys::all().iter().filter(|keys| keys.section.keys.iter().any(is_set)) {
-            let mut section_series = Series::all(&self.scenario);
-            section_series.retain(|series| std::ptr::eq(series.section_keys, keys));
-            let remedy = format!("set a count in [{}]", keys.section.name);
-            if section_series.is_empty() {
-                self.report_unused(&[keys.period_ms.path], &remedy);
-            }
-            let uses_arrivals = section_series.iter().any(Series::is_placed);
-            let needs_target =
-                |series: &Series<'_>| series.is_placed() && series.group.subject != Subject::Attack;
-            // Clock skew uses the target, although it has no count and so is not a series.
-            let uses_target = section_series.iter().any(needs_target) || keys.section.name == "clocks";
-            for (key, is_used) in [(keys.target, uses_target), (keys.arrivals, uses_arrivals)] {
-                let Some(key) = key else { continue };
-                if self.steady.is_none() {
-                    self.report_unused(&[key.path], "set traffic.rate_per_s");
-                } else if !is_used {
-                    self.report_unused(&[key.path], &remedy);
-                }
             }
         }
     }

@@ -8,14 +8,21 @@
 //! the measured nodes.
 
 mod aim;
+mod fault_period;
 mod fit;
 pub(crate) mod keys;
 mod kinds;
+mod limits;
+mod rates;
 mod timing;
+mod unused_keys;
 
 pub(crate) use aim::{Aim, Steady};
-pub(crate) use fit::{FIT_SECTION, conflict, longest_us};
-pub use fit::{fit_given_durations, fitted_duration_us};
+pub(crate) use fault_period::FIT_SECTION;
+pub use fault_period::fit_given_durations;
+pub use fit::fitted_duration_us;
+pub(crate) use fit::longest_us;
+pub(crate) use limits::conflict;
 
 use super::scenario::COUNT;
 use super::{Key, Scenario};

@@ -7,9 +7,18 @@ use crate::plan::Dice;
 use crate::plan::traffic::schedule::exponential;
 use std::ops::Range;
 
-/// If a scenario has only one series, it starts within about the first tenth of its possible start times, so
-/// that the recovery from it is measured too.
+/// An early offset is within about the first tenth of the possible ones.
 const EARLY_DIVISOR: u64 = 10;
+
+/// How far into the window the first of several evenly spaced occurrences may start.
+#[derive(Clone, Copy)]
+pub(super) enum Offset {
+    /// Near the beginning, so that the recovery is measured too. This suits a scenario with only one series.
+    /// `cycle_us` is the time after which the traffic repeats.
+    Early { cycle_us: u64 },
+    /// Anywhere, as long as all occurrences fit. Several series then overlap only by chance.
+    Any,
+}
 
 /// Where the occurrences of one series may start.
 pub(super) struct Timing {
@@ -30,11 +39,7 @@ impl Timing {
 
     /// `count` evenly spaced starts in the window, shifted by a random offset. A rate adds starts in the
     /// warm-up.
-    ///
-    /// If this is the scenario's only series, the caller passes `cycle_us`, the time after which the traffic
-    /// repeats, and the offset is small (see [`EARLY_DIVISOR`]). With `None`, any offset that fits is
-    /// possible, so that several series overlap only by chance.
-    pub fn even_starts(&self, count: u64, cycle_us: Option<u64>, dice: &mut Dice) -> Vec<u64> {
+    pub fn even_starts(&self, count: u64, offset: Offset, dice: &mut Dice) -> Vec<u64> {
         if count == 0 {
             return Vec::new();
         }
@@ -44,14 +49,14 @@ impl Timing {
         let max_step_us = start_range_us.checked_div(count - 1).unwrap_or(u64::MAX);
         let step_us = spacing_us.min(max_step_us);
         let max_offset_us = start_range_us - step_us * (count - 1);
-        let offset_range_us = match cycle_us {
+        let offset_range_us = match offset {
             // Round up to whole cycles, so that the start is equally likely at every point of the traffic's
             // pattern.
-            Some(cycle_us) => {
+            Offset::Early { cycle_us } => {
                 let early_us = (max_offset_us / EARLY_DIVISOR).max(1);
                 early_us.next_multiple_of(cycle_us).min(max_offset_us)
             }
-            None => max_offset_us,
+            Offset::Any => max_offset_us,
         };
         let first_us = self.window_us.start + random_fraction_of(offset_range_us, dice);
         // A rate continues backwards from the first start to the beginning of the warm-up.
@@ -107,7 +112,7 @@ mod tests {
         for seed in 0..50 {
             for (count, length_us) in [(1, 0), (1, 6_000), (6, 1_000), (7, 10)] {
                 let timing = Timing { rate_from_us: None, window_us: 1_000..7_000, length_us };
-                let starts = timing.even_starts(count, None, &mut Dice::new(seed, "test", 0));
+                let starts = timing.even_starts(count, Offset::Any, &mut Dice::new(seed, "test", 0));
                 assert_eq!(starts.len() as u64, count);
                 assert!(starts[0] >= 1_000 && starts[starts.len() - 1] + length_us <= 7_000, "{starts:?}");
                 assert!(starts.windows(2).all(|pair| pair[0] + length_us <= pair[1]), "{starts:?}");
@@ -122,8 +127,8 @@ mod tests {
         const TOTAL: usize = 9;
         const SEEDS: u64 = 400;
         let timing = Timing { rate_from_us: Some(0), window_us: 30_000..90_000, length_us: 1 };
-        let cycle_us = Some(100);
-        assert_eq!(timing.even_starts(IN_WINDOW, cycle_us, &mut Dice::new(0, "test", 0)).len(), TOTAL);
+        let offset = Offset::Early { cycle_us: 100 };
+        assert_eq!(timing.even_starts(IN_WINDOW, offset, &mut Dice::new(0, "test", 0)).len(), TOTAL);
 
         let poisson_count =
             |seed| timing.independent_starts(IN_WINDOW, &mut Dice::new(seed, "test", 0)).len();

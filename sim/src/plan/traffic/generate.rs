@@ -1,22 +1,19 @@
 //! Turns the `[traffic]` keys into sender nodes and their schedules.
 //!
 //! A protection calls [`Traffic::sample`] and then [`Traffic::add_senders`] while it generates a plan.
-//! [`conflict`] validates the keys beforehand. Rates are stored in millionths of a message per second
-//! ([`Notation::ONE`] is one message per second). In a *closed loop*, a fixed number of messages is in
-//! flight, and there is no rate.
+//! Rates are stored in millionths of a message per second ([`Notation::ONE`] is one message per second). In a
+//! *closed loop*, a fixed number of messages is in flight, and there is no rate.
 //!
 //! `Draft` is the plan that is being generated. Its methods `adjusted` and `report_change` tell the user if a
 //! requested value was changed. A *hub* is a node that many others talk to.
 
 use super::schedule::{Arrivals, Schedule};
-use super::{AMOUNT_KEYS, MAX_MESSAGES, TRAFFIC};
-use crate::plan::generator::TIME;
+use super::{AMOUNT_KEYS, TRAFFIC};
 use crate::plan::generator::adjust::Dependency;
 use crate::plan::series::{self, Steady};
 use crate::plan::{Draft, Entry, Key, Notation, Scenario};
 use crate::sorted::SortedMap;
 use crate::units::NodeId;
-use crate::words::count;
 
 const US_PER_S: u64 = 1_000_000;
 const NS_PER_S: u128 = 1_000_000_000;
@@ -85,19 +82,13 @@ impl Traffic {
         } else {
             Arrivals::Constant
         };
-        // The mean time between two messages of one sender, which has an equal part of the total rate.
-        let interval_ns = match total_rate {
-            // A closed loop has no interval.
-            0 => 0,
-            _ => (u128::from(senders) * NS_PER_S * Notation::ONE as u128).div_ceil(total_rate.into()),
-        };
         let requested_ms = sample_key(&TRAFFIC.duration_ms);
         let duration_us = series::fitted_duration_us(&draft.scenario, requested_ms * 1_000);
         let remedy = "the measured time was lengthened to fit its faults and bursts";
         draft.report_change(TRAFFIC.duration_ms.path, requested_ms, duration_us / 1_000, remedy);
         let schedule = Schedule {
             arrivals,
-            interval_ns: u64::try_from(interval_ns).unwrap_or(u64::MAX),
+            interval_ns: sender_interval_ns(senders, total_rate),
             phase_ns: 0,
             jitter_us: sample_key(&TRAFFIC.jitter_us),
             warmup_us: sample_key(&TRAFFIC.warmup_ms) * 1_000,
@@ -116,19 +107,11 @@ impl Traffic {
         let mut dice = draft.dice(TRAFFIC.bytes.path, 0);
         let mut senders = Vec::new();
         for index in 0..self.senders {
-            // The salt gives each sender its own random numbers.
-            let mut schedule = Schedule { salt: index, ..self.schedule };
-            if schedule.arrivals == Arrivals::Constant {
-                // Stagger the senders, so that their messages together are evenly spaced.
-                schedule.phase_ns = schedule.interval_ns / self.senders * index;
-            }
+            let schedule = self.sender_schedule(index);
             let count = if schedule.arrivals == Arrivals::ClosedLoop {
-                // Divide the messages evenly. The first senders take one each of the remainder.
-                let takes_extra = index < self.in_flight % self.senders;
-                (self.in_flight / self.senders) as u32 + u32::from(takes_extra)
+                self.sender_in_flight(index)
             } else {
-                let times_ns = schedule.send_times(draft.seed).take(u32::MAX as usize);
-                times_ns.take_while(|time_ns| time_ns / 1_000 < schedule.length_us()).count() as u32
+                count_messages(schedule, draft.seed)
             };
             if count == 0 {
                 continue;
@@ -158,6 +141,23 @@ impl Traffic {
         senders
     }
 
+    fn sender_schedule(&self, sender_index: u64) -> Schedule {
+        // The salt gives each sender its own random numbers.
+        let mut schedule = Schedule { salt: sender_index, ..self.schedule };
+        if schedule.arrivals == Arrivals::Constant {
+            // Stagger the senders, so that their messages together are evenly spaced.
+            schedule.phase_ns = schedule.interval_ns / self.senders * sender_index;
+        }
+        schedule
+    }
+
+    /// One sender's share of the messages in a closed loop. If they do not divide evenly, the first senders
+    /// have one more.
+    fn sender_in_flight(&self, sender_index: u64) -> u32 {
+        let has_one_more = sender_index < self.in_flight % self.senders;
+        (self.in_flight / self.senders) as u32 + u32::from(has_one_more)
+    }
+
     /// Describes the traffic for the generators that aim faults and bursts at it.
     fn steady(&self, receiver: NodeId, senders: &[Sender]) -> Steady {
         // Evenly spaced traffic repeats after each cycle. The fault generators need its length to make a
@@ -177,34 +177,20 @@ impl Traffic {
     }
 }
 
-impl Draft {
-    /// Makes the fault period last until at least `until_us`, and keeps the settling time after it.
-    pub(crate) fn extend_chaos(&mut self, until_us: u64) {
-        let added_us = until_us.saturating_sub(self.chaos_us);
-        let remedy = "it must cover the traffic and the mail loss; shorten those";
-        self.adjusted(&TIME.chaos_ms, self.chaos_us / 1_000, (self.chaos_us + added_us) / 1_000, remedy);
-        self.chaos_us += added_us;
-        self.end_us += added_us;
+/// The mean time between two messages of one sender, which has an equal part of the total rate. It is 0 for a
+/// closed loop, which has no rate.
+fn sender_interval_ns(senders: u64, total_rate: u64) -> u64 {
+    if total_rate == 0 {
+        return 0;
     }
+    let interval_ns = (u128::from(senders) * NS_PER_S * Notation::ONE as u128).div_ceil(total_rate.into());
+    u64::try_from(interval_ns).unwrap_or(u64::MAX)
+}
 
-    /// Adds a node to those of the scenario. It has its own cores and clock.
-    pub(crate) fn add_node(&mut self) -> NodeId {
-        let index = self.scenario.nodes as usize + self.more.len();
-        let node = NodeId(index as u16);
-        // `more` has one entry for each added node, which names the node whose cores and clock it copies.
-        // This node copies no other, so its entry is its own id.
-        self.more.push(node);
-        node
-    }
-
-    /// Links a node to the receiver of the traffic, which is the first hub. Link faults prefer a hub's
-    /// neighbours (its *spokes*), so the node becomes one of them.
-    pub(crate) fn add_spoke(&mut self, node: NodeId, receiver: NodeId) {
-        self.link(node, receiver);
-        if let Some(hub) = self.hubs.first_mut() {
-            hub.spokes.push(node);
-        }
-    }
+/// The number of messages that a constant or Poisson schedule sends before it ends.
+fn count_messages(schedule: Schedule, seed: u64) -> u32 {
+    let times_ns = schedule.send_times(seed).take(u32::MAX as usize);
+    times_ns.take_while(|time_ns| time_ns / 1_000 < schedule.length_us()).count() as u32
 }
 
 /// Whether a scenario specifies an amount of steady traffic.
@@ -216,58 +202,4 @@ pub fn is_used(scenario: &Scenario) -> bool {
 /// protection may have its own section of this name.
 fn has_traffic_section(scenario: &Scenario) -> bool {
     scenario.protection.vocabulary().keys().any(|key| std::ptr::eq(key, &TRAFFIC.rate_per_s))
-}
-
-/// Finds keys of traffic, faults and bursts that cannot be used together. Returns the path of the offending
-/// key and an explanation.
-pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
-    if let Some(conflict) = series::conflict(scenario) {
-        return Some(conflict);
-    }
-    if !is_used(scenario) {
-        return None;
-    }
-    // The highest value that a key can have in any seed.
-    let max_value = |key: &Key| {
-        let (_, max) = scenario.draw(key).bounds();
-        u128::from(max.unsigned_abs())
-    };
-
-    // Only one key may set the amount of traffic.
-    let amount_keys = [&TRAFFIC.rate_per_s, &TRAFFIC.sender_rate_per_s, &TRAFFIC.in_flight];
-    let mut used_amount_keys = amount_keys.into_iter().filter(|key| max_value(key) > 0);
-    let amount_path = used_amount_keys.next()?.path;
-    if let Some(second) = used_amount_keys.next() {
-        return Some((second.path, format!("cannot be combined with {amount_path}: set one of them to 0")));
-    }
-
-    // A closed loop conflicts only with the keys that shape a rate.
-    if max_value(&TRAFFIC.in_flight) > 0 {
-        let rate_key = [&TRAFFIC.arrivals, &TRAFFIC.jitter_us].into_iter().find(|key| max_value(key) > 0)?;
-        // The default of both keys is stored as 0. Format it as the user would write it.
-        let default = Notation::for_key(rate_key, &[]).format(0);
-        return Some((
-            rate_key.path,
-            format!("applies to a rate, not to {amount_path}: set it to {default}"),
-        ));
-    }
-
-    // A rate must not produce too many messages.
-    let total_rate =
-        max_value(&TRAFFIC.rate_per_s) + max_value(&TRAFFIC.senders) * max_value(&TRAFFIC.sender_rate_per_s);
-    let requested_us = max_value(&TRAFFIC.duration_ms) as u64 * 1_000;
-    let duration_us = series::fitted_duration_us(scenario, requested_us);
-    let length_ms = max_value(&TRAFFIC.warmup_ms) + u128::from(duration_us / 1_000);
-    let messages = u64::try_from(total_rate * length_ms / 1_000 / Notation::ONE as u128).unwrap_or(u64::MAX);
-    if messages <= MAX_MESSAGES {
-        return None;
-    }
-    let problem =
-        format!("expected at most {} messages in a run, found {}", count(MAX_MESSAGES), count(messages));
-    let cause_of_length = if duration_us > requested_us {
-        "the period or duration of the faults"
-    } else {
-        "traffic.duration_ms"
-    };
-    Some((amount_path, format!("{problem}: lower the rate or {cause_of_length}")))
 }

@@ -9,11 +9,13 @@
 //! [`Instrument`](crate::metrics::Instrument), and turns each [`Sender`] of [`Traffic`] into an action.
 
 mod check;
+mod conflicts;
 mod generate;
 pub(crate) mod schedule;
 
 pub(crate) use check::{check, extra_nodes, schedule_of};
-pub use generate::{Sender, Traffic, conflict, is_used};
+pub use conflicts::conflict;
+pub use generate::{Sender, Traffic, is_used};
 pub(crate) use keys::TRAFFIC;
 
 use crate::plan::Section;

@@ -1,0 +1,121 @@
+//! `Entry` holds a part of a plan whose type only the protection knows, such as its configuration or the
+//! content of an action. The entry stores JSON text, and the protection reads and edits it as its own type.
+//!
+//! An entry may have a field `options`, with settings that were added after that type was released. The
+//! module `options` has the methods that handle this field.
+
+use super::Adjustment;
+use super::crash_model::CrashModel;
+use super::disk_model::DiskModel;
+use super::json_text::{Cacheable, JsonText};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{Map, Value};
+use std::fmt;
+use std::sync::Arc;
+
+/// A protection-specific JSON object in a plan, such as `{"do": "send", "to": 3}`. Field order is preserved.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Entry {
+    pub(super) text: JsonText,
+    // The remaining fields belong to the plan, and are stored here because the released `Plan` cannot gain
+    // fields. They are set only in `Plan::own`, and are invisible to protections.
+    pub(super) disk_model: Option<Arc<DiskModel>>,
+    pub(super) crash_model: Option<Arc<CrashModel>>,
+    pub(super) adjustments: Arc<[Adjustment]>,
+}
+
+impl Entry {
+    /// Creates an entry by serializing a value.
+    ///
+    /// # Panics
+    /// If the value does not serialize to a JSON object.
+    pub fn of(value: &impl Serialize) -> Self {
+        let text = serde_json::to_string(value).expect("the value serializes to JSON");
+        assert!(text.starts_with('{'), "an entry is an object, not {text}");
+        Self { text: JsonText::new(&text), disk_model: None, crash_model: None, adjustments: Arc::default() }
+    }
+
+    /// Deserializes the entry.
+    ///
+    /// # Errors
+    /// If it is not a valid `T`. The error names the field or value.
+    pub fn read<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
+        if let Ok(value) = serde_json::from_str(&self.text) {
+            return Ok(value);
+        }
+        // Retry from a `Value`, whose errors have no line and column. A position within this entry would not
+        // match the plan file.
+        match serde_json::from_value(self.fields().into()) {
+            Ok(value) => Ok(value),
+            // `T` may have rejected only the `options` field, which holds settings that were added after its
+            // release.
+            Err(error) => self.read_without_options().ok_or(error),
+        }
+    }
+
+    /// Like [`read`](Self::read), but parses only once, however often the plan is cloned, checked and run.
+    #[cfg_attr(not(any(test, feature = "streams")), expect(dead_code, reason = "only streams uses it"))]
+    pub(crate) fn read_cached<T>(&self) -> Result<T, serde_json::Error>
+    where
+        T: DeserializeOwned + Clone + Cacheable,
+    {
+        self.text.cached(|| self.read())
+    }
+
+    /// Like [`read`](Self::read), for an entry that has been validated.
+    ///
+    /// # Panics
+    /// If it is not a valid `T`.
+    pub fn read_validated<T: DeserializeOwned>(&self) -> T {
+        self.read().unwrap_or_else(|error| panic!("{self:?}: {error}"))
+    }
+
+    /// Edits the entry as a `T`.
+    ///
+    /// # Panics
+    /// If it is not a valid `T`.
+    pub fn change<T: Serialize + DeserializeOwned>(&mut self, change: impl FnOnce(&mut T)) {
+        let mut value = self.read_validated();
+        change(&mut value);
+        // `T` may have no `options` field, so carry that over from the old entry.
+        let edited = self.keep_options::<T>(Self::of(&value));
+        // Replace only the text, to keep the fields that belong to the plan.
+        self.text = edited.text;
+    }
+
+    /// The value of an unsigned integer field, or 0 if there is none.
+    pub fn number(&self, field: &str) -> u64 {
+        self.fields().get(field).and_then(Value::as_u64).unwrap_or(0)
+    }
+
+    /// Its fields, in their order.
+    pub fn fields(&self) -> Map<String, Value> {
+        serde_json::from_str(&self.text).expect("an entry is an object")
+    }
+}
+
+/// An empty object.
+impl Default for Entry {
+    fn default() -> Self {
+        Self { text: JsonText::new("{}"), disk_model: None, crash_model: None, adjustments: Arc::default() }
+    }
+}
+
+impl fmt::Debug for Entry {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.text)
+    }
+}
+
+impl Serialize for Entry {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.fields().serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Entry {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Map::deserialize(deserializer).map(|fields: Map<String, Value>| Self::of(&fields))
+    }
+}

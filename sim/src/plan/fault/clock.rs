@@ -1,0 +1,56 @@
+//! The kinds of clock fault, and the words that describe them.
+
+use crate::units::NodeId;
+use serde::{Deserialize, Serialize};
+
+/// How a clock misbehaves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum ClockFault {
+    /// The wall clock steps at once.
+    Step {
+        /// Forwards, or backwards when negative.
+        by_ms: i64,
+    },
+    /// Both the wall clock and the monotonic clock run at a wrong rate while this lasts.
+    Drift {
+        /// Parts per million.
+        ppm: i32,
+    },
+    /// The wall clock is frozen while this lasts, and then steps to where it would have been.
+    Freeze,
+    /// The machine is paused while this lasts: the wall clock moves on, the monotonic clock and the node's
+    /// tasks do not.
+    Pause,
+    /// At the node's next boot the wall clock is behind by this much (a restored snapshot).
+    BehindAtBoot {
+        /// The lag, in milliseconds.
+        by_ms: u64,
+    },
+}
+
+impl ClockFault {
+    /// The id under which this kind of fault is counted.
+    pub(super) const fn id(self) -> &'static str {
+        match self {
+            Self::Step { .. } => "clock-step",
+            Self::Drift { .. } => "clock-drift",
+            Self::Freeze => "clock-frozen",
+            Self::Pause => "machine-paused",
+            Self::BehindAtBoot { .. } => "clock-behind-at-boot",
+        }
+    }
+
+    /// Describes the fault's effect on `node`.
+    pub(super) fn describe(self, node: NodeId) -> String {
+        match self {
+            Self::Step { by_ms } => format!("the wall clock of {node} jumps by {by_ms} ms"),
+            Self::Drift { ppm } => format!("the clocks of {node} run {ppm:+} ppm off"),
+            Self::Freeze => format!("the wall clock of {node} is frozen"),
+            Self::Pause => format!("the machine of {node} is paused"),
+            Self::BehindAtBoot { by_ms } => {
+                format!("the wall clock of {node} is {by_ms} ms behind at its first boot")
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! The JSON form of a `FaultKind`: an object whose field `kind` names the fault.
+//!
+//! A kind that is not built in belongs to the protection. It is kept as plain JSON in `FaultKind::Own`, and
+//! the protection validates it later.
+
+use super::FaultKind;
+use crate::plan::{Entry, PlanError};
+use crate::units::FaultId;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// Rejects a fault whose kind is not one of the protection's `own_kinds`. `fault` is the JSON of a
+/// [`FaultKind::Own`], so its kind is not built in.
+pub(crate) fn check_fault_kind(id: FaultId, fault: &Entry, own_kinds: &[&str]) -> Result<(), PlanError> {
+    let fields = fault.fields();
+    let kind = fields.get("kind").and_then(serde_json::Value::as_str).unwrap_or_default();
+    if own_kinds.contains(&kind) {
+        return Ok(());
+    }
+    let known = [own_kinds, &BUILT_IN_KINDS].concat().join("`, `");
+    let problem = format!("unknown kind `{kind}`, expected one of `{known}`");
+    Err(PlanError::wrong(format_args!("fault {}", id.0), problem))
+}
+
+/// The `kind` values of the built-in faults. Any other value belongs to the protection.
+const BUILT_IN_KINDS: [&str; 5] = ["crash", "disk", "link", "clock", "slow-processor"];
+
+// `#[serde(remote = "Self")]` turns the derived code into the inherent functions `Self::serialize` and
+// `Self::deserialize`. These two impls call them for the built-in kinds, and keep any other kind as plain
+// JSON.
+impl Serialize for FaultKind {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::Own(own) => own.serialize(serializer),
+            _ => Self::serialize(self, serializer),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for FaultKind {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let entry = Entry::deserialize(deserializer)?;
+        let fields = serde_json::Value::Object(entry.fields());
+        if BUILT_IN_KINDS.iter().any(|kind| fields["kind"] == *kind) {
+            return Self::deserialize(fields).map_err(serde::de::Error::custom);
+        }
+        Ok(Self::Own(entry))
+    }
+}

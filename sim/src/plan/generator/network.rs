@@ -1,0 +1,143 @@
+//! Generates the temporary faults of links: the `[network]` section of a scenario.
+//!
+//! `Draft::each_fault` returns one random stream (a `Dice`) for each fault of a kind, and `Draft::roll`
+//! samples a key from it. With steady traffic, the fault's time and link are chosen in advance, and are in
+//! `dice.aim`.
+
+use super::{Draft, Span};
+use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
+use crate::plan::{Dice, Key, LinkFault};
+use crate::units::NodeId;
+
+crate::section! {
+    /// Temporary network faults.
+    NETWORK Network network {
+        /// Periods in which a link is partitioned.
+        partitions = 0, COUNT => "partitions" x 3 "Temporary partitions of a link.";
+        /// Share of partitions, losses and delays that affect only one direction, per 1,000.
+        one_way_per_mille = 300, PER_MILLE;
+        /// Periods in which frames are lost.
+        losses = 0, COUNT => "losses" x 3 "Periods in which a link loses frames.";
+        /// Share of frames lost during a loss period, per 1,000.
+        loss_per_mille = 200, PER_MILLE;
+        /// Periods in which frames are delivered twice.
+        duplicates = 0, COUNT => "duplicates" x 3 "Periods in which a link delivers frames twice.";
+        /// Share of frames duplicated during a duplication period, per 1,000.
+        duplicate_per_mille = 300, PER_MILLE;
+        /// Periods in which a link has extra latency.
+        delays = 0, COUNT => "delays" x 3 "Periods in which a link has extra latency.";
+        /// Extra latency during a delay period, in microseconds.
+        delay_us = 20_000, TIME_US;
+        /// Periods in which bandwidth is low.
+        narrow = 0, COUNT => "narrow-links" x 3 "Periods in which a link has little bandwidth.";
+        /// Bandwidth during a low-bandwidth period, in bytes per second.
+        narrow_bytes_per_s = 100_000, 1..=1_000_000_000_000;
+        /// Periods in which one channel of a connection delivers nothing.
+        stalled_channels = 0, COUNT => "stalled-channels" x 3 "Channels that deliver nothing for a while.";
+        /// Duration of a network fault, in milliseconds.
+        lasts_ms = 200, TIME_MS;
+    }
+}
+
+/// A channel stalls less than this long after a wave of bursts has started.
+const MAX_STALL_DELAY_US: u64 = 3_000;
+
+/// One kind of fault that affects a whole link.
+struct LinkFaultKind {
+    /// The key that sets the number of these faults.
+    count_key: &'static Key,
+    /// The name of their random streams.
+    purpose: &'static str,
+    build: fn(&Draft, &mut Dice) -> LinkFault,
+}
+
+const LINK_FAULT_KINDS: [LinkFaultKind; 5] = [
+    LinkFaultKind {
+        count_key: &NETWORK.partitions,
+        purpose: "partition",
+        build: |_, _| LinkFault::Partition,
+    },
+    LinkFaultKind {
+        count_key: &NETWORK.losses,
+        purpose: "loss",
+        build: |draft, dice| LinkFault::Loss { per_mille: draft.roll(&NETWORK.loss_per_mille, dice) },
+    },
+    LinkFaultKind {
+        count_key: &NETWORK.duplicates,
+        purpose: "duplicate",
+        build: |draft, dice| LinkFault::Duplicate {
+            per_mille: draft.roll(&NETWORK.duplicate_per_mille, dice),
+        },
+    },
+    LinkFaultKind {
+        count_key: &NETWORK.delays,
+        purpose: "delay",
+        build: |draft, dice| LinkFault::Delay { us: draft.roll(&NETWORK.delay_us, dice) },
+    },
+    LinkFaultKind {
+        count_key: &NETWORK.narrow,
+        purpose: "narrow",
+        build: |draft, dice| LinkFault::Bandwidth {
+            bytes_per_s: draft.roll(&NETWORK.narrow_bytes_per_s, dice),
+        },
+    },
+];
+
+/// Adds the faults that the `[network]` section asks for.
+pub(super) fn add_faults(draft: &mut Draft) {
+    for LinkFaultKind { count_key, purpose, build } in LINK_FAULT_KINDS {
+        for mut dice in draft.each_fault(count_key, purpose) {
+            let ends = draft.busy_link(&mut dice);
+            let span = draft.sample_span(&NETWORK.lasts_ms, &mut dice);
+            let one_way = sample_one_way(draft, &mut dice);
+            let fault = build(draft, &mut dice);
+            draft.link_fault(ends, one_way, span, fault);
+        }
+    }
+    for mut dice in draft.each_fault(&NETWORK.stalled_channels, "stalled-channel") {
+        let stall = match &draft.steady {
+            Some(steady) if dice.aim.is_some() => Some(stall_steady_traffic(draft, steady.lane, &mut dice)),
+            _ => stall_during_wave(draft, &mut dice),
+        };
+        let Some(Stall { ends, channel, span }) = stall else { return };
+        let one_way = true;
+        draft.link_fault(ends, one_way, span, LinkFault::StallChannel { channel });
+    }
+}
+
+/// Decides whether a fault affects only one direction. Steady traffic measures the worse case, a fault in
+/// both directions, unless the scenario asks for one-way faults.
+fn sample_one_way(draft: &Draft, dice: &mut Dice) -> bool {
+    let scenario_sets_one_way = draft.scenario.draws.contains_key(NETWORK.one_way_per_mille.path);
+    let may_be_one_way = dice.aim.is_none() || scenario_sets_one_way;
+    draft.chance(&NETWORK.one_way_per_mille, dice) && may_be_one_way
+}
+
+/// Where and when a channel delivers nothing. It should carry traffic, so that frames pile up behind it.
+struct Stall {
+    /// The sending node and the receiving node.
+    ends: (NodeId, NodeId),
+    channel: u8,
+    span: Span,
+}
+
+/// Picks the channel that the steady traffic's lane uses.
+fn stall_steady_traffic(draft: &Draft, lane: u8, dice: &mut Dice) -> Stall {
+    let ends = draft.busy_link(dice);
+    let span = draft.sample_span(&NETWORK.lasts_ms, dice);
+    Stall { ends, channel: lane % draft.channels(ends), span }
+}
+
+/// Picks a channel between a hub and one of its spokes, at a *wave*: a time at which many of the hub's bursts
+/// start together. Returns `None` if there is no hub, or the chosen hub has no spoke.
+fn stall_during_wave(draft: &Draft, dice: &mut Dice) -> Option<Stall> {
+    let lasts_ms = draft.roll(&NETWORK.lasts_ms, dice);
+    let hub = dice.pick(&draft.hubs)?;
+    let spoke = *dice.pick(&hub.spokes)?;
+    let wave_us = dice.pick(&hub.waves_us).copied().unwrap_or(0);
+    let span = draft.span_from(wave_us.saturating_add(dice.below(MAX_STALL_DELAY_US)), lasts_ms);
+    let span = draft.report_if_shortened(&NETWORK.lasts_ms, lasts_ms, span);
+    let ends = if dice.per_mille(500) { (hub.node, spoke) } else { (spoke, hub.node) };
+    let channel = dice.below(draft.channels(ends).into()) as u8;
+    Some(Stall { ends, channel, span })
+}

@@ -1,0 +1,75 @@
+//! Reads a plan from its JSON text.
+//!
+//! A plan is normally deserialized straight from the text. Two cases need an edit of the JSON first: a plan
+//! in format 1 is migrated, and a seed is restored if a tool that stores numbers as doubles has rounded it.
+
+use super::check::ensure;
+use super::{FORMAT, Plan, PlanError, exact_seeds, outline};
+use crate::compat::plan_format_1;
+use crate::protection::Protected;
+use serde_json::Value;
+
+const BYTE_ORDER_MARK: char = '\u{feff}';
+
+impl Plan {
+    /// Like [`Plan::from_json`], but looks for the plan's protection in `protections` first.
+    ///
+    /// # Errors
+    /// If the text is not a plan in a supported format, or the plan is invalid.
+    pub fn from_json_of(text: &str, protections: &[Protected]) -> Result<Self, PlanError> {
+        let mut plan = parse(text.trim_start_matches(BYTE_ORDER_MARK))?;
+        // Protections are equal if their ids are, so this substitutes the caller's implementation.
+        if let Some(supplied) = protections.iter().find(|candidate| **candidate == plan.protection) {
+            plan.protection = *supplied;
+        }
+        plan.check()?;
+        Ok(plan)
+    }
+}
+
+/// Deserializes a plan without validating it.
+fn parse(text: &str) -> Result<Plan, PlanError> {
+    // The outline is the plan without its actions and faults, which take much memory as JSON values. The
+    // outline is enough to check the format, but a plan that needs an edit must be loaded whole.
+    let mut json = match outline::read(text)? {
+        Some(outline) if !needs_edit(&outline) => outline,
+        _ => serde_json::from_str(text)?,
+    };
+    let was_migrated = plan_format_1::migrate(&mut json);
+    check_format(&json)?;
+    let had_rounded_seed = exact_seeds::restore(&mut json)?;
+    if was_migrated || had_rounded_seed {
+        return Ok(serde_json::from_value(json)?);
+    }
+    // Read again from the text, so that errors carry line and column.
+    Ok(serde_json::from_str(text)?)
+}
+
+/// Whether the plan has the old format or a rounded seed.
+fn needs_edit(outline: &Value) -> bool {
+    let has_rounded_seed = || exact_seeds::restore(&mut outline.clone()) == Ok(true);
+    outline["format"] == 1 || has_rounded_seed()
+}
+
+/// Checks that `json` is a plan, and has the current format.
+fn check_format(json: &Value) -> Result<(), PlanError> {
+    // If it looks like a plan, report a malformed `format` instead of "this is not a plan" below.
+    if let Some(format) = json.get("format")
+        && json["actions"].is_array()
+    {
+        ensure(format.is_u64(), "format", format_args!("expected a plain integer, found {format}"))?;
+    }
+    // The summary of a campaign also has a `format`, but unlike a plan it has a `kind`.
+    let plan_format = if json["kind"].is_null() { json["format"].as_u64() } else { None };
+    let Some(plan_format) = plan_format else {
+        let message = "this is not a plan; `groundhog run --out DIR` writes one, as plan.json";
+        return Err(PlanError(message.to_owned()));
+    };
+    if plan_format != u64::from(FORMAT) {
+        let writer_version = json["groundhog"].as_str().unwrap_or("unknown");
+        return Err(PlanError(format!(
+            "the plan has format {plan_format}, but this build reads format {FORMAT} and format 1; the plan was written by groundhog {writer_version}"
+        )));
+    }
+    Ok(())
+}

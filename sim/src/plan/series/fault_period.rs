@@ -1,0 +1,106 @@
+//! The key `time.fit_faults`, which lengthens the fault period so that no fault is cut short.
+//!
+//! The *fault period* is the first `chaos_us` of a run. The key applies only without steady traffic, because
+//! the measured time of steady traffic always grows to hold its faults. A `Series` is all the occurrences of
+//! one kind of fault or burst.
+
+use super::Series;
+use super::fit::MAX_FITTED_US;
+use super::kinds::{DOWNTIME_KEY, DurationPart};
+use crate::plan::generator::TIME;
+use crate::plan::{Draft, Draw, Scenario, Section, traffic};
+
+crate::section! {
+    /// Whether long faults lengthen the run.
+    FIT FitKeys time {
+        /// If 1, the run is lengthened for faults that would otherwise be cut short. A --set of a fault's duration implies it.
+        fit_faults = 0, 0..=1;
+    }
+}
+
+pub(crate) const FIT_SECTION: Section = FitKeys::SECTION;
+
+impl Series<'_> {
+    /// The keys that set how long its faults last. A burst has none.
+    fn duration_keys(&self) -> impl Iterator<Item = &'static str> {
+        self.group.duration.iter().filter_map(|part| match *part {
+            DurationPart::Ms(path) | DurationPart::Us(path) => Some(path),
+            DurationPart::Messages { .. } => None,
+        })
+    }
+}
+
+/// Sets `time.fit_faults` if the user has given the duration of a fault, but not the length of the run.
+/// `is_given` takes the path of a key, and returns whether the user has overridden that key.
+pub fn fit_given_durations(scenario: &mut Scenario, is_given: impl Fn(&str) -> bool) {
+    let has_duration = Series::all(scenario).iter().flat_map(Series::duration_keys).any(&is_given);
+    let supports_fitting = super::find_key(scenario, FIT.fit_faults.path).is_some();
+    if has_duration && supports_fitting && !is_given(TIME.chaos_ms.path) && !traffic::is_used(scenario) {
+        scenario.draws.entry(FIT.fit_faults.path).or_insert(Draw::Fixed(1));
+    }
+}
+
+/// Upper bounds of the time for which crashed nodes are down.
+struct Downtime {
+    /// After one crash.
+    longest_us: u64,
+    /// After all crashes together.
+    total_us: u64,
+}
+
+impl Downtime {
+    fn caused_by(faults: Vec<Series<'_>>) -> Self {
+        let mut crashing_faults = faults;
+        crashing_faults.retain(|series| series.duration_keys().any(|path| path == DOWNTIME_KEY));
+        // They all take their downtime from the same key, so any of them gives the longest.
+        let longest_us = crashing_faults.first().map_or(0, |series| series.max_value_at(DOWNTIME_KEY));
+        let crash_count: u64 = crashing_faults.iter().map(Series::max_count).sum();
+        Self { longest_us, total_us: longest_us.saturating_mul(crash_count) }
+    }
+}
+
+impl Draft {
+    /// Applies `time.fit_faults`. Call it before generating anything.
+    pub(in crate::plan) fn apply_fit_faults_key(&mut self) {
+        // Sample the key from its own random stream.
+        let is_enabled = self.roll::<u8>(&FIT.fit_faults, &mut self.dice(FIT.fit_faults.path, 0)) != 0;
+        if !is_enabled {
+            return;
+        }
+        let mut faults = Series::all(&self.scenario);
+        faults.retain(|series| series.duration_keys().next().is_some());
+        let longest_us = faults.iter().map(Series::length_us).max().unwrap_or(0);
+        if longest_us == 0 || traffic::is_used(&self.scenario) {
+            self.report_unused(
+                &[FIT.fit_faults.path],
+                "it needs faults with a duration, and no steady traffic",
+            );
+            return;
+        }
+        // A fault starts in the first 90 % of the fault period, so it fits if it needs no more than the last
+        // 10 %.
+        if longest_us <= self.chaos_us / 10 {
+            self.restart_margin_us = Some(0);
+            return;
+        }
+        let downtime = Downtime::caused_by(faults);
+        // The crashes of one node strike one after the other, so their downtimes may add up.
+        self.lengthen_fault_period(longest_us.max(downtime.total_us).min(MAX_FITTED_US));
+        // Keep one downtime at the end of the fault period for the last restart.
+        self.restart_margin_us = Some(downtime.longest_us);
+    }
+
+    fn lengthen_fault_period(&mut self, added_us: u64) {
+        let lengthened_us = self.chaos_us + added_us;
+        let explanation = "the run was lengthened to fit its faults";
+        self.report_change(TIME.chaos_ms.path, self.chaos_us / 1_000, lengthened_us / 1_000, explanation);
+        self.chaos_us = lengthened_us;
+        self.end_us += added_us;
+    }
+
+    /// The time by which a fault must end or a crash must strike, so that its node restarts before all faults
+    /// end.
+    pub(crate) fn fault_horizon_us(&self) -> u64 {
+        self.chaos_us - self.restart_margin_us.unwrap_or(0)
+    }
+}
