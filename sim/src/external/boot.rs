@@ -101,21 +101,22 @@ impl Boot {
                 self.abort(format!("in the server, {cause}"))
             }
             Stop::Aborted(cause) => self.abort(cause),
-            // No fault explains this exit, so the command itself is probably wrong.
-            Stop::Exited(status) if !self.is_ready && !self.has_met_fault => self.abort(match self.role {
-                Role::Program => format!("the program exited before its first answer ({status})"),
-                Role::Server => format!("the server exited before it listened on {{port}} ({status})"),
-            }),
-            Stop::Exited(status) => {
-                self.report(Step::Exited {
-                    status,
-                    was_ready: self.is_ready,
-                    stderr: self.with_session(Session::stderr),
-                });
-                self.peer.gives_up("exited");
-            }
+            Stop::Exited(status) => self.handle_exit(status),
             Stop::NotReady => self.peer.gives_up("not-ready"),
         }
+    }
+
+    fn handle_exit(&self, status: ExitStatus) {
+        // If a process fails to start and no fault explains that, the command itself is probably wrong.
+        if !self.is_ready && !self.has_met_fault {
+            return self.abort(match self.role {
+                Role::Program => format!("the program exited before its first answer ({status})"),
+                Role::Server => format!("the server exited before it listened on {{port}} ({status})"),
+            });
+        }
+        let stderr = self.with_session(Session::stderr);
+        self.report(Step::Exited { status, was_ready: self.is_ready, stderr });
+        self.peer.gives_up("exited");
     }
 
     pub fn now(&self) -> ClockReading {

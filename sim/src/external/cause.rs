@@ -1,6 +1,6 @@
 //! Writes the `cause` lines of a failure report: the crashes behind a violation and what each of them lost.
 //!
-//! [`diagnosis`](super::diagnosis) selects the crashes. This module orders them and their losses by how
+//! [`history`](super::history) selects the crashes. This module orders them and their losses by how
 //! likely they are to be the cause. If the violation is a repeated action, such as accepting a message twice,
 //! the best evidence is a lost write of the *first request*, which is the request that performed the action
 //! the first time.
@@ -14,6 +14,7 @@ use super::losses::{Loss, RequestWork, is_within};
 use super::operation::Operation;
 use crate::plan::Death;
 use crate::units::{NodeId, SimTime};
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 /// The summary in [`Diagnosis::crashes`] shows this many crashes. This limit and the next do not apply to
@@ -64,14 +65,14 @@ struct LossRank {
     relation: Relation,
 }
 
-/// The sort key of a crash. The likeliest cause has the lowest key, and `false` sorts before `true`.
+/// The sort key of a crash. The likeliest cause has the lowest key, so `Reverse` puts `true` first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct CrashRank {
     closest_loss: Relation,
-    /// If no loss is related to the first request, a crash that interrupted a change to a file is suspicious,
-    /// because it may have left the files half updated.
-    is_unsuspicious: bool,
-    has_no_losses: bool,
+    /// Set if the crash interrupted a change to a file, and so may have left the files half updated. This
+    /// counts only for a repeated action, and only if none of the crash's losses is related to that action.
+    is_suspicious: Reverse<bool>,
+    has_losses: Reverse<bool>,
 }
 
 impl Loss {
@@ -111,7 +112,11 @@ impl Crash {
         let interrupted_change =
             self.interrupted.iter().any(|operation| !operation.changed_paths().is_empty());
         let is_suspicious = interrupted_change && closest_loss == Relation::Other && first_request.is_some();
-        CrashRank { closest_loss, is_unsuspicious: !is_suspicious, has_no_losses: self.losses.is_empty() }
+        CrashRank {
+            closest_loss,
+            is_suspicious: Reverse(is_suspicious),
+            has_losses: Reverse(!self.losses.is_empty()),
+        }
     }
 
     /// Describes the crash and the last operations that it interrupted.
@@ -163,10 +168,7 @@ pub fn has_request_survived(crashes: &[Crash], first_request: &FirstRequest) -> 
 /// Describes the crashes since the node was last known to be correct. `first_request` is `None` if the
 /// violation is not a repeated action, or if tracing is off.
 pub fn describe_crashes(crashes: &[Crash], first_request: Option<&FirstRequest>) -> Diagnosis {
-    let mut suspects: Vec<&Crash> = crashes.iter().collect();
-    // A program that cannot start exits repeatedly. Omit such exits unless they may explain something.
-    suspects.retain(|crash| crash.is_fault || first_request.is_some() || !crash.losses.is_empty());
-    suspects.sort_by_key(|crash| crash.rank(first_request));
+    let suspects = ranked_suspects(crashes, first_request);
     let opening_line =
         first_request.and_then(|first_request| describe_unrelated_request(crashes, first_request));
     let mut summary = Vec::from_iter(opening_line);
@@ -187,6 +189,15 @@ pub fn describe_crashes(crashes: &[Crash], first_request: Option<&FirstRequest>)
     summary.extend(omission_line(suspects.len(), MAX_CRASHES, "crash", "crashes"));
     let files = suspects.first().and_then(|crash| crash.files.clone());
     Diagnosis { lost, crashes: summary, files, ..Diagnosis::default() }
+}
+
+/// The crashes that are worth reporting, the likeliest cause first.
+fn ranked_suspects<'a>(crashes: &'a [Crash], first_request: Option<&FirstRequest>) -> Vec<&'a Crash> {
+    let mut suspects: Vec<&Crash> = crashes.iter().collect();
+    // A program that cannot start exits repeatedly. Omit such exits unless they may explain something.
+    suspects.retain(|crash| crash.is_fault || first_request.is_some() || !crash.losses.is_empty());
+    suspects.sort_by_key(|crash| crash.rank(first_request));
+    suspects
 }
 
 /// A line such as "and 2 more losses", if `total` exceeds `shown`.

@@ -3,14 +3,13 @@
 //! The command line builds one [`ExternalProgram`] and installs it for the whole process. Every boot reads it
 //! from there, because plans never contain a command.
 
+use super::command_line::CommandLine;
 use super::image::Image;
 use super::user::User;
-use super::{clock, port, trace, workspace};
+use super::{clock, trace, workspace};
 use std::ffi::{OsStr, OsString};
 use std::io;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf, absolute};
-use std::process::Command;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -41,45 +40,6 @@ pub struct ExternalProgram {
 pub(super) enum Role {
     Program,
     Server,
-}
-
-/// An executable and its arguments, with existing paths made absolute.
-#[derive(Clone, Debug)]
-pub(super) struct CommandLine {
-    pub executable: PathBuf,
-    arguments: Vec<OsString>,
-}
-
-impl CommandLine {
-    /// Fails with `name` if that is not an executable.
-    fn new(name: &OsStr, arguments: &[OsString]) -> Result<Self, OsString> {
-        let executable = find_executable(name).ok_or(name)?;
-        Ok(Self {
-            executable,
-            arguments: arguments.iter().map(|argument| resolve_argument(argument)).collect(),
-        })
-    }
-
-    /// Whether an argument contains `{port}`.
-    pub fn has_port(&self) -> bool {
-        self.arguments
-            .iter()
-            .any(|argument| argument.to_str().is_some_and(|text| text.contains(port::PLACEHOLDER)))
-    }
-
-    /// The arguments, with `port` in place of `{port}`.
-    pub fn arguments_with(&self, port: Option<u16>) -> impl Iterator<Item = OsString> {
-        self.arguments.iter().map(move |argument| match argument.to_str().zip(port) {
-            Some((text, port)) => text.replace(port::PLACEHOLDER, &port.to_string()).into(),
-            None => argument.clone(),
-        })
-    }
-
-    fn resolve_shim(&mut self) {
-        if let Some(executable) = resolve_shim(&self.executable) {
-            self.executable = executable;
-        }
-    }
 }
 
 /// Why an external program cannot be tested.
@@ -178,11 +138,7 @@ impl ExternalProgram {
         if let Some(Ok(server)) = &mut self.server {
             server.resolve_shim();
         }
-        // The trace resolves symbolic links in descriptors but not in path arguments, so both forms are
-        // needed.
-        let as_given: Vec<PathBuf> = self.allowed.iter().flat_map(absolute).collect();
-        self.allowed = as_given.iter().filter_map(|path| resolve_links(path)).collect();
-        self.allowed.extend(as_given);
+        self.allowed = forms_in_trace(&self.allowed);
         let user = self.user.clone();
         INSTALLED.set(self).expect("a process tests one external program");
         let root = workspace::open()?;
@@ -226,21 +182,13 @@ impl ExternalProgram {
     }
 }
 
-/// A *shim* is a script with which a version manager, such as pyenv, selects an interpreter. Returns the
-/// executable that `shim` selects in the current directory, or `None` if it is no known shim. The shim itself
-/// is unsuitable: in the node's directory it could select another version, and under strace it takes several
-/// times as long as the interpreter to start.
-fn resolve_shim(shim: &Path) -> Option<PathBuf> {
-    // A shim has a path such as `~/.pyenv/shims/python3`.
-    let root = shim.parent().filter(|directory| directory.ends_with("shims"))?.parent()?;
-    let name = root.file_name()?.to_str()?.trim_start_matches('.');
-    if !["pyenv", "rbenv", "nodenv"].contains(&name) {
-        return None;
-    }
-    let manager =
-        find_executable(root.join("bin").join(name).as_ref()).or_else(|| find_executable(name.as_ref()))?;
-    let output = Command::new(manager).arg("which").arg(shim.file_name()?).output().ok()?;
-    find_executable(str::from_utf8(&output.stdout).ok()?.trim_end().as_ref())
+/// The absolute form of each path, both with and without its symbolic links resolved. The trace resolves
+/// links in descriptors but not in path arguments, so either form can appear.
+fn forms_in_trace(paths: &[PathBuf]) -> Vec<PathBuf> {
+    let unresolved: Vec<PathBuf> = paths.iter().flat_map(absolute).collect();
+    let mut forms: Vec<PathBuf> = unresolved.iter().filter_map(|path| resolve_links(path)).collect();
+    forms.extend(unresolved);
+    forms
 }
 
 /// Like `canonicalize`, for a path whose last components may not exist yet.
@@ -250,59 +198,4 @@ fn resolve_links(path: &Path) -> Option<PathBuf> {
         let rest = path.strip_prefix(ancestor).ok()?;
         Some(resolved.join(rest))
     })
-}
-
-fn has_slash(word: &OsStr) -> bool {
-    word.as_encoded_bytes().contains(&b'/')
-}
-
-/// Looks up a command as a shell does. Symbolic links are kept, because a Python virtual environment is
-/// identified by the path of its link.
-fn find_executable(name: &OsStr) -> Option<PathBuf> {
-    const EXECUTE_BITS: u32 = 0o111;
-    let directories = if has_slash(name) {
-        vec![PathBuf::new()]
-    } else {
-        std::env::split_paths(&std::env::var_os("PATH")?).collect()
-    };
-    let mut candidates = directories.iter().flat_map(|directory| absolute(directory.join(name)));
-    candidates.find(|path| {
-        path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & EXECUTE_BITS != 0)
-    })
-}
-
-/// Makes an argument, or the value in `NAME=VALUE`, absolute if it names an existing path.
-fn resolve_argument(argument: &OsStr) -> OsString {
-    // A bare word such as `test` or `.` is more likely a subcommand, or a directory on the node's disk.
-    let resolve = |word: &OsStr| {
-        let path = Path::new(word);
-        let is_path = path.is_file() || (has_slash(word) && path.exists());
-        if is_path && path.is_relative() { absolute(path).ok() } else { None }
-    };
-    if let Some(path) = resolve(argument) {
-        return path.into();
-    }
-    if let Some((option, value)) = argument.to_str().and_then(|argument| argument.split_once('='))
-        && let Some(path) = resolve(value.as_ref())
-    {
-        return [option.as_ref(), path.as_os_str()].join(OsStr::new("="));
-    }
-    argument.to_owned()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_arguments_that_name_existing_paths_become_absolute() {
-        // Tests run in the crate's directory, which has `Cargo.toml` and `src`.
-        let here = std::env::current_dir().unwrap().display().to_string();
-        let resolved = |argument: &str| resolve_argument(argument.as_ref()).into_string().unwrap();
-        assert_eq!(resolved("Cargo.toml"), format!("{here}/Cargo.toml"));
-        assert_eq!(resolved("--classes=./src"), format!("--classes={here}/src"));
-        for unchanged in ["src", ".", "", "nonces.db", "--db=state/nonces.db", "/"] {
-            assert_eq!(resolved(unchanged), unchanged);
-        }
-    }
 }

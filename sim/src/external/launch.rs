@@ -9,7 +9,7 @@ use super::directory::Directory;
 use super::random::SharedGenerator;
 use super::trace::{self, AllowedPaths, Recorder};
 use super::workspace::{self, NodeDirectory};
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::io::{self, PipeWriter};
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
@@ -64,44 +64,56 @@ impl Launch<'_> {
         let mut environment: Vec<_> = clock.iter().flat_map(SharedClock::environment).collect();
         environment.extend(generator.as_ref().map(SharedGenerator::variable));
 
-        // With tracing, the command is strace, and the executable becomes its argument.
-        let mut command = Command::new(&command_line.executable);
-        let mut recorder = None;
-        if program.is_traced {
-            let mut strace_options = Vec::new();
-            // `-E` sets a variable for the program alone. The preloaded library must not affect strace
-            // itself.
-            for (name, value) in environment {
-                let assignment = [name.as_ref(), value.as_os_str()].join(OsStr::new("="));
-                strace_options.extend(["-E".into(), assignment]);
-            }
-            if let Some(user) = program.user(role) {
-                strace_options.extend(["-u".into(), user.name.clone().into()]);
-            }
-            let trace_path = descriptor_path(trace)?;
-            // To save time, strace is told to skip real flushes. That is unnecessary on a tmpfs, where they
-            // cost nothing.
-            let flushes_are_free = workspace::is_in_memory(&disk);
-            command = trace::strace(&trace_path, flushes_are_free, &strace_options);
+        let (mut command, recorder) = if program.is_traced {
+            let mut command = self.strace_command(environment, trace)?;
             command.arg(&command_line.executable);
-
-            // The paths outside the working directory that the program may write to.
-            let mut allowed = AllowedPaths { listed: program.allowed.to_vec() };
-            allowed.listed.push(home.join(SCRATCH));
-            allowed.listed.extend(generator.map(|generator| generator.path));
-            // The recorder must recognise writes to standard output. The trace names that pipe as its link in
-            // `/proc` does, such as `pipe:[7]`.
-            let stdout_name = descriptor_path(stdout)?.read_link()?;
-            recorder = Some(Recorder::new(disk.clone(), contents.clone(), stdout_name, allowed, port));
+            (command, Some(self.recorder(contents, stdout, generator)?))
         } else {
+            let mut command = Command::new(&command_line.executable);
             command.envs(environment);
             if let Some(user) = program.user(role) {
                 user.apply_to(&mut command);
             }
-        }
+            (command, None)
+        };
         command.args(command_line.arguments_with(port));
         command.current_dir(&disk).env("PWD", &disk).env("TMPDIR", home.join(SCRATCH));
         Ok(PreparedCommand { command, recorder, clock })
+    }
+
+    /// The strace command that writes to `trace`, still without the program to run.
+    fn strace_command(&self, environment: Vec<(&str, OsString)>, trace: &PipeWriter) -> io::Result<Command> {
+        let mut options = Vec::new();
+        // `-E` sets a variable for the program alone. The preloaded library must not affect strace itself.
+        for (name, value) in environment {
+            let assignment = [name.as_ref(), value.as_os_str()].join(OsStr::new("="));
+            options.extend(["-E".into(), assignment]);
+        }
+        if let Some(user) = self.program.user(self.role) {
+            options.extend(["-u".into(), user.name.clone().into()]);
+        }
+        let trace_path = descriptor_path(trace)?;
+        // To save time, strace is told to skip real flushes. That is unnecessary on a tmpfs, where they cost
+        // nothing.
+        let flushes_are_free = workspace::is_in_memory(&self.home.join(DISK));
+        Ok(trace::strace(&trace_path, flushes_are_free, &options))
+    }
+
+    /// The recorder for the trace of a program that starts on `contents` and answers on `stdout`.
+    fn recorder(
+        &self,
+        contents: &Directory,
+        stdout: &PipeWriter,
+        generator: Option<SharedGenerator>,
+    ) -> io::Result<Recorder> {
+        // The paths outside the working directory that the program may write to.
+        let mut allowed = AllowedPaths { listed: self.program.allowed.to_vec() };
+        allowed.listed.push(self.home.join(SCRATCH));
+        allowed.listed.extend(generator.map(|generator| generator.path));
+        // The recorder must recognise writes to standard output. The trace names that pipe as its link in
+        // `/proc` does, such as `pipe:[7]`.
+        let stdout_name = descriptor_path(stdout)?.read_link()?;
+        Ok(Recorder::new(self.home.join(DISK), contents.clone(), stdout_name, allowed, self.port))
     }
 
     fn create_directories(&self, contents: &Directory) -> io::Result<()> {

@@ -113,7 +113,7 @@ impl LossTracker {
         let mut losses = Vec::<Loss>::new();
         // First the undone operations that had an effect. Those with the same description form one loss.
         for lost in undone.iter().filter(|lost| effects.iter().any(|effect| explains(lost, effect))) {
-            let loss = self.describe(lost);
+            let loss = self.describe_undone(lost);
             match losses.iter_mut().find(|existing| existing.description == loss.description) {
                 Some(existing) => existing.operations.push(lost.number),
                 None => losses.push(loss),
@@ -121,46 +121,30 @@ impl LossTracker {
         }
         // Then the effects that no undone operation explains, such as a flipped bit.
         for effect in effects.iter().filter(|effect| !undone.iter().any(|lost| explains(lost, effect))) {
-            let path = relative_path(&effect.path).to_owned();
-            losses.push(Loss {
-                description: effect.describe(&path),
-                path,
-                operations: Vec::new(),
-                is_mapped: false,
-                is_unavoidable: effect.cause.is_unavoidable(),
-            });
+            losses.push(describe_damage(effect));
         }
         losses
     }
 
     /// Describes an undone operation, and names the fsync that would have saved it.
-    fn describe(&self, lost: &LostOperation) -> Loss {
+    fn describe_undone(&self, lost: &LostOperation) -> Loss {
         let old_path = relative_path(&lost.path);
         let path = if let LostKind::Rename { to } = &lost.kind { relative_path(to) } else { old_path };
         let changes_content = matches!(lost.kind, LostKind::Write { .. } | LostKind::SetLen { .. });
         let is_mapped = changes_content && self.mapped_files.contains(path);
         // Until it answers, a program may still be about to fsync.
         let is_answered = lost.number <= self.answered_operations;
-        let describe_change = |change: String, missing_flush: &str| {
-            if is_answered {
-                format!("{change}{missing_flush} before the answer")
-            } else {
+        let mut description = if is_mapped {
+            format!("change to the mapped file {path}, which is never flushed")
+        } else {
+            let change = describe_change(&lost.kind, old_path, path);
+            if !is_answered {
                 format!("{change} was lost before its request was answered")
+            } else if changes_content {
+                format!("{change} was not fsynced before the answer")
+            } else {
+                format!("{change}: its directory was not fsynced before the answer")
             }
-        };
-        let describe_content_change = |change| describe_change(change, " was not fsynced");
-        let describe_name_change = |change| describe_change(change, ": its directory was not fsynced");
-        let mut description = match &lost.kind {
-            _ if is_mapped => format!("change to the mapped file {path}, which is never flushed"),
-            LostKind::Write { .. } => describe_content_change(format!("write to {path}")),
-            LostKind::SetLen { .. } => describe_content_change(format!("new length of {path}")),
-            LostKind::Create => describe_name_change(format!("creation of {path}")),
-            LostKind::Remove => describe_name_change(format!("removal of {path}")),
-            // Only a file opened with `O_TMPFILE` is kept outside the program's directory.
-            LostKind::Rename { .. } if old_path.is_empty() => {
-                describe_name_change(format!("link of an unnamed file to {path}"))
-            }
-            LostKind::Rename { .. } => describe_name_change(format!("rename of {old_path} to {path}")),
         };
         let path_to_flush = if changes_content { path } else { parent(path) };
         // Mention a later call that the program may have mistaken for the flush that was needed.
@@ -176,6 +160,31 @@ impl LossTracker {
             is_mapped,
             is_unavoidable: false,
         }
+    }
+}
+
+/// Names an undone operation, such as "write to db". `old_path` differs from `path` only for a rename.
+fn describe_change(kind: &LostKind, old_path: &str, path: &str) -> String {
+    match kind {
+        LostKind::Write { .. } => format!("write to {path}"),
+        LostKind::SetLen { .. } => format!("new length of {path}"),
+        LostKind::Create => format!("creation of {path}"),
+        LostKind::Remove => format!("removal of {path}"),
+        // An empty path is outside the program's directory, where only `O_TMPFILE` files are kept.
+        LostKind::Rename { .. } if old_path.is_empty() => format!("link of an unnamed file to {path}"),
+        LostKind::Rename { .. } => format!("rename of {old_path} to {path}"),
+    }
+}
+
+/// Describes an effect that no undone operation explains.
+fn describe_damage(effect: &Effect) -> Loss {
+    let path = relative_path(&effect.path).to_owned();
+    Loss {
+        description: effect.describe(&path),
+        path,
+        operations: Vec::new(),
+        is_mapped: false,
+        is_unavoidable: effect.cause.is_unavoidable(),
     }
 }
 

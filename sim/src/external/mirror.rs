@@ -91,36 +91,38 @@ impl Mirror {
             outside_server::record(socket);
             self.peer.observe(&TopicReport::Unavailable(Topic::OutsideServer));
         }
-        // The disk numbers its operations. `first_number..=last_number` are those of the current request, so
-        // that a report can tell which request's work a crash has lost. The range starts empty.
-        let mut last_number = self.peer.inspect_disk(Disk::operations);
-        let mut first_number = last_number + 1;
-        // The paths that the request has changed.
-        let mut changed = SortedSet::new();
-        // The batch can begin with background work, which the program did before it read the request. If the
+        // The program may have done some operations in the background before it read the request. If the
         // trace does not show that read, all operations count as work for the request.
         let background_count = batch.before_request.unwrap_or(0);
+        // The disk numbers its operations. A report uses the numbers to tell which request's work was lost.
+        let mut last_number = self.peer.inspect_disk(Disk::operations);
+        let mut last_number_before_request = last_number;
+        let mut changed_by_request = SortedSet::new();
         for (index, operation) in batch.operations.iter().enumerate() {
-            self.report(Step::File(operation.clone()));
-            let applied = self.apply_one(operation).await;
-            applied.map_err(|error| format!("the simulated disk rejected `{operation}`: {error}"))?;
-            last_number = self.peer.inspect_disk(Disk::operations);
-            sessions::with(node, |session| session.losses.record_operation(operation, last_number));
+            last_number = self.apply_and_record(operation).await?;
             if index < background_count {
-                // Background work is not part of the request, so start the range after it.
-                first_number = last_number + 1;
+                last_number_before_request = last_number;
             } else {
-                changed.extend(operation.changed_paths().into_iter().map(str::to_owned));
+                changed_by_request.extend(operation.changed_paths().into_iter().map(str::to_owned));
             }
         }
         if is_answered {
             sessions::with(node, |session| session.losses.answered_operations = last_number);
-            self.report(Step::Answered(Arc::new(RequestWork {
-                operations: first_number..last_number + 1,
-                changed,
-            })));
+            let operations = last_number_before_request + 1..last_number + 1;
+            self.report(Step::Answered(Arc::new(RequestWork { operations, changed: changed_by_request })));
         }
         Ok(())
+    }
+
+    /// Applies an operation, and records it in the timeline and in the session. Returns the number of the
+    /// disk's latest operation.
+    async fn apply_and_record(&mut self, operation: &Operation) -> Result<u64, String> {
+        self.report(Step::File(operation.clone()));
+        let applied = self.apply_one(operation).await;
+        applied.map_err(|error| format!("the simulated disk rejected `{operation}`: {error}"))?;
+        let number = self.peer.inspect_disk(Disk::operations);
+        sessions::with(self.peer.id(), |session| session.losses.record_operation(operation, number));
+        Ok(number)
     }
 
     fn boot_number(&self) -> u32 {

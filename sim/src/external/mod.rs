@@ -15,23 +15,25 @@
 //!
 //! | Part | Main modules |
 //! |---|---|
-//! | The command and its scenario | `command`, `settings`, `protection`, `replays`, `crash_times` |
+//! | Command and scenario | `command`, `settings`, `restrictions`, `protection`, `replays`, `crash_times` |
 //! | One boot of a node | `boot`, `node`, `protocol`, `wire`, `sessions` |
 //! | Real processes | `launch`, `process`, `threads`, `clock`, `random`, `workspace`, `watchdog` |
 //! | From system calls to the simulated disk | `trace`, `operation`, `directory`, `mirror` |
 //! | A shared server | `gate`, `port` |
-//! | Finding and explaining violations | `invariants`, `diagnosis`, `cause`, `losses`, `server_use` |
+//! | Explaining violations | `invariants`, `diagnosis`, `history`, `cause`, `losses`, `server_use` |
 
 mod boot;
 mod cause;
 mod clock;
 mod command;
+mod command_line;
 mod crash_times;
 mod diagnosis;
 mod directory;
 mod event;
 mod file_name;
 mod gate;
+mod history;
 mod image;
 mod invariants;
 mod launch;
@@ -46,11 +48,13 @@ mod outside_server;
 mod pipe;
 mod port;
 mod process;
+mod process_output;
 mod protection;
 mod protocol;
 mod random;
 mod repetition;
 mod replays;
+mod restrictions;
 mod server_use;
 mod sessions;
 mod settings;

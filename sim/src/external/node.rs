@@ -10,7 +10,8 @@
 
 use super::ExternalProgram;
 use super::boot::{Boot, SEED_PURPOSE, Stop};
-use super::command::{CommandLine, Role};
+use super::command::Role;
+use super::command_line::CommandLine;
 use super::event::Step;
 use super::gate::replica::Replica;
 use super::port::Port;
@@ -38,7 +39,7 @@ const TOPICS_THAT_NEED_TRACING: [Topic; 5] =
 const NO_PACKET: Option<MessageId> = None;
 
 /// A node that runs the program, during one boot.
-struct Program {
+struct ProgramNode {
     boot: Boot,
     peer: Peer,
     config: Config,
@@ -49,12 +50,12 @@ struct Program {
 /// Runs one boot, until the program stops or a simulated crash drops this future.
 pub async fn run(peer: Peer, has_server: bool) {
     let boot = Boot::new(peer.clone(), Role::Program);
-    let mut program = Program { boot, config: peer.config(), peer, replica: None };
-    let Err(stop) = program.serve(has_server).await;
-    program.boot.end(stop);
+    let mut node = ProgramNode { boot, config: peer.config(), peer, replica: None };
+    let Err(stop) = node.serve(has_server).await;
+    node.boot.end(stop);
 }
 
-impl Program {
+impl ProgramNode {
     /// Starts the program and handles its work until it stops.
     async fn serve(&mut self, has_server: bool) -> Result<Infallible, Stop> {
         // The port stays reserved for as long as this value exists.
@@ -80,14 +81,7 @@ impl Program {
     /// Starts the process. With a server, `{port}` leads to the gate. Otherwise it is for the program's own
     /// use, and its reservation is returned.
     async fn start(&mut self, has_server: bool) -> Result<Option<Port>, String> {
-        let command_line =
-            ExternalProgram::installed().and_then(|program| program.command_line(Role::Program).ok());
-        let port = if command_line.is_some_and(CommandLine::has_port) {
-            Some(Port::reserve().map_err(|error| format!("cannot reserve a port: {error}"))?)
-        } else {
-            None
-        };
-        match port {
+        match reserve_port_if_used()? {
             Some(port) if has_server => {
                 let replica = self.replica.insert(Replica::new(self.peer.clone(), port).await);
                 replica.update_listener()?;
@@ -140,7 +134,7 @@ impl Program {
         }
     }
 
-    /// Numbers a message and sends it as a packet. If it gets no number, records why it was not sent.
+    /// Sends a message as a packet, unless it gets no number.
     async fn send(&mut self, mut message: Message, declarations: &Opened) -> Result<(), Stop> {
         let stamp_ms = self.now_ms();
         let from = self.peer.id().0;
@@ -148,20 +142,7 @@ impl Program {
         let stable_id = declarations
             .retries
             .then(|| self.boot.with_session(|session| session.numbering.stable_id(message.id)));
-        // The program chooses the number if it has declared `sends`. Otherwise Groundhog counts for it.
-        let number = if declarations.sends {
-            self.ask_for_number(&message, stable_id, declarations).await?
-        } else {
-            self.boot
-                .with_session(|session| session.numbering.next(message.skip_to(), declarations.max_number()))
-        };
-        // There is no number if the program declined to send, or if Groundhog's counter is exhausted.
-        let Some(number) = number else {
-            if declarations.sends {
-                self.peer.withhold(&message);
-            } else {
-                self.peer.discard(&message, NUMBERS_USED_UP);
-            }
+        let Some(number) = self.assign_number(&message, stable_id, declarations).await? else {
             return Ok(());
         };
         // `skip_to` asks the sender to raise its counter. If it has not, the packet does not count as a skip.
@@ -189,6 +170,30 @@ impl Program {
         }
         self.peer.send(&message, wire.encode(message.bytes));
         Ok(())
+    }
+
+    /// Chooses the number of a packet. The program does so if it has declared `sends`, and otherwise
+    /// Groundhog counts for it. If there is no number, records why the message is not sent.
+    async fn assign_number(
+        &mut self,
+        message: &Message,
+        stable_id: Option<u64>,
+        declarations: &Opened,
+    ) -> Result<Option<u64>, Stop> {
+        if declarations.sends {
+            let number = self.ask_for_number(message, stable_id, declarations).await?;
+            if number.is_none() {
+                self.peer.withhold(message);
+            }
+            return Ok(number);
+        }
+        let number = self
+            .boot
+            .with_session(|session| session.numbering.next(message.skip_to(), declarations.max_number()));
+        if number.is_none() {
+            self.peer.discard(message, NUMBERS_USED_UP);
+        }
+        Ok(number)
     }
 
     /// Returns `None` if the program withholds the packet.
@@ -287,6 +292,16 @@ impl Program {
     fn now_ms(&self) -> u64 {
         self.peer.host().wall_now().0
     }
+}
+
+/// Reserves a port if the program's command line contains `{port}`.
+fn reserve_port_if_used() -> Result<Option<Port>, String> {
+    let command_line =
+        ExternalProgram::installed().and_then(|program| program.command_line(Role::Program).ok());
+    if !command_line.is_some_and(CommandLine::has_port) {
+        return Ok(None);
+    }
+    Port::reserve().map(Some).map_err(|error| format!("cannot reserve a port: {error}"))
 }
 
 /// Events and metrics need static names, so each distinct reason is leaked once.

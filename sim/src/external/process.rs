@@ -9,18 +9,15 @@ use super::clock::{self, ClockReading, SharedClock, WaitSteps};
 use super::command::Role;
 use super::directory::Directory;
 use super::launch::{Launch, PreparedCommand};
-use super::pipe::{self, Deadline, Lines, Pipe};
-use super::protocol::{MAX_ANSWER_BYTES, Request, excerpt, extra_output};
-use super::stderr::StderrExcerpt;
+use super::pipe::{Deadline, Pipe};
+use super::process_output::ProcessOutput;
+use super::protocol::{Request, extra_output};
 use super::threads::Threads;
-use super::trace::{Batch, Recorder};
+use super::trace::Batch;
 use super::workspace::{self, ProcessGroup};
 use std::io::{self, PipeWriter, Write};
 use std::process::ExitStatus;
 use std::time::Duration;
-
-/// How long the trace may lag behind a change to the real directory.
-const TRACE_LAG: Duration = Duration::from_secs(2);
 
 /// After the pipes have been silent for some time, Groundhog checks whether the program is asleep. That time
 /// doubles within this range while the program is busy.
@@ -56,19 +53,10 @@ pub struct Process {
     // cleanly.
     group: ProcessGroup,
     stdin: PipeWriter,
-    stdout: Pipe,
-    stderr: Pipe,
-    stderr_excerpt: StderrExcerpt,
-    trace: Pipe,
-    /// strace opens this descriptor through `/proc`.
-    _trace_writer: PipeWriter,
-    /// Turns the lines of `trace` into file operations and output. `None` if tracing is off.
-    recorder: Option<Recorder>,
+    output: ProcessOutput,
     /// `None` if the program sees the real clocks.
     clock: Option<SharedClock>,
     threads: Threads,
-    /// Standard output. With tracing it comes from the trace, which orders it among the file operations.
-    answers: Lines,
     /// The real time allowed for one answer.
     pub timeout: Duration,
     /// What remains of the timeout. It runs only while Groundhog waits for this program.
@@ -97,14 +85,8 @@ impl Process {
             threads: Threads::new(group.leader.id(), is_traced),
             group,
             stdin,
-            stdout,
-            stderr,
-            stderr_excerpt: StderrExcerpt::default(),
-            trace,
-            _trace_writer: trace_writer,
-            recorder,
+            output: ProcessOutput::new(stdout, stderr, trace, trace_writer, recorder),
             clock,
-            answers: Lines::default(),
             timeout: launch.program.answer_timeout,
             time_left: launch.program.answer_timeout,
         })
@@ -136,7 +118,7 @@ impl Process {
 
     /// Writes a request, and starts the time for its answer.
     pub fn send(&mut self, request: &Request<'_>) -> Result<(), String> {
-        self.check_no_extra_output()?;
+        self.output.check_no_extra_output()?;
         self.restart_timeout();
         match self.stdin.write_all(format!("{}\n", request.to_json()).as_bytes()) {
             // A broken pipe means that the program has exited, which the next wait reports.
@@ -156,11 +138,7 @@ impl Process {
     /// Like [`wait_for_answer`](Self::wait_for_answer), but also ends once the program is asleep and listens
     /// on its port.
     pub fn wait_until_listening(&mut self) -> Result<Turn, String> {
-        self.wait_while(|process| !process.is_listening())
-    }
-
-    fn is_listening(&self) -> bool {
-        self.recorder.as_ref().is_some_and(|recorder| recorder.sockets.is_listening)
+        self.wait_while(|process| !process.output.is_listening())
     }
 
     /// Runs one turn. While the program is asleep and `should_wait` returns true, the turn continues and its
@@ -208,16 +186,17 @@ impl Process {
 
     /// The number of attempts to connect to `{port}` since the previous call.
     pub fn take_connection_attempts(&mut self) -> u64 {
-        self.recorder.as_mut().map_or(0, |recorder| std::mem::take(&mut recorder.sockets.connection_attempts))
+        self.output.take_connection_attempts()
     }
 
+    /// Collects the file operations of a turn that has ended.
     fn end_turn(&mut self, end: TurnEnd) -> Result<Turn, String> {
         if let TurnEnd::Exited(_) = end {
             // Report a full real disk instead of blaming the program for the exit. The trace may show no
             // error, because a full disk can also end a program with SIGBUS.
             workspace::check_free_space()?;
         }
-        let batch = self.recorder.as_mut().map_or(Ok(Batch::default()), Recorder::take_operations)?;
+        let batch = self.output.take_operations()?;
         Ok(Turn { batch, end })
     }
 
@@ -243,20 +222,16 @@ impl Process {
     fn read_until_turn_end(&mut self, deadline: &mut Deadline) -> Result<Option<TurnEnd>, String> {
         let mut silence = SHORTEST_SILENCE;
         loop {
-            if self.answers.pending().len() > MAX_ANSWER_BYTES {
-                let start = excerpt(self.answers.pending());
-                return Err(format!("the program's answer is longer than {MAX_ANSWER_BYTES} bytes: {start}"));
+            if let Some(answer) = self.output.next_answer()? {
+                return Ok(Some(TurnEnd::Answered(answer)));
             }
-            if let Some(line) = self.answers.next_line() {
-                return Ok(Some(TurnEnd::Answered(line.to_vec())));
-            }
-            if self.process_buffered_input()? {
+            if self.output.process_buffered(&mut self.threads)? {
                 continue;
             }
             if deadline.has_passed() {
                 return Ok(None);
             }
-            if self.read_pipes(deadline, silence)? {
+            if self.output.read_pipes(deadline, silence)? {
                 silence = SHORTEST_SILENCE;
                 continue;
             }
@@ -264,7 +239,7 @@ impl Process {
             // The program may have written something just before it stopped, so the turn ends only if the
             // pipes are still empty after the check.
             if let Some(end) = self.check_exited_or_asleep()?
-                && !self.read_pipes(deadline, Duration::ZERO)?
+                && !self.output.read_pipes(deadline, Duration::ZERO)?
             {
                 return Ok(Some(end));
             }
@@ -281,64 +256,14 @@ impl Process {
         })
     }
 
-    /// Processes the next buffered line of the trace, or all buffered output if tracing is off. Returns false
-    /// if there is none.
-    fn process_buffered_input(&mut self) -> Result<bool, String> {
-        // What the program has written to standard output, or `None` if there was nothing to process.
-        let output = match &mut self.recorder {
-            Some(recorder) => {
-                let line = self.trace.lines.next_line();
-                let output = line.map(|line| recorder.record(&String::from_utf8_lossy(line))).transpose()?;
-                self.threads.extend(recorder.take_new_threads());
-                output
-            }
-            None if self.stdout.lines.pending().is_empty() => None,
-            None => Some(self.stdout.lines.pending().to_vec()),
-        };
-        // Empty the buffer of the pipe: its bytes have just been copied, or they also appear in the trace.
-        self.stdout.lines.keep_last(0);
-        let Some(output) = output else { return Ok(false) };
-        self.answers.extend(&output);
-        Ok(true)
-    }
-
-    /// Waits at most `wait` for output on any pipe. Returns whether one was ready.
-    fn read_pipes(&mut self, deadline: &mut Deadline, wait: Duration) -> Result<bool, String> {
-        let read = pipe::read_ready([&mut self.trace, &mut self.stdout, &mut self.stderr], deadline, wait);
-        self.stderr_excerpt.take_from(&mut self.stderr.lines);
-        read.map_err(|error| format!("cannot read from the program: {error}"))
-    }
-
-    /// Fails if there is unread output, which would be taken for the answer to the next request.
-    fn check_no_extra_output(&self) -> Result<(), String> {
-        match self.answers.pending() {
-            [] => Ok(()),
-            extra => Err(extra_output(extra)),
-        }
-    }
-
-    /// Checks that the trace explains everything in the real directory, and waits for a trace that lags
-    /// behind.
+    /// Checks that the trace explains everything in the real directory.
     pub fn verify(&mut self) -> Result<(), String> {
-        let mut deadline = Deadline::after(TRACE_LAG);
-        self.read_pipes(&mut deadline, Duration::ZERO)?;
-        loop {
-            while self.process_buffered_input()? {}
-            self.check_no_extra_output()?;
-            let Some(recorder) = &mut self.recorder else { return Ok(()) };
-            let Some(path) = recorder.unexplained_change()? else { return Ok(()) };
-            if deadline.has_passed() {
-                return Err(format!("{path} changed in a way that the trace does not show"));
-            }
-            self.read_pipes(&mut deadline, LONGEST_SILENCE)?;
-        }
+        self.output.verify(&mut self.threads)
     }
 
     /// The first and the last lines of standard error.
     pub fn stderr(&mut self) -> Vec<String> {
-        // Whatever has been read is still worth reporting if this fails.
-        let _ = self.read_pipes(&mut Deadline::after(Duration::ZERO), Duration::ZERO);
-        self.stderr_excerpt.lines()
+        self.output.stderr_lines()
     }
 
     /// The reason for ending a run in which the program has timed out.

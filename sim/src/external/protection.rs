@@ -14,7 +14,7 @@ use super::invariants::{NoExit, NumberOnce};
 use super::protocol::NUMBER_BITS;
 use super::sessions::{self, Session};
 use super::settings::{self, Exec, TIMING, Timing};
-use super::{crash_times, node, replays, wire};
+use super::{crash_times, node, replays, restrictions, wire};
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
 use crate::plan::{Draft, Fault, FaultDescription, PlanError, Scenario};
@@ -58,7 +58,7 @@ impl Program for Proxy {
 
     /// Finds a scenario key that cannot work with an external program, and returns it with the reason.
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
-        settings::conflict(scenario)
+        restrictions::conflict(scenario)
     }
 
     /// Runs one boot of a node, as the server or as the program.
@@ -110,9 +110,9 @@ impl Protection for Supervised {
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
         // The inner protection does not know the faults of the gate, so it checks the plan without them.
-        let without_gate_faults = settings::check_server(plan)?;
+        let without_gate_faults = restrictions::check_server(plan)?;
         self.inner.check(without_gate_faults.as_ref().unwrap_or(plan))?;
-        settings::check(plan)
+        restrictions::check(plan)
     }
 
     fn server(&self, plan: &Plan) -> Option<NodeId> {

@@ -54,14 +54,7 @@ impl Repetitions {
         };
         // Return here if this is the node's first acceptance of the message.
         let first = self.latest.insert((node, message), second)?;
-        let packet = match copy {
-            REPLAYED if self.retried.contains(&message) => "a replay of the message or of its retry",
-            REPLAYED => "a replay",
-            // The sender sends each numbered copy once, so only the network can have repeated this one.
-            _ if copy == first.copy => "a duplicate from the network",
-            0 => "the original, which another copy had overtaken",
-            _ => "a retry by the sender",
-        };
+        let packet = self.describe_second_packet(message, first, second);
         // Count the acceptances strictly between the two.
         let from_sender = second.from_sender - first.from_sender - 1;
         let from_others = second.from_anyone - first.from_anyone - 1 - from_sender;
@@ -72,5 +65,21 @@ impl Repetitions {
             sentence += &format!(" and {} from other senders", count(from_others));
         }
         Some(sentence)
+    }
+
+    fn describe_second_packet(
+        &self,
+        message: MessageId,
+        first: Acceptance,
+        second: Acceptance,
+    ) -> &'static str {
+        match second.copy {
+            REPLAYED if self.retried.contains(&message) => "a replay of the message or of its retry",
+            REPLAYED => "a replay",
+            // The sender sends each numbered copy once, so only the network can have repeated this one.
+            copy if copy == first.copy => "a duplicate from the network",
+            0 => "the original, which another copy had overtaken",
+            _ => "a retry by the sender",
+        }
     }
 }

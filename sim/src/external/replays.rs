@@ -31,22 +31,26 @@ pub fn generate(draft: &mut Draft) {
     let recent_count: u32 = sample(draft, &EXEC.recent_replays);
     let recent = ReplaySelection { latest: recent_count, older: false, altered: false };
     if recent_count > 0 {
-        for fault in draft.faults.clone() {
-            // Crashes that wait for a trigger have no time yet, and `crashes.recent_replays` covers them.
-            if let (When::Time { us: crash_us }, FaultKind::Crash { node, .. }) = (fault.at, fault.kind)
-                && crash_us > 0
-                && draft.server != Some(node)
-            {
-                add_action(draft, crash_us + 1, node, &Attack::ReplayAccepted(recent));
-            }
-        }
+        replay_after_timed_crashes(draft, recent);
     }
-    // Every plan ends with `attacks.final_replays` replays, so add more only if they reach further back.
+    // Every plan already ends with replays of each sender's latest `attacks.final_replays` packets.
     if recent_count > final_replay_count(draft) {
         replay_after_faults(draft, recent);
     }
     replay_after_faults(draft, ReplaySelection { latest: ALTERED_REPLAYS, older: false, altered: true });
     add_horizon_replays(draft);
+}
+
+/// Replays `selection` to each node just after its crash. The server is skipped, because it gets no packets.
+fn replay_after_timed_crashes(draft: &mut Draft, selection: ReplaySelection) {
+    for fault in draft.faults.clone() {
+        let FaultKind::Crash { node, .. } = fault.kind else { continue };
+        // Crashes that wait for a trigger have no time yet, and `crashes.recent_replays` covers them.
+        let When::Time { us: crash_us @ 1.. } = fault.at else { continue };
+        if draft.server != Some(node) {
+            add_action(draft, crash_us + 1, node, &Attack::ReplayAccepted(selection));
+        }
+    }
 }
 
 /// After the workload, repeatedly sends one message and replays it just within `guarantee.horizon_ms`. This

@@ -1,7 +1,7 @@
 //! Follows how each request of a replica used the shared server, to explain why a message was accepted twice.
 //!
 //! It finds the causes that need no crash of the server: a race, or a replica that accepted without a reply.
-//! For the other cases, it gives [`diagnosis`](super::diagnosis) the server's file operations for each
+//! For the other cases, it gives [`history`](super::history) the server's file operations for each
 //! acceptance.
 //!
 //! A *request* is what the simulator asks of a replica, such as to decide one packet or to `open` at a boot.
@@ -66,47 +66,54 @@ pub struct ServerUse {
 impl ServerUse {
     /// Records a line of the timeline. If the run has a server and the line is an acceptance, returns that.
     pub fn record_event(&mut self, line: &Line<'_>) -> Option<Acceptance> {
-        match ProgramEvent::node_and_step(line.event) {
-            Some((node, Step::Listening)) => {
+        match line.event.seen::<ProgramEvent>() {
+            Some(event) => {
+                self.record_step(event, line.at);
+                None
+            }
+            None => self.record_request_end(line),
+        }
+    }
+
+    /// Updates the server and the current requests with a step of the server or of a replica.
+    fn record_step(&mut self, ProgramEvent { node, life: boot, step }: ProgramEvent, at: SimTime) {
+        match step {
+            Step::Listening => {
                 self.server = Some(node);
                 // Boots count from 0, so the boot number is the number of earlier crashes.
-                let boot = line.event.seen::<ProgramEvent>()?.life;
                 self.server_crashes = boot.0 as usize;
             }
-            Some((_, Step::Called { from, .. })) => {
+            Step::Called { from, .. } => {
                 self.caller = Some(from);
-                self.requests.entry(from).or_default().first_call_at.get_or_insert(line.at);
+                self.requests.entry(from).or_default().first_call_at.get_or_insert(at);
             }
             // The server has finished a call. Its file operations belong to the request of the last caller.
-            Some((node, Step::Answered(work))) if Some(node) == self.server => {
-                let request = self.requests.entry(self.caller?).or_default();
+            Step::Answered(work) if Some(node) == self.server => {
+                let Some(caller) = self.caller else { return };
+                let request = self.requests.entry(caller).or_default();
                 request.work = Arc::new(request.work.followed_by(&work));
                 request.server_crashes = self.server_crashes;
             }
-            Some((node, Step::ConnectionRefused | Step::Disconnected)) => {
+            Step::ConnectionRefused | Step::Disconnected => {
                 self.requests.entry(node).or_default().has_met_fault = true;
             }
-            Some((node, Step::Replied { .. })) => {
-                self.requests.entry(node).or_default().has_met_fault = false
-            }
+            Step::Replied { .. } => self.requests.entry(node).or_default().has_met_fault = false,
             _ => {}
         }
-        self.record_request_end(line)
     }
 
     /// Forgets a replica's request if the line ends it. Returns the acceptance, if it ends with one.
     fn record_request_end(&mut self, line: &Line<'_>) -> Option<Acceptance> {
         // Without a server there is nothing to explain.
         self.server?;
-        match (*line.event, line.event.seen::<NodeEvent>()) {
-            (_, Some(NodeEvent::Acted { message, node, .. })) => {
-                return Some(self.accept(node, message, line.at));
-            }
-            // A request also ends with a refusal. The `open` request ends when the node is ready.
-            (Event::Ready { node, .. }, _) | (_, Some(NodeEvent::Refused { node, .. })) => {
-                _ = self.requests.remove(&node)
-            }
+        match line.event.seen::<NodeEvent>() {
+            Some(NodeEvent::Acted { message, node, .. }) => return Some(self.accept(node, message, line.at)),
+            Some(NodeEvent::Refused { node, .. }) => _ = self.requests.remove(&node),
             _ => {}
+        }
+        // The `open` request ends when the node is ready.
+        if let Event::Ready { node, .. } = *line.event {
+            self.requests.remove(&node);
         }
         None
     }

@@ -94,24 +94,38 @@ pub fn add_attacks_and_faults(draft: &mut Draft) {
         add_race(draft, target, &mut dice);
     }
     for (target, mut dice) in pick_targets(draft, &SERVER.outages) {
-        // An outage of the server's node affects every replica.
-        let node = if dice.per_mille(TOTAL_OUTAGES_PER_MILLE) { server } else { target.to };
-        let from_us = add_lasting_fault(draft, target, GateFault::Outage { node }, &mut dice);
-        // Offer copies just after the outage begins, while a replica cannot ask the server about them.
-        add_action(draft, from_us + 1, target.to, &Attack::ReplayAccepted(REPLAYED_IN_OUTAGE));
-        add_race(draft, target, &mut dice);
+        add_outage(draft, target, server, &mut dice);
     }
     for (target, mut dice) in pick_targets(draft, &SERVER.lost_replies) {
-        let fault = GateFault::LostReply { node: target.to, skip: dice.below(REPLIES_AHEAD) as u32 };
-        let until_us = Some(draft.chaos_us);
-        draft.fault(When::Time { us: target.sent_us }, until_us, FaultKind::Own(Entry::of(&fault)));
+        add_lost_reply(draft, target, &mut dice);
     }
     for (target, mut dice) in pick_targets(draft, &SERVER.slow_calls) {
-        let fault =
-            GateFault::SlowCalls { node: target.to, delay_us: draft.roll(&SERVER.delay_us, &mut dice) };
-        add_lasting_fault(draft, target, fault, &mut dice);
-        add_race(draft, target, &mut dice);
+        add_slow_calls(draft, target, &mut dice);
     }
+}
+
+/// Disconnects the target's receiver or all replicas from the server, and offers them copies of packets
+/// while they cannot ask the server.
+fn add_outage(draft: &mut Draft, target: Target, server: NodeId, dice: &mut Dice) {
+    // An outage of the server's node affects every replica.
+    let node = if dice.per_mille(TOTAL_OUTAGES_PER_MILLE) { server } else { target.to };
+    let from_us = add_lasting_fault(draft, target, GateFault::Outage { node }, dice);
+    add_action(draft, from_us + 1, target.to, &Attack::ReplayAccepted(REPLAYED_IN_OUTAGE));
+    add_race(draft, target, dice);
+}
+
+/// Loses one of the first replies that the target's receiver gets after the target is sent.
+fn add_lost_reply(draft: &mut Draft, target: Target, dice: &mut Dice) {
+    let fault = GateFault::LostReply { node: target.to, skip: dice.below(REPLIES_AHEAD) as u32 };
+    let until_us = Some(draft.chaos_us);
+    draft.fault(When::Time { us: target.sent_us }, until_us, FaultKind::Own(Entry::of(&fault)));
+}
+
+/// Delays the calls of the target's receiver, and lets a second replica race against it.
+fn add_slow_calls(draft: &mut Draft, target: Target, dice: &mut Dice) {
+    let fault = GateFault::SlowCalls { node: target.to, delay_us: draft.roll(&SERVER.delay_us, dice) };
+    add_lasting_fault(draft, target, fault, dice);
+    add_race(draft, target, dice);
 }
 
 /// Whether the guarantee is that the replicas as a group act on a message at most once.

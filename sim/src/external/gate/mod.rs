@@ -10,6 +10,7 @@
 //! This file holds the simulated part: the calls and replies in flight. [`replica`] and [`server`] connect it
 //! to the real sockets at either end. A [`Mailbox`] holds the items for one end until they are due.
 
+mod connections;
 pub(super) mod faults;
 pub(super) mod generate;
 mod mailbox;

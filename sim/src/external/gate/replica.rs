@@ -10,22 +10,19 @@
 //! what it has written to its sockets is sent as calls. A *delivery*, which is a reply or the news of a
 //! broken connection, starts the next turn, and so does the passing of time.
 
-use super::socket::{Received, Socket};
-use super::{Call, ConnectionId, ToReplica, ToServer, mailbox, with_peer_gate};
+use super::connections::Connections;
+use super::{ToReplica, ToServer, mailbox, with_peer_gate};
 use crate::external::boot::{Boot, Stop, with_world};
 use crate::external::clock::WaitSteps;
 use crate::external::event::{Step, printable};
-use crate::external::port::{self, Port};
+use crate::external::port::Port;
 use crate::external::process::{NO_ANSWER_ADVICE, Process, TurnEnd};
 use crate::external::protocol::{Request, extra_output};
 use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess, Work};
-use crate::sorted::SortedMap;
 use crate::units::{Life, MessageId};
 use futures_util::future::{Either, select};
-use std::io::{self, ErrorKind};
-use std::net::TcpListener;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -41,15 +38,6 @@ const SLEEP_SPEED_UP: u32 = 50;
 const FIRST_POLL: Duration = Duration::from_micros(1);
 const LONGEST_POLL: Duration = Duration::from_secs(1);
 
-/// A connection that the replica has made to the gate.
-struct Client {
-    socket: Socket,
-    /// Whether a fault has broken it. The socket stays open until the replica uses it.
-    is_broken: bool,
-    /// The printable text of the latest call of the current request, until a reply arrives.
-    unanswered: Option<String>,
-}
-
 /// What the gate knows about the request in progress. The default value means that there is none.
 #[derive(Default)]
 struct CurrentRequest {
@@ -59,14 +47,11 @@ struct CurrentRequest {
     is_instant: bool,
 }
 
-/// The real sockets between one boot of a replica and the gate.
+/// Schedules the turns of one boot of a replica.
 pub struct Replica {
     /// The simulated node that runs this replica.
     peer: Peer,
-    port: Port,
-    /// `None` during an outage, so that the kernel refuses connections.
-    listener: Option<TcpListener>,
-    clients: SortedMap<ConnectionId, Client>,
+    connections: Connections,
     /// The message of the packet that the replica is deciding.
     message: Option<MessageId>,
 }
@@ -80,23 +65,18 @@ impl Replica {
             peer.host().sleep(interval).await;
             interval = LONGEST_POLL.min(interval * 2);
         }
-        Self { peer, port, listener: None, clients: SortedMap::new(), message: None }
+        Self { peer, connections: Connections::new(port), message: None }
     }
 
     /// Listens on `{port}` if the server is reachable, and stops listening if not. Call this before each
     /// turn.
     pub fn update_listener(&mut self) -> Result<(), String> {
         let is_reachable = with_peer_gate(&self.peer, |gate| gate.is_reachable(self.peer.id()));
-        match self.listener.take() {
-            None if is_reachable => self.listener = Some(self.port.listen().map_err(gate_error)?),
-            Some(listener) if !is_reachable => port::stop_listening(listener),
-            unchanged => self.listener = unchanged,
-        }
-        Ok(())
+        self.connections.set_listening(is_reachable)
     }
 
     pub const fn port(&self) -> u16 {
-        self.port.number
+        self.connections.port()
     }
 
     /// Waits for the node's next work. Replies to calls that outlasted their request are delivered meanwhile.
@@ -157,7 +137,7 @@ impl Replica {
     /// Records that a request begins or ends, and forgets the unanswered calls of the previous one.
     fn set_request(&mut self, CurrentRequest { message, is_instant }: CurrentRequest) {
         self.message = message;
-        self.clients.values_mut().for_each(|client| client.unanswered = None);
+        self.connections.forget_unanswered_calls();
         with_peer_gate(&self.peer, |gate| {
             let route = gate.route(self.peer.id());
             route.message = message;
@@ -165,14 +145,10 @@ impl Replica {
         });
     }
 
-    fn unanswered_call(&self) -> Option<&String> {
-        self.clients.values().find_map(|client| client.unanswered.as_ref())
-    }
-
     /// The reason for ending the run after a timeout.
     fn timeout_message(&self, boot: &Boot, request: &Request<'_>) -> Result<String, String> {
         let timeout = boot.with_process(|process| Ok(process.timeout_message(request)))?;
-        Ok(match self.unanswered_call() {
+        Ok(match self.connections.unanswered_call() {
             Some(call) => format!("{timeout}, because the server never replied to its call `{call}`"),
             None => format!("{timeout}; {NO_ANSWER_ADVICE}"),
         })
@@ -181,19 +157,34 @@ impl Replica {
     /// Waits until the program has a reason to run again: a delivery, or the passing of time if nothing is in
     /// flight. `blocked` adds up the time that the request has waited with nothing in flight.
     async fn wait_for_next_turn(&mut self, boot: &mut Boot, blocked: &mut WaitSteps) -> Result<(), String> {
-        // A call may end without a reply, so check at growing intervals whether anything is still in flight.
-        let mut poll_steps = WaitSteps::default();
-        while with_peer_gate(&self.peer, |gate| gate.has_traffic(self.peer.id())) {
-            if let Some(delivery) = receive_within(&self.peer, poll_steps.next_step()).await {
-                self.prepare_turn(boot)?;
-                self.deliver(boot, delivery);
-                return Ok(());
-            }
+        if let Some(delivery) = receive_in_flight(&self.peer).await {
+            self.prepare_turn(boot)?;
+            self.deliver(boot, delivery);
+            return Ok(());
         }
-        // Nothing is in flight, so the program waits for a timer or a lock. Let one step pass, first in real
-        // time and then in simulated time.
+        // Nothing is in flight, so the program waits for a timer or a lock.
+        let delivery = self.let_time_pass(boot, blocked).await?;
+        self.prepare_turn(boot)?;
+        if let Some(delivery) = delivery {
+            self.deliver(boot, delivery);
+        } else if blocked.total >= BLOCKED_BEFORE_RESET && self.connections.has_broken() {
+            self.connections.close_broken();
+            self.report_connection_fault(boot, Step::Disconnected);
+        } else {
+            // Only time has passed, so let the program run the timers that are due.
+            boot.with_process(|process| {
+                process.interrupt_event_loops();
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Lets the next step of `blocked` pass, first in real time and then in simulated time. A delivery ends
+    /// the simulated wait early, and is returned.
+    async fn let_time_pass(&self, boot: &Boot, blocked: &mut WaitSteps) -> Result<Option<ToReplica>, String> {
         let step = blocked.next_step();
-        let waits_for_server = self.unanswered_call().is_some();
+        let waits_for_server = self.connections.unanswered_call().is_some();
         boot.with_process(|process| {
             // A sleep ends by the simulated clock, so the real pause can be shorter than the step. However,
             // only real time counts towards the timeout, so short pauses would delay the timeout of a program
@@ -206,31 +197,13 @@ impl Replica {
         if waits_for_server {
             with_peer_gate(&self.peer, |gate| gate.calls.post(gate.now, ToServer::Tick));
         }
-        let delivery = receive_within(&self.peer, step).await;
-        self.prepare_turn(boot)?;
-        match delivery {
-            Some(delivery) => self.deliver(boot, delivery),
-            None if blocked.total >= BLOCKED_BEFORE_RESET && self.has_broken_connection() => {
-                self.clients.retain(|_, client| !client.is_broken);
-                self.report_connection_fault(boot, Step::Disconnected);
-            }
-            // Only time has passed, so let the program run the timers that are due.
-            None => boot.with_process(|process| {
-                process.interrupt_event_loops();
-                Ok(())
-            })?,
-        }
-        Ok(())
-    }
-
-    fn has_broken_connection(&self) -> bool {
-        self.clients.values().any(|client| client.is_broken)
+        Ok(receive_within(&self.peer, step).await)
     }
 
     /// Brings the listener, the sockets and the clocks up to date before the program runs.
     fn prepare_turn(&mut self, boot: &Boot) -> Result<(), String> {
         self.update_listener()?;
-        self.clients.values_mut().for_each(|client| client.socket.flush());
+        self.connections.flush();
         let now = boot.now();
         boot.with_process(|process| process.set_clock(now))
     }
@@ -239,20 +212,15 @@ impl Replica {
     fn deliver(&mut self, boot: &mut Boot, delivery: ToReplica) {
         match delivery {
             ToReplica::Reply { connection, bytes, is_last } => {
-                let Some(client) = self.clients.get_mut(&connection) else { return };
-                if !bytes.is_empty() {
+                if !bytes.is_empty() && self.connections.is_open(connection) {
                     let from = with_peer_gate(&self.peer, |gate| gate.server);
                     boot.report(Step::Replied { from, text: printable(&bytes) });
                 }
-                client.unanswered = None;
-                client.socket.send(&bytes, is_last);
+                self.connections.write_reply(connection, &bytes, is_last);
             }
             ToReplica::Broken(connection) => {
-                let Some(client) = self.clients.get_mut(&connection) else { return };
-                client.is_broken = true;
-                // The replica notices at once only if it is waiting for a reply on this connection.
-                if client.unanswered.is_some() {
-                    self.clients.remove(&connection);
+                let is_noticed = self.connections.mark_broken(connection);
+                if is_noticed {
                     self.report_connection_fault(boot, Step::Disconnected);
                 }
             }
@@ -268,11 +236,11 @@ impl Replica {
             // Apply the turn's file operations to the simulated disk.
             boot.mirror.apply(&turn.batch, is_answered).await?;
             let connection_attempts = boot.with_process(|process| Ok(process.take_connection_attempts()))?;
-            if connection_attempts > 0 && self.listener.is_none() {
+            if connection_attempts > 0 && !self.connections.is_listening() {
                 self.report_connection_fault(boot, Step::ConnectionRefused);
             }
-            self.accept_connections().map_err(gate_error)?;
-            let used_broken_connection = self.forward_calls();
+            self.connections.accept_waiting(&self.peer)?;
+            let used_broken_connection = self.connections.forward_calls(&self.peer, self.message);
             if used_broken_connection {
                 self.report_connection_fault(boot, Step::Disconnected);
             }
@@ -282,55 +250,6 @@ impl Replica {
                 return Ok(turn.end);
             }
         }
-    }
-
-    fn accept_connections(&mut self) -> io::Result<()> {
-        let Some(listener) = &self.listener else { return Ok(()) };
-        loop {
-            let stream = match listener.accept() {
-                Ok((stream, _)) => stream,
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
-                Err(error) => return Err(error),
-            };
-            let replica = self.peer.id();
-            let connection = with_peer_gate(&self.peer, |gate| {
-                let connection = gate.open_connection(replica);
-                if !gate.is_reachable(replica) {
-                    // The outage began while the disk was busy with this turn.
-                    gate.break_connections(|other| other == connection);
-                }
-                // An empty call opens the connection at the server, because some servers send a greeting
-                // first.
-                gate.send_call(Call { connection, bytes: Vec::new(), is_last: false, message: None });
-                connection
-            });
-            self.clients.insert(
-                connection,
-                Client { socket: Socket::new(stream)?, is_broken: false, unanswered: None },
-            );
-        }
-    }
-
-    /// Sends what the replica has written as calls, and drops finished connections. Returns whether a call
-    /// was made on a broken connection, which is now closed.
-    fn forward_calls(&mut self) -> bool {
-        let mut used_broken_connection = false;
-        self.clients.retain(|&connection, client| {
-            if let Some(Received { bytes, is_last }) = client.socket.receive() {
-                if client.is_broken {
-                    used_broken_connection |= !bytes.is_empty();
-                    return false;
-                }
-                if !bytes.is_empty() {
-                    client.unanswered = Some(printable(&bytes));
-                }
-                with_peer_gate(&self.peer, |gate| {
-                    gate.send_call(Call { connection, bytes, is_last, message: self.message })
-                });
-            }
-            !client.socket.is_finished()
-        });
-        used_broken_connection
     }
 
     /// Records that the replica was refused a connection or used a broken one. That permits it to refuse the
@@ -350,13 +269,21 @@ async fn receive(peer: &Peer) -> ToReplica {
     mailbox::receive(peer, |gate| &mut gate.route(replica).replies).await
 }
 
+/// Waits for a delivery for as long as a call or a reply of this replica is in flight.
+async fn receive_in_flight(peer: &Peer) -> Option<ToReplica> {
+    // A call may end without a reply, so check at growing intervals whether anything is still in flight.
+    let mut poll_steps = WaitSteps::default();
+    while with_peer_gate(peer, |gate| gate.has_traffic(peer.id())) {
+        if let Some(delivery) = receive_within(peer, poll_steps.next_step()).await {
+            return Some(delivery);
+        }
+    }
+    None
+}
+
 async fn receive_within(peer: &Peer, limit: Duration) -> Option<ToReplica> {
     match select(pin!(receive(peer)), pin!(peer.host().sleep(limit))).await {
         Either::Left((delivery, _)) => Some(delivery),
         Either::Right(_) => None,
     }
-}
-
-fn gate_error(error: io::Error) -> String {
-    format!("the gate cannot accept the program's connections: {error}")
 }

@@ -17,6 +17,7 @@ use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};
 use crate::sorted::SortedMap;
 use crate::tested::Topic;
+use crate::units::{MessageId, NodeId};
 use std::convert::Infallible;
 use std::io;
 use std::net::{Ipv4Addr, TcpStream};
@@ -55,18 +56,7 @@ impl Server {
     async fn serve(&mut self) -> Result<Infallible, Stop> {
         let port = Port::reserve().map_err(|error| format!("cannot reserve a port: {error}"))?;
         self.boot.start(Some(port.number))?;
-        let turn = self.boot.with_process(Process::wait_until_listening)?;
-        if let TurnEnd::TimedOut = turn.end {
-            let timeout = self.boot.with_process(|process| Ok(process.timeout))?;
-            return Err(Stop::Aborted(format!(
-                "nothing listened on {{port}} and became idle within {timeout:?}; pass {{port}} to it as its TCP port, or \
-                 raise --answer-timeout"
-            )));
-        }
-        self.finish_turn(turn).await?;
-        self.boot.report(Step::Listening);
-        with_peer_gate(&self.boot.peer, |gate| gate.is_server_ready = true);
-        self.boot.become_ready()?;
+        self.wait_until_ready().await?;
         loop {
             match mailbox::receive(&self.boot.peer, |gate| &mut gate.calls).await {
                 ToServer::Call(call) => {
@@ -87,27 +77,36 @@ impl Server {
         }
     }
 
+    /// Waits until the process listens on its port and is idle, and then lets the replicas connect.
+    async fn wait_until_ready(&mut self) -> Result<(), Stop> {
+        let turn = self.boot.with_process(Process::wait_until_listening)?;
+        if let TurnEnd::TimedOut = turn.end {
+            let timeout = self.boot.with_process(|process| Ok(process.timeout))?;
+            return Err(Stop::Aborted(format!(
+                "nothing listened on {{port}} and became idle within {timeout:?}; pass {{port}} to it as its TCP port, or \
+                 raise --answer-timeout"
+            )));
+        }
+        self.finish_turn(turn).await?;
+        self.boot.report(Step::Listening);
+        with_peer_gate(&self.boot.peer, |gate| gate.is_server_ready = true);
+        self.boot.become_ready()?;
+        Ok(())
+    }
+
     /// Passes a call to the server, which listens on `port`, unless its connection has broken meanwhile.
     async fn execute_call(&mut self, call: Call, port: u16) -> Result<(), Stop> {
         let Call { connection, bytes, is_last, message } = call;
         // Timers that are due, such as an expiry, must run before the call.
         self.run_timers().await?;
-        let peer = &self.boot.peer;
-        if !with_peer_gate(peer, |gate| gate.intact.contains(&connection)) {
+        if !self.is_intact(connection) {
             return Ok(());
         }
         let from = connection.replica;
         if !bytes.is_empty() {
             self.boot.report(Step::Called { from, text: printable(&bytes) });
             if let Some(message) = message {
-                // Report to the invariants, on the replica's behalf, that the server may now have a record of
-                // this message. `alive` skips this if the server has crashed.
-                peer.node.alive(|world| world.observe(from, &ServerAccess::Reached(message)));
-                // If another replica is deciding a copy of the same packet, report that this run has tested a
-                // race.
-                if with_peer_gate(peer, |gate| gate.is_racing(from, message)) {
-                    peer.observe(&TopicReport::Tried(Topic::Races));
-                }
+                self.report_message_reached(from, message);
             }
         }
         if !self.upstreams.contains_key(&connection) {
@@ -121,6 +120,21 @@ impl Server {
             upstream.socket.send(&bytes, is_last);
         }
         self.take_turn().await
+    }
+
+    fn is_intact(&self, connection: ConnectionId) -> bool {
+        with_peer_gate(&self.boot.peer, |gate| gate.intact.contains(&connection))
+    }
+
+    /// Reports that the server gets a call which `replica` made while deciding `message`.
+    fn report_message_reached(&self, replica: NodeId, message: MessageId) {
+        let peer = &self.boot.peer;
+        // The invariants must know that the server may now have a record of the message. `alive` skips the
+        // report if the server has crashed.
+        peer.node.alive(|world| world.observe(replica, &ServerAccess::Reached(message)));
+        if with_peer_gate(peer, |gate| gate.is_racing(replica, message)) {
+            peer.observe(&TopicReport::Tried(Topic::Races));
+        }
     }
 
     /// Sets the server's clocks, and lets it do what has become due.
@@ -155,15 +169,7 @@ impl Server {
     /// Applies the file operations of a turn, and sends each reply after the operations that preceded it.
     async fn finish_turn(&mut self, turn: Turn) -> Result<(), Stop> {
         let Turn { mut batch, end } = turn;
-        let mut replies = Vec::new();
-        for (connection, Upstream { socket, port }) in self.upstreams.iter_mut() {
-            if let Some(Received { bytes, is_last }) = socket.receive() {
-                // If the trace does not show the reply, it is assumed to follow everything.
-                let position = batch.reply_positions.get(port).copied().unwrap_or(batch.operations.len());
-                replies.push(PendingReply { position, connection: *connection, bytes, is_last });
-            }
-        }
-        replies.sort_by_key(|reply| reply.position);
+        let replies = self.receive_replies(&batch);
         let mut applied_count = 0;
         for PendingReply { position, connection, bytes, is_last } in replies {
             let operations = batch.operations.drain(..position - applied_count).collect();
@@ -184,10 +190,24 @@ impl Server {
         if let TurnEnd::Exited(status) = end { Err(Stop::Exited(status)) } else { Ok(()) }
     }
 
+    /// Reads the replies that the server wrote during a turn, ordered by their position in `batch`.
+    fn receive_replies(&mut self, batch: &Batch) -> Vec<PendingReply> {
+        let mut replies = Vec::new();
+        for (connection, Upstream { socket, port }) in self.upstreams.iter_mut() {
+            if let Some(Received { bytes, is_last }) = socket.receive() {
+                // If the trace does not show the reply, it is assumed to follow everything.
+                let position = batch.reply_positions.get(port).copied().unwrap_or(batch.operations.len());
+                replies.push(PendingReply { position, connection: *connection, bytes, is_last });
+            }
+        }
+        replies.sort_by_key(|reply| reply.position);
+        replies
+    }
+
     /// Sends a reply to its replica, unless the connection is broken or a fault loses the reply.
     fn reply(&self, connection: ConnectionId, bytes: Vec<u8>, is_last: bool) {
         let peer = &self.boot.peer;
-        if !with_peer_gate(peer, |gate| gate.intact.contains(&connection)) {
+        if !self.is_intact(connection) {
             return;
         }
         let to = connection.replica;
