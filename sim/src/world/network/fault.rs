@@ -29,11 +29,12 @@ impl Network {
         one_way: bool,
         fault: LinkFault,
     ) {
-        let links = self.links_between(from, to);
-        let selected = links.filter(|(_, link)| number.is_none_or(|number| number == link.plan.number));
-        let links: Vec<u32> = selected.map(|(index, _)| index).collect();
-        assert!(!links.is_empty(), "a valid plan has faults only on existing links");
-        for index in &links {
+        let selected = self
+            .links_between(from, to)
+            .filter(|(_, link)| number.is_none_or(|number| number == link.plan.number));
+        let link_indices: Vec<u32> = selected.map(|(index, _)| index).collect();
+        assert!(!link_indices.is_empty(), "a valid plan has faults only on existing links");
+        for index in &link_indices {
             let link = &mut self.links[*index as usize];
             let reverse_side = 1 - link.side(from, link.generation);
             let mut affects_side = [true; 2];
@@ -46,7 +47,7 @@ impl Network {
                 link.directions[side].conditions = link.compute_conditions(side);
             }
         }
-        let previous = self.faults.insert(id, links);
+        let previous = self.faults.insert(id, link_indices);
         assert!(previous.is_none(), "a fault begins once");
     }
 
@@ -56,25 +57,12 @@ impl Network {
         let mut scheduled = Vec::new();
         for index in self.faults.remove(&id).unwrap_or_default() {
             let link = &mut self.links[index as usize];
-            let frames = &mut self.frames;
             link.faults.retain(|active| active.id != id);
             for end in [link.plan.a, link.plan.b] {
                 self.fault_counts[end.index()] -= 1;
             }
-            // Recompute both directions from the remaining faults, and reschedule frames that now arrive
-            // earlier.
             for side in [0, 1] {
-                let conditions = link.compute_conditions(side);
-                let direction = &mut link.directions[side];
-                let before = std::mem::replace(&mut direction.conditions, conditions);
-                if before.stalled != conditions.stalled {
-                    scheduled.extend(release_held(direction, frames, now));
-                }
-                if before.delay_ns != conditions.delay_ns
-                    || before.bandwidth_bytes_per_s != conditions.bandwidth_bytes_per_s
-                {
-                    scheduled.extend(reschedule_in_flight(direction, frames, link.plan.ordered, now));
-                }
+                relax_conditions(link, side, &mut self.frames, now, &mut scheduled);
             }
         }
         scheduled
@@ -105,11 +93,30 @@ impl Network {
     fn is_link_healed(&self, link: &Link) -> bool {
         let planned = Conditions::from_plan(&link.plan);
         let holds_frames = |direction: &Direction| direction.slots().any(|slot| self.frames.at(slot).held);
-        link.faults.is_empty()
-            && link
-                .directions
-                .iter()
-                .all(|direction| direction.conditions == planned && !holds_frames(direction))
+        let is_healed = |direction: &Direction| direction.conditions == planned && !holds_frames(direction);
+        link.faults.is_empty() && link.directions.iter().all(is_healed)
+    }
+}
+
+/// Recomputes the conditions of one direction after a fault has ended. Appends the deliveries that are now
+/// due earlier to `scheduled`.
+fn relax_conditions(
+    link: &mut Link,
+    side: usize,
+    frames: &mut Frames,
+    now: SimTime,
+    scheduled: &mut Vec<Scheduled>,
+) {
+    let after = link.compute_conditions(side);
+    let direction = &mut link.directions[side];
+    let before = std::mem::replace(&mut direction.conditions, after);
+    if before.stalled != after.stalled {
+        scheduled.extend(release_held(direction, frames, now));
+    }
+    let is_faster =
+        before.delay_ns != after.delay_ns || before.bandwidth_bytes_per_s != after.bandwidth_bytes_per_s;
+    if is_faster {
+        scheduled.extend(reschedule_in_flight(direction, frames, link.plan.ordered, now));
     }
 }
 
@@ -128,7 +135,7 @@ fn release_held(direction: &Direction, frames: &mut Frames, now: SimTime) -> Vec
 }
 
 /// Recomputes the delivery time of each frame in flight with the current bandwidth and delay. A frame that is
-/// partly transmitted is counted from its start. No frame is postponed.
+/// partly transmitted is timed as if none of it had left yet. No frame becomes due later than before.
 fn reschedule_in_flight(
     direction: &mut Direction,
     frames: &mut Frames,

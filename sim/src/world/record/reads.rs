@@ -22,8 +22,15 @@ use groundhog_engine::store::name::{FileName, with_record_path};
 struct ListedRecord {
     /// Whether its marker was listed.
     is_marked: bool,
-    /// The version that was read and the damage that it had, once the boot has tried to read it.
-    read: Option<(FileVersion, Vec<Effect>)>,
+    /// `None` until the boot has tried to read it.
+    read: Option<RecordRead>,
+}
+
+/// What a boot found when it read a record.
+#[derive(Debug)]
+struct RecordRead {
+    version: FileVersion,
+    damage: Vec<Effect>,
 }
 
 /// What one node has read.
@@ -61,7 +68,7 @@ impl Reads {
                 let is_marked = false;
                 LoadedRecord::read(name, &FileVersion::Absent, is_marked, &[])
             }
-            Some(ListedRecord { is_marked, read: Some((version, damage)) }) => {
+            Some(ListedRecord { is_marked, read: Some(RecordRead { version, damage }) }) => {
                 LoadedRecord::read(name, version, *is_marked, damage)
             }
             // A boot that skips a record is judged by what it should have read.
@@ -85,13 +92,34 @@ impl Reads {
         }
     }
 
+    /// Remembers what an operation on `path` has shown about a record: its content, or that it is absent or
+    /// unreadable.
+    fn note_answer(
+        &mut self,
+        operation: DiskOperation,
+        path: &DiskPath,
+        answer: &Result<DiskAnswer, DiskError>,
+        damage: &[Effect],
+    ) {
+        let version = match (operation, answer) {
+            (DiskOperation::Read, Ok(DiskAnswer::Bytes(bytes))) => FileVersion::Content(bytes.clone()),
+            (DiskOperation::Open | DiskOperation::Read, Err(error)) => match error.kind {
+                DiskErrorKind::NotFound => FileVersion::Absent,
+                _ => FileVersion::Unreadable,
+            },
+            _ => return,
+        };
+        self.read_record(path, version, damage);
+    }
+
     /// Remembers the result of reading `path`, if it is one of the listed records.
     fn read_record(&mut self, path: &DiskPath, version: FileVersion, damage: &[Effect]) {
         if let FileName::Record(name) = FileName::parse(path.name())
             && let Some(record) = self.store.as_mut().and_then(|store| store.get_mut(&name))
         {
             // To save memory, the content of a large file is not retained.
-            record.read = Some((without_large_content(version), damage.to_vec()));
+            record.read =
+                Some(RecordRead { version: without_large_content(version), damage: damage.to_vec() });
         }
     }
 }
@@ -126,19 +154,11 @@ impl World {
             (None, DiskOperation::Open, Ok(_)) => return,
             (None, ..) => disk.visible_damage(&path),
         };
-        let reads = &mut self.nodes[node.index()].fault_record.reads;
         if is_opening {
+            let reads = &mut self.nodes[node.index()].fault_record.reads;
             match (operation, answer) {
                 (DiskOperation::List, Ok(answer)) if path == self.store_root => reads.list_store(answer),
-                (DiskOperation::Read, Ok(DiskAnswer::Bytes(bytes))) => {
-                    reads.read_record(&path, FileVersion::Content(bytes.clone()), &damage);
-                }
-                (DiskOperation::Open | DiskOperation::Read, Err(error)) => {
-                    let is_absent = error.kind == DiskErrorKind::NotFound;
-                    let version = if is_absent { FileVersion::Absent } else { FileVersion::Unreadable };
-                    reads.read_record(&path, version, &damage);
-                }
-                _ => {}
+                _ => reads.note_answer(operation, &path, answer, &damage),
             }
         }
         self.record_damage_read(node, damage);

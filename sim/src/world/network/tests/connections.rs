@@ -146,40 +146,55 @@ fn a_dropped_connection_reopens_with_a_new_generation_when_the_fault_ends() {
     assert!(run.network.connect_ready().is_empty(), "both connections are open");
 }
 
-#[test]
-fn a_peer_notices_a_close_by_notification_or_idle_timeout() {
-    // The time at which a node notices that its peer closed at time 0, with `fault` active until `ends_at`.
-    // A silent peer sends no notification.
-    let noticed_at = |fault: Option<LinkFault>, ends_at: SimTime, is_peer_silent: bool| {
-        let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
-        let [connection] = run.connections(1, 0)[..] else { panic!("one connection") };
-        if let Some(fault) = fault {
-            run.begin_fault(FaultId(0), OneWay { from: 0, to: 1 }, fault);
-        }
-        let unnoticed = UnnoticedClose { node: node(1), life: Life(0), connection, closed_at: SimTime(0) };
-        let mut now = SimTime(0);
-        // `notices_later` returns the time at which to ask again, or `None` once the node has noticed.
-        while let Some(later) = run.network.notices_later(now, &unnoticed, is_peer_silent) {
-            assert!(later > now);
-            now = later;
-            if now >= ends_at {
-                run.end_fault(now, FaultId(0));
-            }
-        }
-        now
-    };
-    const PEER_NOTIFIES: bool = false;
-    const PEER_SILENT: bool = true;
-    let fault_end = at_ms(500);
-    let never = SimTime(u64::MAX);
-    // The notification takes the link's latency plus any delay.
-    assert_eq!(noticed_at(None, never, PEER_NOTIFIES), at_ms(10));
-    assert_eq!(noticed_at(Some(LinkFault::Delay { us: 50_000 }), never, PEER_NOTIFIES), at_ms(60));
-    // If a fault blocks it, it arrives within one retry of the fault's end, or else the idle timeout expires.
-    for fault in [LinkFault::Partition, LinkFault::Delay { us: 3_600_000_000 }] {
-        let within_one_retry = fault_end..=fault_end.plus_ns(RETRY_NS);
-        assert!(within_one_retry.contains(&noticed_at(Some(fault), fault_end, PEER_NOTIFIES)), "{fault:?}");
-        assert_eq!(noticed_at(Some(fault), never, PEER_NOTIFIES), SimTime(IDLE_TIMEOUT_NS));
+/// Whether the node that closes a connection notifies its peer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Closer {
+    Notifies,
+    Silent,
+}
+
+const NEVER: SimTime = SimTime(u64::MAX);
+
+/// When node 1 notices that node 0 closed their connection at time 0. `fault` affects the direction of the
+/// notification until `fault_end`.
+fn close_noticed_at(closer: Closer, fault: Option<LinkFault>, fault_end: SimTime) -> SimTime {
+    let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
+    let [connection] = run.connections(1, 0)[..] else { panic!("one connection") };
+    if let Some(fault) = fault {
+        run.begin_fault(FaultId(0), OneWay { from: 0, to: 1 }, fault);
     }
-    assert_eq!(noticed_at(None, never, PEER_SILENT), SimTime(IDLE_TIMEOUT_NS));
+    let unnoticed = UnnoticedClose { node: node(1), life: Life(0), connection, closed_at: SimTime(0) };
+    let mut now = SimTime(0);
+    // `notices_later` returns the time at which to ask again, or `None` once the node has noticed.
+    while let Some(later) = run.network.notices_later(now, &unnoticed, closer == Closer::Silent) {
+        assert!(later > now);
+        now = later;
+        if now >= fault_end {
+            run.end_fault(now, FaultId(0));
+        }
+    }
+    now
+}
+
+#[test]
+fn the_notification_of_a_close_takes_the_latency_plus_any_delay() {
+    assert_eq!(close_noticed_at(Closer::Notifies, None, NEVER), at_ms(10));
+    let delay = LinkFault::Delay { us: 50_000 };
+    assert_eq!(close_noticed_at(Closer::Notifies, Some(delay), NEVER), at_ms(10 + 50));
+}
+
+#[test]
+fn a_blocked_close_is_noticed_after_the_fault_or_at_the_idle_timeout() {
+    let fault_end = at_ms(500);
+    let within_one_retry = fault_end..=fault_end.plus_ns(RETRY_NS);
+    for fault in [LinkFault::Partition, LinkFault::Delay { us: 3_600_000_000 }] {
+        let noticed_at = close_noticed_at(Closer::Notifies, Some(fault), fault_end);
+        assert!(within_one_retry.contains(&noticed_at), "{fault:?}");
+        assert_eq!(close_noticed_at(Closer::Notifies, Some(fault), NEVER), SimTime(IDLE_TIMEOUT_NS));
+    }
+}
+
+#[test]
+fn a_silent_close_is_noticed_at_the_idle_timeout() {
+    assert_eq!(close_noticed_at(Closer::Silent, None, NEVER), SimTime(IDLE_TIMEOUT_NS));
 }

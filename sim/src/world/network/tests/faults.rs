@@ -191,123 +191,42 @@ fn faults_combine_and_end_independently() {
     assert_eq!(run.arrived()[1..], [(0, 30), (2, 42)]);
 }
 
-const EVERY_KIND: [LinkFault; 8] = [
-    LinkFault::Partition,
-    LinkFault::Loss { per_mille: 1_000 },
-    LinkFault::Duplicate { per_mille: 1_000 },
-    LinkFault::Delay { us: 60_000_000 },
-    LinkFault::Bandwidth { bytes_per_s: 10 },
-    LinkFault::StallChannel { channel: 0 },
-    LinkFault::StallReceiver { channel: 0 },
-    LinkFault::DropConnection,
-];
-
-#[test]
-fn quiescence_ends_every_combination_of_faults() {
-    // The exhaustive match fails to compile for a new kind of fault, as a reminder to add it to `EVERY_KIND`.
-    for fault in EVERY_KIND {
-        match fault {
-            LinkFault::Partition
-            | LinkFault::Loss { .. }
-            | LinkFault::Duplicate { .. }
-            | LinkFault::Delay { .. }
-            | LinkFault::Bandwidth { .. }
-            | LinkFault::StallChannel { .. }
-            | LinkFault::StallReceiver { .. }
-            | LinkFault::DropConnection => {}
+/// Returns flow-control credit for a frame at 10 ms, through a fault that lasts until 500 ms. Checks that
+/// this signal arrives within one retry of the fault's end, and returns the number of retries.
+fn retries_of_signal_under(fault: LinkFault) -> u32 {
+    let fault_end = at_ms(500);
+    let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
+    run.send(SimTime(0), FORWARD, 0);
+    run.finish();
+    run.begin_fault(FaultId(0), OneWay { from: 1, to: 0 }, fault);
+    let path = run.arrivals[0].frame.return_path();
+    let (signal, mut due) = run.network.signal(at_ms(10), SignalKind::Credit, &path).unwrap();
+    assert_eq!(due, at_ms(20));
+    let mut retries = 0;
+    while let SignalArrival::Retry(later) = run.network.signal_arrives(due, &signal) {
+        assert!(later > due);
+        due = later;
+        retries += 1;
+        if due >= fault_end {
+            run.end_fault(fault_end, FaultId(0));
         }
     }
-    let links = [plain_link(0, 1), plain_link(1, 2), LinkPlan { ordered: false, ..plain_link(0, 2) }];
-    // Each non-empty subset of `EVERY_KIND`, as a bit mask, is applied to all three links.
-    for kinds_mask in 1u32..256 {
-        let mut run = Run::with_nodes(3, &links);
-        for (index, fault) in (0u32..).zip(EVERY_KIND).filter(|(index, _)| kinds_mask >> index & 1 == 1) {
-            // Fault ids only need to be distinct.
-            run.begin_fault(FaultId(10 * index), OneWay { from: 0, to: 1 }, fault);
-            run.begin_fault(FaultId(10 * index + 1), BothWays(2, 1), fault);
-            run.begin_fault(FaultId(10 * index + 2), BothWays(0, 2), fault);
-        }
-        for sequence in 0..20 {
-            run.send(at_ms(sequence), FORWARD, sequence);
-            run.send(at_ms(sequence), Route::new(1, 2), sequence);
-            run.send(at_ms(sequence), Route::new(2, 0), sequence);
-        }
-        run.run_until(at_ms(500));
-        let scheduled = run.network.heal_all(at_ms(500));
-        run.schedule(scheduled);
-        assert!(run.network.is_healed());
-        // Frames in flight must now arrive within one latency, and new frames must be unaffected. Each frame
-        // must be counted once, so duplicates are removed before both counts of the arrivals.
-        run.arrivals.retain(|arrival| !arrival.duplicate);
-        let arrived_before = run.arrivals.len();
-        let lost = run.lost.len();
-        let any_sequence = 77;
-        for (from, to) in [(0, 1), (1, 0), (1, 2), (2, 1), (0, 2), (2, 0)] {
-            run.send(at_ms(500), Route::new(from, to).on_lane(1), any_sequence);
-        }
-        run.run_until(at_ms(510));
-        run.arrivals.retain(|arrival| !arrival.duplicate);
-        // 60 frames were sent under the faults, and 6 afterwards.
-        assert_eq!(run.arrivals.len() + lost, 66, "kinds {kinds_mask:b}");
-        assert!(run.arrivals.len() - arrived_before >= 6);
-        assert_eq!(run.lost.len(), lost);
-        run.finish();
-        assert_eq!(run.network.in_flight(), 0);
-    }
+    assert_eq!(run.network.signal_arrives(due, &signal), SignalArrival::Arrived);
+    assert!(due < fault_end.plus_ns(RETRY_NS), "{due}");
+    retries
 }
 
 #[test]
-fn a_signal_arrives_once_a_partition_or_delay_ends() {
-    // A signal is a notice that travels back to the sender of a frame, such as returned credit.
-    for (fault, max_attempts) in [(LinkFault::Partition, 3), (LinkFault::Delay { us: 3_600_000_000 }, 4)] {
-        let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
-        run.send(SimTime(0), FORWARD, 0);
-        run.finish();
-        // The receiver returns flow-control credit for the frame, through a fault that lasts until 500 ms.
-        run.begin_fault(FaultId(0), OneWay { from: 1, to: 0 }, fault);
-        let path = run.arrivals[0].frame.return_path();
-        let (signal, mut due) = run.network.signal(at_ms(10), SignalKind::Credit, &path).unwrap();
-        assert_eq!(due, at_ms(20));
-        let mut attempts = 0;
-        let arrived_at = loop {
-            if due >= at_ms(500) {
-                run.end_fault(at_ms(500), FaultId(0));
-            }
-            match run.network.signal_arrives(due, &signal) {
-                SignalArrival::Arrived => break due,
-                SignalArrival::Retry(later) => {
-                    assert!(later > due);
-                    due = later;
-                    attempts += 1;
-                }
-                SignalArrival::Gone => panic!("the connection is open"),
-            }
-        };
-        // Retries are at most `RETRY_NS` (200 ms) apart. The signal is held back at 20, 220 and 420 ms, and
-        // arrives at 620 ms. For a delay, the test tolerates one further retry.
-        assert!(arrived_at < SimTime(500 * MS + RETRY_NS), "{arrived_at}");
-        assert!(attempts >= 3 && attempts <= max_attempts, "{attempts}");
-    }
+fn a_signal_arrives_once_a_partition_ends() {
+    // `RETRY_NS` is 200 ms, so the signal is held back at 20, 220 and 420 ms, and arrives at 620 ms.
+    assert_eq!(retries_of_signal_under(LinkFault::Partition), 3);
 }
 
 #[test]
-fn a_fault_of_another_link_changes_nothing() {
-    let arrivals = |faulty: bool| {
-        let mut run =
-            Run::with_nodes(3, &[LinkPlan { jitter_us: 9_000, ..plain_link(0, 1) }, plain_link(1, 2)]);
-        if faulty {
-            for (id, fault) in (0..).zip(EVERY_KIND) {
-                run.begin_fault(FaultId(id), BothWays(1, 2), fault);
-            }
-        }
-        for sequence in 0..50 {
-            run.send(at_ms(sequence), FORWARD, sequence);
-        }
-        run.finish();
-        assert_eq!(run.arrivals.len(), 50);
-        run.arrivals
-    };
-    assert_eq!(arrivals(false), arrivals(true));
+fn a_signal_arrives_once_a_delay_ends() {
+    // The signal is retried as under a partition. One further retry is tolerated.
+    let retries = retries_of_signal_under(LinkFault::Delay { us: 3_600_000_000 });
+    assert!((3..=4).contains(&retries), "{retries}");
 }
 
 #[test]

@@ -7,11 +7,13 @@ mod connections;
 mod delivery;
 mod faults;
 mod properties;
+mod quiescence;
 
 use self::Scope::{BothWays, OneWay};
 use super::*;
+use crate::ledger::loss::LossCause;
 use crate::plan::LinkFault;
-use crate::units::{ActionId, Lane, MessageId};
+use crate::units::{ActionId, FrameNumber, Lane, MessageId, SimTime};
 use bytes::Bytes;
 use std::sync::Arc;
 

@@ -52,8 +52,12 @@ fn any_step() -> impl Strategy<Value = Step> {
 
 /// A link between the nodes `a` and `b`. `number` distinguishes several links between the same nodes.
 fn any_link(a: u16, b: u16, number: u8) -> impl Strategy<Value = LinkPlan> {
+    let latency_us = 0u64..20_000;
+    let jitter_us = 0u64..20_000;
+    let channels = 2u8..=4;
+    let per_mille = 0u16..300;
     let unlimited_or_low_bandwidth = prop_oneof![Just(0), 10_000u64..900_000];
-    (0u64..20_000, 0u64..20_000, unlimited_or_low_bandwidth, 2u8..=4, any::<bool>(), 0u16..300).prop_map(
+    (latency_us, jitter_us, unlimited_or_low_bandwidth, channels, any::<bool>(), per_mille).prop_map(
         move |(latency_us, jitter_us, bandwidth_bytes_per_s, channels, ordered, per_mille)| LinkPlan {
             latency_us,
             jitter_us,
@@ -68,6 +72,24 @@ fn any_link(a: u16, b: u16, number: u8) -> impl Strategy<Value = LinkPlan> {
     )
 }
 
+/// Sends a frame over the route's connection with this index. Either end of a loopback connection can send,
+/// so each end counts as a connection.
+fn send_over_nth_connection(run: &mut Run, now: SimTime, route: Route, index: usize, sequence: u64) {
+    let mut ends = Vec::new();
+    for connection in run.network.connections(node(route.from), node(route.to)) {
+        ends.push(connection);
+        if route.from == route.to {
+            let (_, other_end) = connection.other_end(node(route.to));
+            ends.push(other_end);
+        }
+    }
+    match ends.get(index) {
+        Some(connection) => run.send_over(now, route, *connection, sequence),
+        // `send` uses the first connection, or loses the frame if there is none.
+        None => run.send(now, route, sequence),
+    };
+}
+
 /// Executes the steps, ends all faults and delivers the remaining frames. Returns the number of frames sent.
 fn execute_steps(run: &mut Run, links: &[LinkPlan], steps: &[Step]) -> u64 {
     let mut now = SimTime(0);
@@ -77,21 +99,7 @@ fn execute_steps(run: &mut Run, links: &[LinkPlan], steps: &[Step]) -> u64 {
     for step in steps {
         match *step {
             Step::Send { from, to, connection_index, lane } if alive[usize::from(from)] => {
-                // A loopback connection has both ends at this node, and either can send. Count its other end
-                // as a second connection.
-                let other_end =
-                    |connection: Connection| (from == to).then(|| connection.other_end(node(to)).1);
-                let connections = run.network.connections(node(from), node(to));
-                let chosen = connections
-                    .flat_map(|end| std::iter::once(end).chain(other_end(end)))
-                    .nth(connection_index);
-                let route = Route { from, to, lane };
-                match chosen {
-                    Some(connection) => run.send_over(now, route, connection, sent),
-                    // There is no connection with this index. `send` uses the first one, or loses the frame
-                    // if there is none.
-                    None => run.send(now, route, sent),
-                };
+                send_over_nth_connection(run, now, Route { from, to, lane }, connection_index, sent);
                 sent += 1;
             }
             Step::Send { .. } => {}
