@@ -7,7 +7,7 @@
 //! `reads!` lists the events that the monitor receives. `now` is the model of the run at the current event,
 //! and `found` counts the points, which the parent module describes.
 
-use crate::plan::{ClockFault, FaultKind};
+use crate::plan::{ClockFault, Death, FaultKind};
 use crate::protections::streams::invariants::prelude::*;
 
 /// The membership and clock history of one node.
@@ -38,18 +38,7 @@ impl Monitor for Restarts {
                 found.reached_if(is_before_previous_boot, Point::BootBeforeEarlierLife);
             }
             Event::World(World::Died { node, death: crash_kind, .. }) => {
-                // `roles` counts the sender records (leases) and receiver records (windows) of the batch.
-                for (phase, roles) in now.batches.phases(node) {
-                    found.reached_if(roles.leases > 0, Point::of_crash(crash_kind, Table::Sender, phase));
-                    found.reached_if(roles.windows > 0, Point::of_crash(crash_kind, Table::Receiver, phase));
-                }
-                let is_opening_store = !now.ready.contains(&node);
-                found.reached_if(is_opening_store, Point::DeathWhileOpening);
-                // `is_held` tells whether a mail is certainly in custody at a given wall time. The time used
-                // here is the node's clock when that mail arrived.
-                let has_untaken_mail =
-                    now.custody.of_node(node).any(|delivery| delivery.is_held(delivery.wall));
-                found.reached_if(has_untaken_mail, Point::DiedBeforeTaking);
+                count_crash(node, crash_kind, now, found);
             }
             Event::World(World::ClockSet { node, .. }) => {
                 let state = self.at(node);
@@ -74,17 +63,36 @@ impl Monitor for Restarts {
                 found.reached_if(std::mem::take(&mut self.at(node).has_left_ring), Point::Rejoined);
             }
             Event::Engine { node, event: Report::Commit(CommitEvent::BatchFailed { batch, .. }), .. } => {
-                let was_next_batch_gathering = now.batches.failed_with_another(node);
-                found.reached_if(was_next_batch_gathering, Point::FailedWithAnother);
-                // Check whether the batch changed a file although it failed. `now.view` shows the files after
-                // the failure, and a record's `generation` is the number of the batch that wrote it.
-                let has_reached_disk = now.batches.records(node).iter().any(|(record, _)| {
-                    let image = now.view.visible_image(node, *record);
-                    matches!(image, RecordImage::Whole { generation, .. } if generation == batch.0)
-                });
-                found.reached_if(has_reached_disk, Point::FailedBatchLanded);
+                count_failed_batch(node, batch, now, found);
             }
             _ => {}
         }
     }
+}
+
+/// Counts what a crash interrupts: batches, the opening of the store, and mail in custody.
+fn count_crash(node: NodeId, crash_kind: Death, now: &Now<'_>, found: &mut Found) {
+    // `roles` counts the sender records (leases) and receiver records (windows) of the batch.
+    for (phase, roles) in now.batches.phases(node) {
+        found.reached_if(roles.leases > 0, Point::of_crash(crash_kind, Table::Sender, phase));
+        found.reached_if(roles.windows > 0, Point::of_crash(crash_kind, Table::Receiver, phase));
+    }
+    let is_opening_store = !now.ready.contains(&node);
+    found.reached_if(is_opening_store, Point::DeathWhileOpening);
+    // `is_held` tells whether a mail is certainly in custody at a given wall time. The time used
+    // here is the node's clock when that mail arrived.
+    let has_untaken_mail = now.custody.of_node(node).any(|delivery| delivery.is_held(delivery.wall));
+    found.reached_if(has_untaken_mail, Point::DiedBeforeTaking);
+}
+
+fn count_failed_batch(node: NodeId, batch: BatchNumber, now: &Now<'_>, found: &mut Found) {
+    let was_next_batch_gathering = now.batches.failed_with_another(node);
+    found.reached_if(was_next_batch_gathering, Point::FailedWithAnother);
+    // Check whether the batch changed a file although it failed. `now.view` shows the files after
+    // the failure, and a record's `generation` is the number of the batch that wrote it.
+    let has_reached_disk = now.batches.records(node).iter().any(|(record, _)| {
+        let image = now.view.visible_image(node, *record);
+        matches!(image, RecordImage::Whole { generation, .. } if generation == batch.0)
+    });
+    found.reached_if(has_reached_disk, Point::FailedBatchLanded);
 }

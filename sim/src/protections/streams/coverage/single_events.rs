@@ -27,79 +27,94 @@ impl Monitor for SingleEvents {
     );
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        // Most events reach exactly one point. The arms for all other events return early.
-        let point = match event {
-            Event::World(World::ClockSet { from, to, .. }) if to < from => Point::ClockBack,
-            Event::World(World::NotSent { cause: LossCause::NO_ROUTE, .. }) => Point::NoRoute,
-            Event::World(World::NotSent { cause: LossCause::HOP_BUDGET, .. }) => Point::HopBudgetSpent,
-            Event::World(World::FrameLost { cause: LossCause::REFERENCE_MISS, .. }) => Point::ReferenceMissed,
-            Event::World(_) => return,
-            Event::Seen(event) => match event {
-                Observed::Link { event, .. } => return count_link_event(event, found),
-                Observed::Routed { hops, stale, .. } => {
-                    // `stale` is set if the route followed an outdated view of the ring.
-                    found.reached_if(*stale, Point::StaleHop);
-                    // The fourth hop follows the third relay.
-                    found.reached_if(*hops == 4, Point::RelayedThrice);
-                    return;
-                }
-                Observed::Arrived { message, introducer, .. } => {
-                    found.reached_if(is_relayed_namespace_message(*message, now), Point::LinkLocalRelayed);
-                    found.reached_if(*introducer == Introducer::Own, Point::SelfCharged);
-                    return;
-                }
-                Observed::Unverified { reason: DELEGATION_EXPIRED, .. } => Point::DelegationExpired,
-                Observed::Answered { answer: Answer::Refused(reason), .. } => match *reason {
-                    "message-rate-exhausted" => Point::QuotaMessages,
-                    "byte-rate-exhausted" => Point::QuotaBytes,
-                    "quota-table-capacity-exhausted" => Point::QuotaRecords,
-                    _ => return,
-                },
-                // Only an attacker's frames carry no workload message.
-                Observed::Relayed { message: None, .. } => Point::AdversaryRelayed,
-                // A member left the ring.
-                Observed::Left { hand_off: true, .. } => Point::LeftWithHandOff,
-                Observed::Left { .. } => Point::LeftWithoutHandOff,
-                Observed::HandedOff { mails: 1.., .. } => Point::MailHandedOff,
-                // A connection was closed, and `under_way` frames and queued messages were lost with it.
-                Observed::ConnectionRetired { freed: Freed { under_way: 1.., .. }, .. } => {
-                    Point::RetiredUnderWay
-                }
-                _ => return,
-            },
-            Event::Engine { event: Report::Commit(event), .. } => match event {
-                // While opening its store, a node created a missing marker or removed a temporary file.
-                CommitEvent::Step { step: Step::OpenMarked, .. } => Point::OpenMarked,
-                CommitEvent::Step { step: Step::OpenTemporaryRemoved, .. } => Point::OpenRemovedTemporary,
-                CommitEvent::LoadFailed { reason: "disk" } => Point::ScanFailed,
-                _ => return,
-            },
-            Event::Engine { event: Report::Own(event), .. } => match event {
-                EngineEvent::Retired { .. } => Point::StreamRetired,
-                EngineEvent::Custody { change: CustodyChange::Expired { .. }, .. } => Point::CustodyExpired,
-                EngineEvent::CustodyStall { stall, .. } => match stall {
-                    CustodyStall::Full { .. } => Point::CustodyFull,
-                    CustodyStall::Refused { .. } => Point::CustodyRefused,
-                    CustodyStall::Over => Point::CustodyOver,
-                },
-                // A new stream was refused at this limit.
-                EngineEvent::LimitMet { introducer, limit, .. } => match limit {
-                    // The claim is the slot's fair share of the pool, which two or more slots are using.
-                    CapacityLimit::Claim { over_floor: 2.., .. } => Point::ClaimCut,
-                    CapacityLimit::Pool { .. } => Point::PoolFull,
-                    CapacityLimit::Table { .. } => Point::TableFull,
-                    CapacityLimit::Inbox { .. } => Point::InboxShareMet,
-                    _ if *introducer == Introducer::Own => Point::SelfShareMet,
-                    // No coverage point covers the remaining cases. One is the claim of the only slot in the
-                    // pool, which is the whole pool. The other is a floor, which is the limit only if there
-                    // is no pool.
-                    _ => return,
-                },
-                _ => return,
-            },
-        };
-        found.reached(point);
+        match event {
+            Event::World(event) => count_world_event(event, found),
+            Event::Seen(event) => count_observed_event(event, now, found),
+            Event::Engine { event: Report::Commit(event), .. } => count_commit_event(event, found),
+            Event::Engine { event: Report::Own(event), .. } => count_engine_event(event, found),
+        }
     }
+}
+
+fn count_world_event(event: &World<'_>, found: &mut Found) {
+    match event {
+        World::ClockSet { from, to, .. } => found.reached_if(to < from, Point::ClockBack),
+        World::NotSent { cause: LossCause::NO_ROUTE, .. } => found.reached(Point::NoRoute),
+        World::NotSent { cause: LossCause::HOP_BUDGET, .. } => found.reached(Point::HopBudgetSpent),
+        World::FrameLost { cause: LossCause::REFERENCE_MISS, .. } => found.reached(Point::ReferenceMissed),
+        _ => {}
+    }
+}
+
+fn count_observed_event(event: &Observed, now: &Now<'_>, found: &mut Found) {
+    match event {
+        Observed::Link { event, .. } => count_link_event(event, found),
+        Observed::Routed { hops, stale: has_outdated_view, .. } => {
+            found.reached_if(*has_outdated_view, Point::StaleHop);
+            // The fourth hop follows the third relay.
+            found.reached_if(*hops == 4, Point::RelayedThrice);
+        }
+        Observed::Arrived { message, introducer, .. } => {
+            found.reached_if(is_relayed_namespace_message(*message, now), Point::LinkLocalRelayed);
+            found.reached_if(*introducer == Introducer::Own, Point::SelfCharged);
+        }
+        Observed::Unverified { reason: DELEGATION_EXPIRED, .. } => found.reached(Point::DelegationExpired),
+        Observed::Answered { answer: Answer::Refused(reason), .. } => match *reason {
+            "message-rate-exhausted" => found.reached(Point::QuotaMessages),
+            "byte-rate-exhausted" => found.reached(Point::QuotaBytes),
+            "quota-table-capacity-exhausted" => found.reached(Point::QuotaRecords),
+            _ => {}
+        },
+        // Only an attacker's frames carry no workload message.
+        Observed::Relayed { message: None, .. } => found.reached(Point::AdversaryRelayed),
+        // A member left the ring.
+        Observed::Left { hand_off: true, .. } => found.reached(Point::LeftWithHandOff),
+        Observed::Left { hand_off: false, .. } => found.reached(Point::LeftWithoutHandOff),
+        Observed::HandedOff { mails, .. } => found.reached_if(*mails > 0, Point::MailHandedOff),
+        Observed::ConnectionRetired { freed: Freed { under_way: lost_with_connection, .. }, .. } => {
+            found.reached_if(*lost_with_connection > 0, Point::RetiredUnderWay);
+        }
+        _ => {}
+    }
+}
+
+/// Counts what a node encounters while it opens its store: a missing marker, a leftover temporary file or a
+/// disk error.
+fn count_commit_event(event: &CommitEvent<'_>, found: &mut Found) {
+    match event {
+        CommitEvent::Step { step: Step::OpenMarked, .. } => found.reached(Point::OpenMarked),
+        CommitEvent::Step { step: Step::OpenTemporaryRemoved, .. } => {
+            found.reached(Point::OpenRemovedTemporary)
+        }
+        CommitEvent::LoadFailed { reason: "disk" } => found.reached(Point::ScanFailed),
+        _ => {}
+    }
+}
+
+fn count_engine_event(event: &EngineEvent, found: &mut Found) {
+    let point = match event {
+        EngineEvent::Retired { .. } => Point::StreamRetired,
+        EngineEvent::Custody { change: CustodyChange::Expired { .. }, .. } => Point::CustodyExpired,
+        EngineEvent::CustodyStall { stall, .. } => match stall {
+            CustodyStall::Full { .. } => Point::CustodyFull,
+            CustodyStall::Refused { .. } => Point::CustodyRefused,
+            CustodyStall::Over => Point::CustodyOver,
+        },
+        // A new stream was refused at this limit.
+        EngineEvent::LimitMet { introducer, limit, .. } => match limit {
+            // The claim is the slot's fair share of the pool, which two or more slots are using.
+            CapacityLimit::Claim { over_floor: 2.., .. } => Point::ClaimCut,
+            CapacityLimit::Pool { .. } => Point::PoolFull,
+            CapacityLimit::Table { .. } => Point::TableFull,
+            CapacityLimit::Inbox { .. } => Point::InboxShareMet,
+            _ if *introducer == Introducer::Own => Point::SelfShareMet,
+            // Two limits have no coverage point. One is the claim of the only slot in the pool, which is the
+            // whole pool. The other is a slot's floor, which is the limit only if there is no pool.
+            _ => return,
+        },
+        _ => return,
+    };
+    found.reached(point);
 }
 
 /// Whether an arriving message belongs to the namespace but is not link-local, so that the window on disk

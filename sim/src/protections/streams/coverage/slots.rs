@@ -43,20 +43,23 @@ impl Monitor for Slots {
             }
             // A new stream was admitted, which may have taken its slot above the floor.
             Event::Seen(Observed::Answered { node, answer: Answer::Verdict(VerdictKind::First), .. }) => {
-                let floor = u64::from(now.limits.floor);
-                let charges = now.slots.get(node).into_iter().flat_map(|slots| slots.surely());
-                let slots_above_floor: SortedSet<_> = charges
-                    .filter(|&(introducer, &streams)| {
-                        matches!(introducer, Introducer::Slot(_)) && streams > floor
-                    })
-                    .map(|(introducer, _)| *introducer)
-                    .collect();
+                let above_floor = slots_above_floor(node, now);
                 let previously_above_floor = &mut self.at(node).slots_above_floor;
-                let has_crossed_floor = !slots_above_floor.is_subset(previously_above_floor);
+                let has_crossed_floor = !above_floor.is_subset(previously_above_floor);
                 found.reached_if(has_crossed_floor, Point::FloorCrossed);
-                *previously_above_floor = slots_above_floor;
+                *previously_above_floor = above_floor;
             }
             _ => {}
         }
     }
+}
+
+/// The slots of a node that are certainly charged with more streams than the floor.
+fn slots_above_floor(node: NodeId, now: &Now<'_>) -> SortedSet<Introducer> {
+    let floor = u64::from(now.limits.floor);
+    let charges = now.slots.get(node).into_iter().flat_map(|slots| slots.surely());
+    charges
+        .filter(|&(introducer, &streams)| matches!(introducer, Introducer::Slot(_)) && streams > floor)
+        .map(|(introducer, _)| *introducer)
+        .collect()
 }

@@ -70,15 +70,8 @@ impl Monitor for Stores {
             // The remaining points count streams and custody that a store act has reset. Skip their
             // bookkeeping if the run has no such acts.
             _ if now.acts.is_empty() => {}
-            // A newly signed transaction leaves its sender.
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
-                let sender_record = now.record();
-                let signed_before = std::mem::replace(self.has_signed.at(sender_record), true);
-                let repeats_sequence_zero = signed_before && transaction.sequence.0 == 0;
-                // `begun_again` counts the store acts so far that make the node forget this stream, such as
-                // the removal of its record or of the whole store.
-                let stream_was_reset = || now.begun_again(node, &transaction.stream, Table::Sender) > 0;
-                found.reached_if(repeats_sequence_zero && stream_was_reset(), Point::SenderBeganAgain);
+                self.count_sent(node, &transaction, now, found);
             }
             // A receiver admits a transaction. `passage` describes how it arrived.
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) if answer.admits() => {
@@ -87,11 +80,30 @@ impl Monitor for Stores {
                     let ends_stall = std::mem::take(&mut self.nodes.at(node).was_removed_while_custody_full);
                     found.reached_if(ends_stall, Point::CustodyReset);
                 }
-                let admitted_before = std::mem::replace(self.was_admitted.at(now.transaction()), true);
-                let stream_was_reset = || now.begun_again(node, &transaction.stream, Table::Receiver) > 0;
-                found.reached_if(admitted_before && stream_was_reset(), Point::AdmittedAgain);
+                self.count_admitted(node, &transaction, now, found);
             }
             _ => {}
+        }
+    }
+}
+
+impl Stores {
+    /// Counts a sender that signs sequence 0 again because a store act has reset its stream.
+    fn count_sent(&mut self, node: NodeId, transaction: &Transaction, now: &Now<'_>, found: &mut Found) {
+        let sender_record = now.record();
+        let signed_before = std::mem::replace(self.has_signed.at(sender_record), true);
+        if signed_before && transaction.sequence.0 == 0 {
+            let resets = now.begun_again(node, &transaction.stream, Table::Sender);
+            found.reached_if(resets > 0, Point::SenderBeganAgain);
+        }
+    }
+
+    /// Counts a receiver that admits a transaction again because a store act has reset its stream.
+    fn count_admitted(&mut self, node: NodeId, transaction: &Transaction, now: &Now<'_>, found: &mut Found) {
+        let admitted_before = std::mem::replace(self.was_admitted.at(now.transaction()), true);
+        if admitted_before {
+            let resets = now.begun_again(node, &transaction.stream, Table::Receiver);
+            found.reached_if(resets > 0, Point::AdmittedAgain);
         }
     }
 }
@@ -141,18 +153,26 @@ impl NodeStore {
 
 /// The coverage point of `act`, if `event` is its expected effect.
 fn point_of_effect(act: &StoreAct, event: &Event<'_>) -> Option<Point> {
-    // The reason that the node reported. Two effects have none, and get a label of their own: "nothing" if
-    // the node opened an empty store, and "unmarked" if it had to recreate a marker.
-    let reason = match event {
-        Event::World(World::OpenFailed { reason, .. }) => *reason,
-        Event::Engine { event: Report::Own(EngineEvent::Unrestorable { reason, .. }), .. } => *reason,
-        Event::Engine { event: Report::Commit(event), .. } => match event {
-            CommitEvent::Opened { restored: 0, unrestorable: 0, .. } => "nothing",
-            CommitEvent::Step { step: Step::OpenMarked, .. } => "unmarked",
-            _ => return None,
+    match event {
+        Event::World(World::OpenFailed { reason, .. })
+        | Event::Engine { event: Report::Own(EngineEvent::Unrestorable { reason, .. }), .. } => {
+            point_of_failure(act, reason)
+        }
+        Event::Engine { event: Report::Commit(event), .. } => match (act, event) {
+            (StoreAct::RemoveStore, CommitEvent::Opened { restored: 0, unrestorable: 0, .. }) => {
+                Some(Point::StoreRemoved)
+            }
+            (StoreAct::RemoveMarker { .. }, CommitEvent::Step { step: Step::OpenMarked, .. }) => {
+                Some(Point::MarkerRemoved)
+            }
+            _ => None,
         },
-        _ => return None,
-    };
+        _ => None,
+    }
+}
+
+/// The coverage point of `act`, if it explains the `reason` for which a record or the store failed to load.
+fn point_of_failure(act: &StoreAct, reason: &str) -> Option<Point> {
     Some(match (act, reason) {
         (StoreAct::RemoveRecord { .. }, "missing") => Point::RecordRemoved,
         (StoreAct::Rename { .. }, "misfiled") => Point::RecordRenamed,
@@ -164,8 +184,6 @@ fn point_of_effect(act: &StoreAct, event: &Event<'_>) -> Option<Point> {
         (StoreAct::Unreadable { .. }, "unreadable") => Point::RecordUnreadable,
         (StoreAct::WithoutCharge { .. }, "without-charge") => Point::RecordWithoutCharge,
         (StoreAct::SharedSnapshot, "shared-snapshot") => Point::SharedSnapshot,
-        (StoreAct::RemoveStore, "nothing") => Point::StoreRemoved,
-        (StoreAct::RemoveMarker { .. }, "unmarked") => Point::MarkerRemoved,
         (StoreAct::LowerBudget { .. }, "budget-lowered") => Point::BudgetLowered,
         _ => return None,
     })

@@ -42,30 +42,17 @@ impl Monitor for Windows {
             // A newly signed transaction leaves its sender. `life` numbers the incarnation.
             Event::Seen(Observed::Exposed { node, life, transaction, .. }) => {
                 let sequence = transaction.sequence.0;
-                let previous = self.streams.at(now.record()).last_sent.replace((sequence, life));
-                if let Some((previous_sequence, previous_life)) = previous {
-                    // A restarted sender resumes after its lease, and so skips the unused sequences in it.
-                    let has_gap = sequence > previous_sequence.saturating_add(1);
-                    found.reached_if(previous_life < life && has_gap, Point::LeaseGap);
-                }
-                if let Some(first_signers) = &mut self.first_signers {
-                    let first_signer = *first_signers.entry((now.numbers.stream(), sequence)).or_insert(node);
-                    // `fates.life` is the node's current boot, or `None` while it is down.
-                    let is_running = |node| now.fates.life(node).is_some();
-                    // Two running copies of a node have signed the same sequence.
-                    found.reached_if(first_signer != node && is_running(first_signer), Point::TwoAtOnce);
-                }
+                self.streams.at(now.record()).count_sent(sequence, life, found);
+                self.count_second_signer(node, sequence, now, found);
             }
             Event::Seen(Observed::Answered { message, node, life, transaction, answer, .. }) => {
                 let Answer::Verdict(verdict) = answer else { return };
                 self.streams.at(now.record()).count_verdict(transaction.sequence.0, verdict, now.link, found);
-                if verdict == VerdictKind::Replay {
-                    let first_dispatch = message.and_then(|message| now.fates.dispatched_by(message));
-                    let was_dispatched_before_restart =
-                        first_dispatch.is_some_and(|(dispatcher, dispatch_life)| {
-                            dispatcher == node && dispatch_life < life
-                        });
-                    found.reached_if(was_dispatched_before_restart, Point::ReplayAfterRestart);
+                if verdict == VerdictKind::Replay
+                    && let Some(message) = message
+                    && let Some((dispatcher, dispatch_life)) = now.fates.dispatched_by(message)
+                {
+                    found.reached_if(dispatcher == node && dispatch_life < life, Point::ReplayAfterRestart);
                 }
             }
             Event::Engine { event: Report::Own(EngineEvent::Retired { .. }), .. } => {
@@ -76,7 +63,29 @@ impl Monitor for Windows {
     }
 }
 
+impl Windows {
+    /// Counts a sequence that `node` signs although another running copy of it has already done so.
+    fn count_second_signer(&mut self, node: NodeId, sequence: u64, now: &Now<'_>, found: &mut Found) {
+        let Some(first_signers) = &mut self.first_signers else { return };
+        let first_signer = *first_signers.entry((now.numbers.stream(), sequence)).or_insert(node);
+        if first_signer != node {
+            let is_first_signer_running = now.fates.life(first_signer).is_some();
+            found.reached_if(is_first_signer_running, Point::TwoAtOnce);
+        }
+    }
+}
+
 impl StreamProgress {
+    /// Counts a gap in the sent sequences across a restart. A restarted sender resumes after its lease, and
+    /// so skips the unused sequences in it.
+    fn count_sent(&mut self, sequence: u64, life: Life, found: &mut Found) {
+        let Some((previous_sequence, previous_life)) = self.last_sent.replace((sequence, life)) else {
+            return;
+        };
+        let has_gap = sequence > previous_sequence.saturating_add(1);
+        found.reached_if(previous_life < life && has_gap, Point::LeaseGap);
+    }
+
     /// Counts the points that a verdict reaches. `link` is the connection if the transaction is link-local.
     fn count_verdict(&mut self, sequence: u64, verdict: VerdictKind, link: Option<u32>, found: &mut Found) {
         if link.is_some() && verdict.dispatches() {

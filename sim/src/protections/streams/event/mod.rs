@@ -15,15 +15,16 @@
 pub mod link;
 pub mod loss;
 pub(super) mod subjects;
+mod timeline;
 pub mod transaction;
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::event::*;
 
 pub use crate::ledger::event::Event as World;
-use crate::ledger::event::{MessageSuffix, Observation};
+use crate::ledger::event::Observation;
 use crate::units::{Lane, Life, MessageId, NodeId};
-use groundhog_engine::host::observe::{CommitEvent, NodeLookup, RecordName, Reported};
+use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_engine::streams::events::EngineEvent;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::record::Introducer;
@@ -32,7 +33,6 @@ use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::{Sequence, WallMs};
 use link::LinkEvent;
 use std::any::Any;
-use std::fmt;
 use transaction::{Answer, MailStep, Passage, Transaction};
 
 // Each variant is declared as `Name = NUMBER "id" { fields }`. The number identifies its kind in event masks
@@ -138,6 +138,38 @@ groundhog_engine::events! {
     /// `node` is about to boot as a second copy of the node `of`, with the same account and a copy of its
     /// disk.
     SecondRuntime = 61 "second-runtime" { node: NodeId, of: NodeId, };
+}
+
+impl Observation for Observed {
+    /// The node and the boot at which the event happened.
+    fn place(&self) -> (Option<NodeId>, Option<Life>) {
+        match *self {
+            Self::ReserveAnswered { node, life, .. }
+            | Self::Exposed { node, life, .. }
+            | Self::Relayed { node, life, .. }
+            | Self::Unverified { node, life, .. }
+            | Self::Arrived { node, life, .. }
+            | Self::Answered { node, life, .. }
+            | Self::AdmissionAbandoned { node, life, .. }
+            | Self::Dispatched { node, life, .. }
+            | Self::Handled { node, life, .. }
+            | Self::ConnectionAdmitted { node, life, .. }
+            | Self::ConnectionRetired { node, life, .. }
+            | Self::Mail { node, life, .. }
+            | Self::Link { node, life, .. }
+            | Self::Left { node, life, .. } => (Some(node), Some(life)),
+            Self::Joined { node }
+            | Self::Routed { node, .. }
+            | Self::HandedOff { from: node, .. }
+            | Self::SecondRuntime { node, .. } => (Some(node), None),
+        }
+    }
+
+    /// The workload's message that this event dispatches, if any.
+    fn dispatched(&self) -> Option<MessageId> {
+        let Self::Dispatched { message, .. } = *self else { return None };
+        message
+    }
 }
 
 /// The network knows a class only as the index of its lane.
@@ -247,96 +279,6 @@ impl<'a> Event<'a> {
             Self::Seen(event) => event.kind() as u8,
             Self::Engine { event: Report::Commit(event), .. } => event.kind() as u8,
             Self::Engine { event: Report::Own(event), .. } => event.kind() as u8,
-        }
-    }
-}
-
-impl Observation for Observed {
-    /// The node and the boot at which the event happened.
-    fn place(&self) -> (Option<NodeId>, Option<Life>) {
-        match *self {
-            Self::ReserveAnswered { node, life, .. }
-            | Self::Exposed { node, life, .. }
-            | Self::Relayed { node, life, .. }
-            | Self::Unverified { node, life, .. }
-            | Self::Arrived { node, life, .. }
-            | Self::Answered { node, life, .. }
-            | Self::AdmissionAbandoned { node, life, .. }
-            | Self::Dispatched { node, life, .. }
-            | Self::Handled { node, life, .. }
-            | Self::ConnectionAdmitted { node, life, .. }
-            | Self::ConnectionRetired { node, life, .. }
-            | Self::Mail { node, life, .. }
-            | Self::Link { node, life, .. }
-            | Self::Left { node, life, .. } => (Some(node), Some(life)),
-            Self::Joined { node }
-            | Self::Routed { node, .. }
-            | Self::HandedOff { from: node, .. }
-            | Self::SecondRuntime { node, .. } => (Some(node), None),
-        }
-    }
-
-    /// The workload's message that this event dispatches, if any.
-    fn dispatched(&self) -> Option<MessageId> {
-        let Self::Dispatched { message, .. } = *self else { return None };
-        message
-    }
-}
-
-impl Reported for Observed {
-    /// Writes the details of the event's timeline line. `node_of` maps an account to its node's number.
-    fn say(&self, out: &mut dyn fmt::Write, node_of: NodeLookup<'_>) -> fmt::Result {
-        match *self {
-            Self::ReserveAnswered { message, answer, refusal, .. } => {
-                write!(out, "message {message}")?;
-                if let Some(sequence) = answer {
-                    write!(out, " got #{sequence}")?;
-                }
-                if let Some(refusal) = refusal {
-                    write!(out, " refused: {refusal}")?;
-                }
-                Ok(())
-            }
-            Self::Exposed { message, transaction, .. } => {
-                write!(out, "{}{}", transaction.named(node_of), MessageSuffix(Some(message)))
-            }
-            Self::Relayed { message, .. } => write!(out, "{}", MessageSuffix(message)),
-            Self::Unverified { message, reason, .. } => write!(out, "{reason}{}", MessageSuffix(message)),
-            Self::Arrived { wall, transaction, passage, .. } => {
-                // `passage.copied()` is a suffix that describes which copy this is.
-                let honest = if passage.honest { " honest" } else { "" };
-                write!(out, "{}{honest}{} wall {wall}", transaction.named(node_of), passage.copied())
-            }
-            Self::Answered { transaction, passage, answer, .. } => {
-                write!(out, "{}{answer}{}", transaction.named(node_of), passage.copied())
-            }
-            Self::AdmissionAbandoned { transaction, .. } => out.write_str(&transaction.named(node_of)),
-            Self::Dispatched { transaction, verdict, .. } => {
-                write!(out, "{} {}", transaction.named(node_of), verdict.id())
-            }
-            Self::Handled { message, class, .. } => write!(out, "{class}{}", MessageSuffix(message)),
-            Self::ConnectionAdmitted { peer, slot, .. } => write!(out, "to n{} on {slot}", peer.0),
-            Self::ConnectionRetired { peer, freed: Freed { slot, under_way }, .. } => {
-                write!(out, "from n{}, {slot} is free", peer.0)?;
-                if under_way > 0 { write!(out, ", {under_way} under way") } else { Ok(()) }
-            }
-            Self::Mail { message, transaction, step, .. } => {
-                write!(out, "{} {step}{}", transaction.named(node_of), MessageSuffix(message))
-            }
-            Self::Link { event, .. } => match event.message() {
-                Some(message) => write!(out, "message {message}: {event}"),
-                None => write!(out, "{event}"),
-            },
-            Self::Joined { .. } => Ok(()),
-            Self::Left { hand_off, .. } => {
-                out.write_str(if hand_off { "with hand-off" } else { "without telling the others" })
-            }
-            Self::Routed { message, next, hops, stale, .. } => {
-                let view = if stale { ", outdated view" } else { "" };
-                write!(out, "{} to n{}, hop {hops}{view}", MessageSuffix(message), next.0)
-            }
-            Self::HandedOff { to, mails, .. } => write!(out, "to n{}, with {mails} mails", to.0),
-            Self::SecondRuntime { of: original, .. } => write!(out, "a copy of n{}", original.0),
         }
     }
 }

@@ -6,7 +6,8 @@
 //!
 //! The [`Oracle`] is a node's independent verifier. It decodes the evidence as a [`WireEvidence`], and
 //! `Auditor::compare(subject, actual, expected)` reports each difference. A *seal* is a signature with its
-//! delegation, and a [`Claim`] is the content that it signs.
+//! delegation, and a [`Claim`] is the content that it signs. `delegator` returns the account that signed a
+//! delegation, or `None` if the delegation is forged.
 
 use super::claims::Claim;
 use super::wire::WireEvidence;
@@ -26,19 +27,26 @@ impl Oracle {
         auditor.compare("the incoming digest in fork evidence", &wire.incoming_digest(), incoming.digest());
         auditor.compare("the accepted digest in fork evidence", &wire.accepted, evidence.accepted());
         auditor.compare("the time in fork evidence", wire.witnessed, incoming.at().0);
-        // `domain` holds the network and the signature scheme. `delegator` returns the account that signed a
-        // delegation, or `None` if the delegation is forged.
+        self.check_witness(&wire, auditor);
+        self.check_alterations(&wire, auditor);
+        // `complete` expects the transaction that was accepted first. It must fail if it is given the
+        // incoming one instead.
+        let completed = evidence.complete(incoming.transaction(), self.domain.network_id, self.domain.crypto);
+        auditor.compare("completion of fork evidence by the refused transaction", completed.is_ok(), false);
+    }
+
+    /// Checks that this node has signed the evidence.
+    fn check_witness(&mut self, wire: &WireEvidence, auditor: &Auditor) {
         let witness = &wire.witness;
-        let is_signed = self.domain.verifies(
-            &witness.delegation.delegatee,
-            &Claim::of_witness(&wire),
-            &witness.signature,
-        );
+        let is_signed =
+            self.domain.verifies(&witness.delegation.delegatee, &Claim::of_witness(wire), &witness.signature);
         auditor.compare("the validity of the signature on fork evidence", is_signed, true);
         auditor.compare("the witness of a fork", self.delegator(&witness.delegation), Some(self.account));
+    }
 
-        // A third party must accept the unchanged evidence, and reject it if one bit of a signed field is
-        // flipped.
+    /// Checks that a third party accepts the unchanged evidence, and rejects it if one bit of a signed field
+    /// is flipped.
+    fn check_alterations(&mut self, wire: &WireEvidence, auditor: &Auditor) {
         let alterations: [fn(&mut WireEvidence); 5] = [
             |_| {},
             |evidence| evidence.accepted[31] ^= 1,
@@ -51,24 +59,25 @@ impl Oracle {
             alter(&mut altered);
             self.check_third_party_verification(&altered, auditor);
         }
-        // `complete` expects the transaction that was accepted first. It must fail if it is given the
-        // incoming one instead.
-        let completed = evidence.complete(incoming.transaction(), self.domain.network_id, self.domain.crypto);
-        auditor.compare("completion of fork evidence by the refused transaction", completed.is_ok(), false);
+    }
+
+    /// Whether the evidence proves a fork. The transaction and both seals must have been valid when the fork
+    /// was witnessed. The witness must be the transaction's destination, and the two digests must differ.
+    fn is_valid_evidence(&mut self, evidence: &WireEvidence) -> bool {
+        let WireEvidence { incoming, witness, .. } = evidence;
+        let at_ms = evidence.witnessed;
+        lifetime_defects(incoming, at_ms).is_empty()
+            && self.seal_defects(&incoming.seal, &Claim::of_origin(incoming), at_ms).is_empty()
+            && self.seal_defects(witness, &Claim::of_witness(evidence), at_ms).is_empty()
+            && self.delegator(&witness.delegation) == Some(incoming.destination)
+            && evidence.accepted != evidence.incoming_digest()
     }
 
     /// Compares the engine's verification of evidence with the specification's.
     fn check_third_party_verification(&mut self, evidence: &WireEvidence, auditor: &Auditor) {
-        let WireEvidence { incoming, witness, witnessed: witnessed_at_ms, .. } = evidence;
-        // The transaction and both seals must have been valid when the fork was witnessed. The witness must
-        // be the transaction's destination, and the two digests must differ.
-        let is_valid = lifetime_defects(incoming, *witnessed_at_ms).is_empty()
-            && self.seal_defects(&incoming.seal, &Claim::of_origin(incoming), *witnessed_at_ms).is_empty()
-            && self.seal_defects(witness, &Claim::of_witness(evidence), *witnessed_at_ms).is_empty()
-            && self.delegator(&witness.delegation) == Some(incoming.destination)
-            && evidence.accepted != evidence.incoming_digest();
+        let incoming = &evidence.incoming;
         // Valid evidence proves a fork: an origin, a sequence, and the accepted and the incoming digest.
-        let expected = is_valid.then(|| {
+        let expected = self.is_valid_evidence(evidence).then(|| {
             let origin = self.delegator(&incoming.seal.delegation);
             (origin, incoming.sequence, evidence.accepted, evidence.incoming_digest())
         });

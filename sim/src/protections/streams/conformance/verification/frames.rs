@@ -41,7 +41,7 @@ pub enum Expected {
 }
 
 impl Oracle {
-    /// Predicts the fate of a frame that a lane takes at `now`.
+    /// Predicts the first step for a frame whose processing starts at `now`.
     pub fn predict_frame(&mut self, bytes: &Bytes, route: Route, now: WallMs) -> Expected {
         let Some((payload, encoded)) = WirePayload::decode(bytes) else {
             return Expected::Reject(vec![UNDECODABLE]);
@@ -49,14 +49,7 @@ impl Oracle {
         let mut defects = self.payload_defects(&payload, now.0);
         // `encoded` holds the bytes of this transaction, which a relay must pass on unchanged.
         let transaction = payload.transaction;
-        // Mail ends at its holder, a lookup where it is routed locally, and all else at its destination.
-        let ends_here = match route {
-            Route::Hold => true,
-            _ if LOOKUPS.contains(&transaction.kind()) || self.is_split_by_relay(&transaction) => {
-                route == Route::Local
-            }
-            _ => transaction.destination == self.account,
-        };
+        let ends_here = self.ends_here(&transaction, route);
         if !ends_here && route != Route::Forward {
             defects.push("other-destination");
         }
@@ -69,6 +62,16 @@ impl Oracle {
         } else {
             Expected::Admit(self.facts(&transaction, &encoded, now.0))
         }
+    }
+
+    /// Whether this node is the last one on a transaction's way. Mail ends at its holder, a lookup ends
+    /// wherever the transport delivers it locally, and any other transaction ends at its destination.
+    fn ends_here(&mut self, transaction: &WireTransaction, route: Route) -> bool {
+        if route == Route::Hold {
+            return true;
+        }
+        let is_lookup = LOOKUPS.contains(&transaction.kind()) || self.is_split_by_relay(transaction);
+        if is_lookup { route == Route::Local } else { transaction.destination == self.account }
     }
 
     /// Whether this is a chunk of a lookup that a relay has split. A relay addresses such chunks to itself.
@@ -123,9 +126,10 @@ impl Oracle {
                     return;
                 };
                 let origin = self.delegator(&envelope.seal.delegation);
-                let fields = (reported.id.0, reported.sequence.0, reported.issued.0, reported.lifetime_ms);
+                let reported_fields =
+                    (reported.id.0, reported.sequence.0, reported.issued.0, reported.lifetime_ms);
                 auditor.compare("a chunk's origin", Some(reported.origin), origin);
-                auditor.compare("a chunk's envelope", fields, envelope.envelope_fields());
+                auditor.compare("a chunk's envelope", reported_fields, envelope.envelope_fields());
                 *expected = match result {
                     Ok(Reassembled::Complete(bytes)) => {
                         self.predict_reassembled(bytes, &envelope, route, now)
@@ -148,15 +152,15 @@ impl Oracle {
         auditor: &Auditor,
     ) {
         let Expected::Forward(received) = expected.check_and_take(FORWARDED, auditor) else { return };
-        let bytes = match frames {
+        let sent_bytes = match frames {
             [frame] => frame.clone(),
             chunks => join_chunks(chunks),
         };
-        let sent = WirePayload::decode(&bytes);
+        let sent = WirePayload::decode(&sent_bytes);
         let is_lookup =
             sent.as_ref().is_some_and(|(payload, _)| LOOKUPS.contains(&payload.transaction.kind()));
         let expected_frames = match chunk_bytes {
-            Some(chunk_bytes) if is_lookup => bytes.len().div_ceil(chunk_bytes),
+            Some(chunk_bytes) if is_lookup => sent_bytes.len().div_ceil(chunk_bytes),
             _ => 1,
         };
         auditor.compare("the number of frames of a forwarded message", frames.len(), expected_frames);

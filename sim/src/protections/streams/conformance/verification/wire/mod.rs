@@ -13,13 +13,14 @@
 //! A *seal* is a signature together with the delegation that authorises its key. The *hop* is the node that
 //! last sent a payload. All times are wall clock milliseconds.
 
+mod fields;
+
 use bytes::Bytes;
+use fields::{Reader, write_bytes, write_number, write_seal};
 use groundhog_engine::identity::Did;
-use groundhog_engine::identity::delegation::Delegation;
-use groundhog_engine::identity::signing::{PublicKey, Signature};
+use groundhog_engine::identity::signing::PublicKey;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::transaction::Seal;
-use groundhog_engine::units::WallMs;
 
 pub use groundhog_engine::identity::signing::sha256;
 
@@ -95,6 +96,26 @@ impl WireTransaction {
         sha256(&[&self.destination.0, &self.id, &sequence, &has_reply_via, reply_via, &self.data])
     }
 
+    fn read(reader: &mut Reader<'_>) -> Option<Self> {
+        let transaction = Self {
+            destination: Did(reader.array()?),
+            id: reader.array()?,
+            sequence: reader.number()?,
+            reply_via: match reader.array()? {
+                [0] => None,
+                [1] => Some(Did(reader.array()?)),
+                _ => return None,
+            },
+            data: reader.bytes()?,
+            issued: reader.number()?,
+            lifetime_ms: reader.number()?,
+            seal: reader.seal()?,
+        };
+        let kind = *transaction.data.first()?;
+        let is_known_kind = class_of(kind).is_some();
+        is_known_kind.then_some(transaction)
+    }
+
     fn write(&self, out: &mut Vec<u8>) {
         out.extend(self.destination.0);
         out.extend(self.id);
@@ -117,12 +138,12 @@ pub struct WirePayload {
 }
 
 impl WirePayload {
-    /// Also returns the encoding of the transaction, which its digest covers.
+    /// Returns the payload, and the encoding of its transaction, which the transaction's digest covers.
     pub fn decode(bytes: &Bytes) -> Option<(Self, Bytes)> {
         let mut reader = Reader::after_marker(PAYLOAD_MARKER, bytes)?;
-        let (transaction, encoded) = reader.transaction()?;
+        let (transaction, encoded) = reader.with_encoding(WireTransaction::read)?;
         let hop = reader.seal()?;
-        reader.rest.is_empty().then_some((Self { transaction, hop }, encoded))
+        reader.is_at_end().then_some((Self { transaction, hop }, encoded))
     }
 
     pub fn encode(&self) -> Vec<u8> {
@@ -146,7 +167,7 @@ impl WireMail {
     pub fn decode(bytes: &Bytes) -> Option<Self> {
         let mut reader = Reader::after_marker(MAIL_MARKER, bytes)?;
         let mail = Self { payload: reader.bytes()?, held_at_ms: reader.number()?, holder: reader.seal()? };
-        reader.rest.is_empty().then_some(mail)
+        reader.is_at_end().then_some(mail)
     }
 
     pub fn encode(&self) -> Vec<u8> {
@@ -176,11 +197,11 @@ impl WireEvidence {
         let mut reader = Reader::after_marker(EVIDENCE_MARKER, bytes)?;
         let evidence = Self {
             accepted: reader.array()?,
-            incoming: reader.transaction()?.0,
+            incoming: WireTransaction::read(&mut reader)?,
             witnessed: reader.number()?,
             witness: reader.seal()?,
         };
-        reader.rest.is_empty().then_some(evidence)
+        reader.is_at_end().then_some(evidence)
     }
 
     pub fn encode(&self) -> Vec<u8> {
@@ -206,102 +227,4 @@ pub fn encode_chunk(position: u64, total: u64, data: &[u8]) -> Vec<u8> {
     write_number(total, &mut out);
     write_bytes(data, &mut out);
     out
-}
-
-/// Writes LEB128: seven bits per byte, lowest first, with the top bit clear in the last byte.
-fn write_number(mut number: u64, out: &mut Vec<u8>) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
-}
-
-fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    write_number(bytes.len() as u64, out);
-    out.extend_from_slice(bytes);
-}
-
-fn write_seal(Seal { delegation, signature }: &Seal, out: &mut Vec<u8>) {
-    out.extend(delegation.delegator.0);
-    out.extend(delegation.delegatee.0);
-    write_number(delegation.issued.0, out);
-    write_number(delegation.expires.0, out);
-    out.extend(delegation.signature.0);
-    out.extend(signature.0);
-}
-
-/// A cursor over `input`. Each method consumes one field, or returns `None` if it is malformed.
-struct Reader<'a> {
-    input: &'a Bytes,
-    rest: &'a [u8],
-}
-
-impl<'a> Reader<'a> {
-    fn after_marker(marker: &[u8], input: &'a Bytes) -> Option<Self> {
-        Some(Self { input, rest: input.strip_prefix(marker)? })
-    }
-
-    fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
-        let (array, rest) = self.rest.split_first_chunk()?;
-        self.rest = rest;
-        Some(*array)
-    }
-
-    /// Reads LEB128, and rejects an encoding that is longer than necessary.
-    fn number(&mut self) -> Option<u64> {
-        let mut number = 0_u128;
-        for shift in (0..u64::BITS).step_by(7) {
-            let [byte] = self.array()?;
-            number |= u128::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                let is_padded = byte == 0 && shift > 0;
-                return if is_padded { None } else { number.try_into().ok() };
-            }
-        }
-        None
-    }
-
-    /// Reads a length and that many bytes.
-    fn bytes(&mut self) -> Option<Bytes> {
-        let length = self.number()?.try_into().ok()?;
-        let (bytes, rest) = self.rest.split_at_checked(length)?;
-        self.rest = rest;
-        Some(self.input.slice_ref(bytes))
-    }
-
-    fn seal(&mut self) -> Option<Seal> {
-        let delegation = Delegation {
-            delegator: PublicKey(self.array()?),
-            delegatee: PublicKey(self.array()?),
-            issued: WallMs(self.number()?),
-            expires: WallMs(self.number()?),
-            signature: Signature(self.array()?),
-        };
-        Some(Seal { delegation, signature: Signature(self.array()?) })
-    }
-
-    /// Returns the transaction and the bytes that encode it.
-    fn transaction(&mut self) -> Option<(WireTransaction, Bytes)> {
-        let start = self.rest;
-        let transaction = WireTransaction {
-            destination: Did(self.array()?),
-            id: self.array()?,
-            sequence: self.number()?,
-            reply_via: match self.array()? {
-                [0] => None,
-                [1] => Some(Did(self.array()?)),
-                _ => return None,
-            },
-            data: self.bytes()?,
-            issued: self.number()?,
-            lifetime_ms: self.number()?,
-            seal: self.seal()?,
-        };
-        // The data must start with a known kind.
-        let kind = *transaction.data.first()?;
-        class_of(kind)?;
-        let encoded = &start[..start.len() - self.rest.len()];
-        Some((transaction, self.input.slice_ref(encoded)))
-    }
 }
