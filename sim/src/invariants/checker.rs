@@ -3,15 +3,14 @@
 //! [`Checkers`] routes events, caps violations, enforces the plan's limits on deviations and adds up the results. The
 //! public traits for writing invariants (`Invariant`, `program::Judge` and streams' `Monitor`) are adapted to [`Checker`].
 
-use super::{Deviation, Invariant, MOST_VIOLATIONS_PER_INVARIANT, View};
+mod boxed;
+
+use super::{Deviation, MOST_VIOLATIONS_PER_INVARIANT};
 use crate::cases::{self, CaseCounts};
 use crate::figures::Figure;
-use crate::ledger::event::Event;
 use crate::ledger::mask::{EventMask, KIND_NUMBERS};
 use crate::outcome::{Outcome, Violation};
 use crate::plan::Plan;
-use crate::units::{NodeId, SimTime};
-use std::any::Any;
 use std::collections::BTreeMap;
 
 /// Reads the events of a run to check an invariant, or only to count coverage points and metrics.
@@ -73,6 +72,22 @@ struct RunningChecker<C> {
     violation_count: usize,
 }
 
+impl<C> RunningChecker<C> {
+    /// Calls the checker and counts the violations that it appends, unless it has already reached the cap.
+    #[inline]
+    fn call_unless_capped(
+        &mut self,
+        violations: &mut Vec<Violation>,
+        call: impl FnOnce(&mut C, &mut Vec<Violation>),
+    ) {
+        if self.violation_count < MOST_VIOLATIONS_PER_INVARIANT {
+            let len_before = violations.len();
+            call(&mut self.checker, violations);
+            self.violation_count += violations.len() - len_before;
+        }
+    }
+}
+
 /// The checkers of one run, in the order in which they are called and reported.
 pub(crate) struct Checkers<C> {
     running: Vec<RunningChecker<C>>,
@@ -95,12 +110,9 @@ impl<C: Checker> Checkers<C> {
     #[inline]
     pub fn event(&mut self, event: &C::Event<'_>, context: &C::Context<'_>, violations: &mut Vec<Violation>) {
         for &index in &self.readers_by_kind[usize::from(C::kind(event))] {
-            let running = &mut self.running[index];
-            if running.violation_count < MOST_VIOLATIONS_PER_INVARIANT {
-                let len_before = violations.len();
-                running.checker.check(event, context, violations);
-                running.violation_count += violations.len() - len_before;
-            }
+            self.running[index].call_unless_capped(violations, |checker, violations| {
+                checker.check(event, context, violations)
+            });
         }
     }
 
@@ -112,11 +124,9 @@ impl<C: Checker> Checkers<C> {
         violations: &mut Vec<Violation>,
     ) {
         for running in &mut self.running {
-            if running.violation_count < MOST_VIOLATIONS_PER_INVARIANT {
-                let len_before = violations.len();
-                running.checker.observe(observation, context, violations);
-                running.violation_count += violations.len() - len_before;
-            }
+            running.call_unless_capped(violations, |checker, violations| {
+                checker.observe(observation, context, violations)
+            });
         }
     }
 
@@ -173,116 +183,5 @@ fn describe_exceeded_ceiling(declared: &[Deviation], id: &str, count: u64, ceili
     )
 }
 
-impl Checker for Box<dyn Invariant> {
-    type Event<'a> = Event<'a>;
-    type Context<'a> = (SimTime, &'a dyn View);
-    type Observation<'a> = (NodeId, &'a dyn Any);
-
-    #[inline]
-    fn kind(event: &Event<'_>) -> u8 {
-        event.kind() as u8
-    }
-
-    fn event_kinds(&self) -> EventMask {
-        Invariant::event_kinds(&**self)
-    }
-
-    fn check(&mut self, event: &Event<'_>, &(at, view): &Self::Context<'_>, violations: &mut Vec<Violation>) {
-        self.event(at, event, view, violations);
-    }
-
-    fn observe(
-        &mut self,
-        &(node, value): &Self::Observation<'_>,
-        &(at, view): &Self::Context<'_>,
-        violations: &mut Vec<Violation>,
-    ) {
-        self.observation(at, node, value, view, violations);
-    }
-
-    fn check_end(&mut self, &(at, view): &Self::Context<'_>, violations: &mut Vec<Violation>) {
-        self.end(at, view, violations);
-    }
-
-    fn counts(&mut self, _: &Self::Context<'_>) -> CheckerCounts {
-        let mut counts = CheckerCounts { invariant: self.about().id, ..CheckerCounts::default() };
-        self.deviations(&mut counts.deviations);
-        self.coverage(&mut counts.coverage);
-        counts.figures = self.figures();
-        counts.cases = self.cases();
-        counts
-    }
-}
-
 #[cfg(all(test, feature = "streams"))]
-mod tests {
-    use super::*;
-    use crate::program::{Found, Judge, judged};
-    use crate::protections::streams::invariants::fake::Ledger;
-    use crate::world::view::DiskView;
-    use groundhog_engine::host::disk::DiskPath;
-
-    /// How many deviations the plan allows.
-    const CEILING: u64 = 3;
-
-    /// For each event, reaches one coverage point and checks two cases, one of which it tolerates.
-    struct Lenient;
-
-    impl Judge for Lenient {
-        const ID: &'static str = "test/lenient";
-        const STATES: &'static str = "Tolerates one of the two cases of every event.";
-
-        fn event(&mut self, _: &Event<'_>, found: &mut Found<'_>) {
-            found.reached("point");
-            found.checked();
-            found.checked();
-            found.tolerated("deviation");
-        }
-    }
-
-    /// Runs two [`Lenient`] checkers over `events` events.
-    fn run_two_checkers(events: u64, is_complete: bool) -> Outcome {
-        let mut plan = Ledger::plan();
-        plan.deviations.insert("deviation".to_owned(), CEILING);
-        let root = DiskPath::root();
-        let view = DiskView::new(&[], &[], &root);
-        let context = (SimTime(0), &view as &dyn View);
-        let mut checkers = Checkers::new([judged(Lenient), judged(Lenient)]);
-        let mut violations = Vec::new();
-        for _ in 0..events {
-            // Any event will do.
-            checkers.event(&Event::Quiesced, &context, &mut violations);
-        }
-        let mut outcome = Outcome::default();
-        checkers.finish(&plan, &context, is_complete, &mut violations, &mut outcome);
-        Outcome { violations, ..outcome }
-    }
-
-    #[test]
-    fn counts_of_different_checkers_add_up() {
-        let events = 3;
-        let is_complete = true;
-        let outcome = run_two_checkers(events, is_complete);
-        assert_eq!(outcome.coverage["point"], 2 * events);
-        assert_eq!(outcome.deviations["deviation"], 2 * events);
-    }
-
-    #[test]
-    fn an_excused_case_counts_as_skipped() {
-        let events = 3;
-        let is_complete = true;
-        let outcome = run_two_checkers(events, is_complete);
-        // Tolerating a case moves it from checked to skipped, so each event gives one of each. Both checkers
-        // have the same id, so the metrics hold the counts of only one.
-        assert_eq!(outcome.counted(cases::CHECKED, Lenient::ID), events);
-        assert_eq!(outcome.counted(cases::SKIPPED, Lenient::ID), events);
-    }
-
-    #[test]
-    fn a_ceiling_applies_to_each_invariant_even_if_the_run_is_cut_short() {
-        for is_complete in [true, false] {
-            assert_eq!(run_two_checkers(CEILING, is_complete).violations, []);
-            assert_eq!(run_two_checkers(CEILING + 1, is_complete).violations.len(), 2);
-        }
-    }
-}
+mod tests;

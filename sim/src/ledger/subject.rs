@@ -13,13 +13,19 @@ use crate::words::{count, time};
 /// An explanation lists only this many of the latest effects on files.
 const MAX_EFFECTS: usize = 4;
 
+/// A sentence about an effect, and the time at which the effect happened.
+#[derive(PartialEq)]
+struct TimedSentence {
+    at: SimTime,
+    text: String,
+}
+
 /// What a violation at a node is about, and which effects of faults concern it.
 pub(crate) struct ViolationSubject {
     pub node: NodeId,
     /// A noun phrase, such as `message 3#0 at node 1`.
     name: String,
-    /// The time of each effect, and a sentence about it.
-    effects: Vec<(SimTime, String)>,
+    effects: Vec<TimedSentence>,
     /// If set, the explanation mentions the latest crash from this time on.
     crash_since: Option<SimTime>,
     /// If set, the explanation mentions clock errors from this time on.
@@ -38,7 +44,8 @@ impl ViolationSubject {
 
     /// Adds effects on one file, which the sentences refer to as `file`.
     pub fn with_file<'e>(mut self, file: &str, effects: impl IntoIterator<Item = &'e Effect>) -> Self {
-        self.effects.extend(effects.into_iter().map(|effect| (effect.at, effect.describe(file))));
+        let describe = |effect: &Effect| TimedSentence { at: effect.at, text: effect.describe(file) };
+        self.effects.extend(effects.into_iter().map(describe));
         self
     }
 
@@ -49,7 +56,7 @@ impl ViolationSubject {
 
     /// Adds something that an attacker did.
     pub fn with_attack(mut self, at: SimTime, sentence: String) -> Self {
-        self.effects.push((at, sentence));
+        self.effects.push(TimedSentence { at, text: sentence });
         self
     }
 
@@ -68,26 +75,34 @@ impl ViolationSubject {
     /// Lists the latest effects and the crash in order of time, and then the clock errors.
     pub fn explain(self, view: &dyn View, now: SimTime) -> Explanation {
         let Self { node, name, mut effects, crash_since, clocks_since } = self;
-        effects.sort_by_key(|(at, _)| *at);
-        effects.dedup();
-        let excess = effects.len().saturating_sub(MAX_EFFECTS);
-        effects.drain(..excess);
+        keep_latest(&mut effects);
         if let Some((at, death)) = view.last_crash(node)
             && crash_since.is_some_and(|since| since <= at)
         {
-            let crash = match death {
-                Death::Process => format!("the process of {node} crashed (t={at})"),
-                Death::Power => format!("{node} lost power (t={at})"),
-            };
-            let position = effects.partition_point(|(effect_at, _)| *effect_at < at);
-            effects.insert(position, (at, crash));
+            let position = effects.partition_point(|effect| effect.at < at);
+            effects.insert(position, TimedSentence { at, text: describe_crash(node, at, death) });
         }
-        let mut sentences: Vec<String> = effects.into_iter().map(|(_, sentence)| sentence).collect();
+        let mut sentences: Vec<String> = effects.into_iter().map(|effect| effect.text).collect();
         let clocks = clocks_since.and_then(|since| describe_clocks(node, view.clock_span(node, since, now)));
         if let Some(sentence) = &clocks {
             sentences.push(sentence.clone());
         }
         Explanation { clocks, ..Explanation::new(name, sentences) }
+    }
+}
+
+/// Sorts effects by time, and keeps the latest `MAX_EFFECTS` after removing consecutive duplicates.
+fn keep_latest(effects: &mut Vec<TimedSentence>) {
+    effects.sort_by_key(|effect| effect.at);
+    effects.dedup();
+    let excess = effects.len().saturating_sub(MAX_EFFECTS);
+    effects.drain(..excess);
+}
+
+fn describe_crash(node: NodeId, at: SimTime, death: Death) -> String {
+    match death {
+        Death::Process => format!("the process of {node} crashed (t={at})"),
+        Death::Power => format!("{node} lost power (t={at})"),
     }
 }
 

@@ -148,21 +148,31 @@ impl Messages {
         Some(latency_ns)
     }
 
-    /// The metrics of a run that ended at `end`, which is inside the window if the run was stopped early.
-    pub fn figures(mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
+    /// Counts the measured messages that were refused and never delivered, by the last reason given.
+    fn refusals_by_reason(&self) -> BTreeMap<&'static str, u64> {
         let mut refusals = BTreeMap::new();
         let measured = self.undelivered.values().filter(|state| self.is_measured(state.offered_at));
         for reason in measured.filter_map(|state| state.refusal) {
             *refusals.entry(reason).or_default() += 1;
         }
-        let window = self.window.clone().or(self.activity).unwrap_or_default();
-        let window_us = window.end.min(end).as_us().saturating_sub(window.start.as_us());
+        refusals
+    }
+
+    /// The length of the measured time. `run_end` is inside the window if the run was stopped early.
+    fn window_us(&self, run_end: SimTime) -> u64 {
+        let Some(window) = self.window.as_ref().or(self.activity.as_ref()) else { return 0 };
+        window.end.min(run_end).as_us().saturating_sub(window.start.as_us())
+    }
+
+    /// The metrics of a run that ended at `end`.
+    pub fn figures(mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
+        let refusals = self.refusals_by_reason();
         let throughput = [
             ("offered", self.offered),
             ("delivered", self.delivered),
             ("refused", refusals.values().sum()),
             ("completed", self.completed),
-            ("window-us", window_us),
+            ("window-us", self.window_us(end)),
         ];
         let backlog = [("at-start", self.backlog_at_start), ("at-end", self.backlog_at_end)];
         let mut figures = vec![

@@ -1,7 +1,8 @@
 //! Metrics common to all protections: throughput, latency over time, backlog, refusals, gauges, store footprint and changed limits.
 //!
 //! A protection's [`Instrument`] translates its events into calls on [`Metrics`]. The results are added to
-//! [`Outcome::figures`]. Measuring records no events, so it does not affect fingerprints.
+//! [`Outcome::figures`](crate::outcome::Outcome::figures). Measuring records no events, so it does not affect
+//! fingerprints.
 //!
 //! The measurement window is the time after the warm-up of steady traffic. Without steady traffic, it lasts
 //! from the first message to the last. A time series has one value for each slice, a fixed interval of
@@ -12,6 +13,7 @@ mod gauge;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod leases;
 mod messages;
+mod meter;
 mod series;
 pub(crate) mod slices;
 #[cfg(any(feature = "streams", feature = "receipts"))]
@@ -24,18 +26,16 @@ pub use capacity::{BACKLOG_TROUGHS, MET_TRAFFIC, QUARTERS};
 pub use capacity::{RECOVERY, UTILISATION};
 pub use gauge::Gauge;
 pub(crate) use messages::Settled;
+pub(crate) use meter::Meter;
 pub use slices::MAX_SLICES;
 
 use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
 use crate::ledger::event::Event;
-use crate::ledger::loss::LossCause;
-use crate::outcome::Outcome;
-use crate::plan::{Key, Plan};
+use crate::plan::Key;
 use crate::units::{MessageId, NodeId, SimTime};
 use gauge::Readings;
 use messages::Messages;
 use slices::Slices;
-use std::ops::Range;
 
 /// Counts for the measurement window. `offered` messages were due in it; of those, `delivered` arrived at any time and
 /// `refused` were refused and never arrived. `completed` counts deliveries inside the window, and `window-us` is its length.
@@ -162,117 +162,10 @@ impl Metrics {
     }
 }
 
-/// Feeds the events of a run to an instrument.
-pub(crate) struct Meter {
-    instrument: Box<dyn Instrument>,
-    metrics: Metrics,
-}
-
-impl Meter {
-    /// `window` is the measurement window, if the plan has steady traffic.
-    pub fn new(mut instrument: Box<dyn Instrument>, plan: &Plan, window: Option<Range<SimTime>>) -> Self {
-        let slices = Slices::for_plan(plan);
-        let mut metrics = Metrics {
-            now: SimTime(0),
-            slices,
-            messages: Messages::new(window, slices),
-            gauges: ByName::default(),
-            settings: ByName::default(),
-            memory_per_record: None,
-        };
-        instrument.begin(&mut metrics);
-        Self { instrument, metrics }
-    }
-
-    /// Reads one event, and returns the messages that are no longer in flight because of it.
-    pub fn event(&mut self, now: SimTime, event: &Event<'_>) -> impl Iterator<Item = Settled> {
-        let metrics = &mut self.metrics;
-        metrics.now = now;
-        match *event {
-            // `Intended` means that the workload offers a message.
-            Event::Intended { message, .. } => metrics.messages.offer(now, message),
-            Event::FrameSent { message: Some(message), .. } => metrics.messages.send(now, message),
-            Event::NotSent { message, cause, .. }
-            | Event::FrameLost { message: Some(message), cause, .. } => {
-                // A full lane is a capacity limit, so it counts as a refusal.
-                if cause == LossCause::LANE_FULL {
-                    metrics.refused(message, cause.id());
-                } else {
-                    metrics.lost(message);
-                }
-            }
-            Event::Died { node, .. } => {
-                // A crash resets the node's reading of every gauge.
-                for readings in metrics.gauges.values_mut() {
-                    readings.update(now, node, |_| 0);
-                }
-            }
-            _ => {}
-        }
-        self.instrument.event(event, metrics);
-        std::iter::from_fn(|| metrics.messages.settled.pop())
-    }
-
-    /// The number of offered messages that are not yet delivered, refused or lost.
-    pub const fn backlog(&self) -> u64 {
-        self.metrics.messages.backlog
-    }
-
-    /// Records a gauge's value at this instant only.
-    pub fn sample(&mut self, now: SimTime, gauge: Gauge, value: u64) {
-        self.metrics.now = now;
-        self.metrics.sample(gauge, value);
-    }
-
-    /// Adds the metrics to an outcome. `footprint` measures the stores, given the bytes of memory per record.
-    pub fn finish(mut self, outcome: &mut Outcome, footprint: impl FnOnce(u64) -> Figure) {
-        let Metrics { slices, messages, gauges, settings, memory_per_record, .. } = self.metrics;
-        // `outcome.covered` is the simulated time at which the run ended.
-        let mut common = ByName::from_iter(messages.figures(outcome.covered));
-        // Do not overwrite a third-party protection's metric with the same id.
-        common.retain(|id, _| !outcome.figures.contains_key(id));
-        gauge::add_figures(gauges, &mut common);
-        // A width of 0 means that the protection has not chosen one for time series of its own.
-        if outcome.slice_ns == 0 {
-            outcome.slice_ns = slices.width_ns();
-        } else if outcome.slice_ns != slices.width_ns() {
-            remove_time_series(&mut common);
-        }
-        let figures = &mut outcome.figures;
-        figures.extend(common);
-        if let Some(memory_per_record) = memory_per_record {
-            figures.insert(FOOTPRINT, footprint(memory_per_record));
-        }
-        self.instrument.finish(figures);
-        figures.extend(settings);
-    }
-}
-
-/// Removes the common time series. An outcome has one slice width, so they cannot be kept if a protection
-/// sets another.
-fn remove_time_series(figures: &mut ByName<Figure>) {
-    // `Rates` and `Longest` are the shapes of time series. A gauge keeps its peak and loses its series.
-    figures.retain(|_, figure| !matches!(figure.shape, Shape::Rates(_) | Shape::Longest(_)));
-    for figure in figures.values_mut() {
-        if let Shape::Limit { over_time, .. } = &mut figure.shape {
-            over_time.clear();
-        }
-    }
-}
-
 /// A table with one row, whose cells keep their maximum when seeds are combined.
 pub(crate) fn row_of_maxima(columns: &'static [&'static str], values: &[u64]) -> Shape {
     // When seeds are combined, the `Limit` cell with the highest use is kept if the limits are equal. Giving
     // every cell a limit of 0 therefore keeps the maximum.
     let cells = values.iter().map(|value| Cell::Limit(LimitUse { most: *value, limit: 0 }));
     Shape::Table { columns, rows: [(0, cells.collect())].into() }
-}
-
-impl Event<'_> {
-    /// The node and the report, if this event is an engine's report of type `T`.
-    pub fn reported<T: std::any::Any>(&self) -> Option<(NodeId, &T)> {
-        let Self::Engine { node, event, .. } = self else { return None };
-        let event: &dyn std::any::Any = *event;
-        Some((*node, event.downcast_ref()?))
-    }
 }

@@ -1,4 +1,4 @@
-//! Records flushes, and the memory mappings that an msync refers to.
+//! Records `fsync`, `msync` and the other flushes.
 //!
 //! These handlers of the [`Recorder`] turn each call into [`Operation`]s of the current batch. A call that
 //! makes nothing durable becomes an [`Operation::FalseFlush`], so that a failure report can point it out.
@@ -7,7 +7,7 @@
 //! returns the file at a path, or `None` for a missing path or a directory.
 
 use super::Recorder;
-use super::memory::{Region, pages};
+use super::memory::pages;
 use super::parse::Call;
 use super::tasks::{Access, Task};
 use crate::external::operation::Operation;
@@ -21,72 +21,39 @@ fn device(path: &Path) -> Option<u64> {
 }
 
 impl Recorder {
-    /// Records an `mmap` or `mremap` that returned `address`.
-    pub(super) fn map(&mut self, task: &Task, call: &Call<'_>, address: u64) -> Result<(), String> {
-        let number = |index| call.argument(index).number();
-        let mut memory = task.memory.borrow_mut();
-        if call.name == "mremap" {
-            // mremap(old_address, old_length, new_length, ...)
-            let new_length = number(2)?;
-            let old_address = number(0)?;
-            let addresses = pages(address, new_length);
-            let old_first_page = pages(old_address, 1);
-            // The new mapping has the file and the offset of the old one's first page.
-            let moved = memory.within(&old_first_page).pop();
-            memory.replace(&addresses, moved.map(|region| Region { addresses: addresses.clone(), ..region }));
-            return Ok(());
-        }
-        // mmap(address, length, protection, flags, descriptor, offset)
-        let length = number(1)?;
-        let descriptor = call.argument(4);
-        let addresses = pages(address, length);
-        // Only mappings of files on the node's disk are tracked. Any other mapping just removes the regions
-        // that it overlaps.
-        let mut region = None;
-        if let Some(file) = self.opened_path(task, descriptor).and_then(|path| self.directory.id(&path)) {
-            let is_shared = !call.has_flag("MAP_PRIVATE");
-            let is_writable = task.file(descriptor.number()?).is_none_or(|file| file.access == Access::Write);
-            let can_flush = is_shared && is_writable;
-            let offset = number(5)?;
-            region = Some(Region { addresses: addresses.clone(), file, offset, can_flush });
-            if is_shared && call.has_flag("PROT_WRITE") {
-                // Writes through the mapping make no system call, so watch the file for changes.
-                self.mappings.add(file);
-            }
-        }
-        memory.replace(&addresses, region);
-        Ok(())
-    }
-
-    /// Records a flush that has ended. It covers only what had ended before it began, so it is inserted
-    /// before any change that another thread has made to the same path since.
+    /// Records a flush that has ended.
     pub(super) fn flush(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
-        // The operations from this index on ended while the flush was in progress.
         let start = self.flush_starts.remove(&call.thread).unwrap_or(self.batch.operations.len());
         let flushes = match call.name {
             "msync" => self.mapped_flushes(task, call)?,
             _ => self.file_flushes(task, call),
         };
         for flush in flushes {
-            let path = flush.path();
-            let operations = &mut self.batch.operations;
-            let concurrent_change = operations[start..].iter().position(|operation| operation.changes(path));
-            let file = self.directory.id(path);
-            let exists = file.is_some() || self.directory.is_directory(path);
-            if concurrent_change.is_none() && !exists {
-                return Err(format!("{path} was renamed or removed during its fsync, which is not modelled"));
-            }
-            if let Some(file) = file
-                && !matches!(flush, Operation::FalseFlush { .. })
-            {
-                // A file that is both flushed and changed through a mapping ends the run, because the order
-                // of the two is unknown.
-                self.mappings.note_flush(file);
-            }
-            let index = concurrent_change.map_or(operations.len(), |offset| start + offset);
-            operations.insert(index, flush);
-            self.shift_positions_after(index);
+            self.insert_flush(flush, start)?;
         }
+        Ok(())
+    }
+
+    /// Adds the flush of one path to the batch. The operations from index `start` on ended while the flush
+    /// was in progress, so it does not cover them. It goes before the first of them that changes its path.
+    fn insert_flush(&mut self, flush: Operation, start: usize) -> Result<(), String> {
+        let path = flush.path();
+        let concurrent_operations = &self.batch.operations[start..];
+        let first_change = concurrent_operations.iter().position(|operation| operation.changes(path));
+        let file = self.directory.id(path);
+        let exists = file.is_some() || self.directory.is_directory(path);
+        if first_change.is_none() && !exists {
+            return Err(format!("{path} was renamed or removed during its fsync, which is not modelled"));
+        }
+        let is_real_flush = !matches!(flush, Operation::FalseFlush { .. });
+        if is_real_flush && let Some(file) = file {
+            // A file that is both flushed and changed through a mapping ends the run, because the order of
+            // the two is unknown.
+            self.mappings.note_flush(file);
+        }
+        let index = first_change.map_or(self.batch.operations.len(), |offset| start + offset);
+        self.batch.operations.insert(index, flush);
+        self.shift_positions_after(index);
         Ok(())
     }
 

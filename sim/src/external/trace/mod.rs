@@ -2,13 +2,17 @@
 //!
 //! [`calls`] lists the system calls to trace, and [`parse`] reads each line that strace prints. [`tasks`] and
 //! [`memory`] reconstruct the kernel state that the lines leave implicit. The [`Recorder`] then turns each
-//! call into file operations, with the handlers in [`writes`], [`flushes`], [`names`], [`sockets`] and
-//! [`outside`].
+//! call into file operations. Its handlers are in `open`, `writes`, `mmap`, `flushes`, `names`, `sockets` and
+//! `outside`, and `answers` follows the standard output.
 
+mod address;
+mod answers;
 mod calls;
 mod flushes;
 mod memory;
+mod mmap;
 mod names;
+mod open;
 mod outside;
 mod parse;
 mod recorder;

@@ -69,20 +69,23 @@ impl Recorder {
             (None, None) => self.check_change(source).and(self.check_creation(destination)),
             (None, Some(_)) => self.reject_unless_allowed("a rename into its working directory", destination),
             (Some(_), None) => self.reject_unless_allowed("a rename out of its working directory", source),
-            // From here on, both paths are on the disk.
-            _ if call.has_flag("RENAME_EXCHANGE") => self.reject_unless_allowed("RENAME_EXCHANGE", source),
-            (Some(from), _) if self.directory.is_directory(&from) => {
-                self.reject_unless_allowed("a directory rename", source)
-            }
-            (Some(from), Some(to)) => {
-                // A rename between two names of one file does nothing.
-                let id = self.directory.id(&from);
-                if id.is_some() && id == self.directory.id(&to) {
-                    return Ok(());
-                }
-                self.push(Operation::Rename { from, to })
-            }
+            (Some(from), Some(to)) => self.rename_on_disk(call, from, to),
         }
+    }
+
+    fn rename_on_disk(&mut self, call: &Call<'_>, from: String, to: String) -> Result<(), String> {
+        if call.has_flag("RENAME_EXCHANGE") {
+            return Err(not_modelled("RENAME_EXCHANGE", &from));
+        }
+        if self.directory.is_directory(&from) {
+            return Err(not_modelled("a directory rename", &from));
+        }
+        // A rename between two names of one file does nothing.
+        let id = self.directory.id(&from);
+        if id.is_some() && id == self.directory.id(&to) {
+            return Ok(());
+        }
+        self.push(Operation::Rename { from, to })
     }
 
     pub(super) fn link(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {

@@ -57,7 +57,7 @@ impl Value<'_> {
     /// Replaces an argument that a call does not have.
     pub const EMPTY: Self = Self { text: "" };
 
-    /// A non-negative number or a descriptor. A failed call has no such result.
+    /// Reads a non-negative number or a descriptor. Fails for the result of a failed call, which is -1.
     pub fn number(self) -> Result<u64, String> {
         let digits = self.text.split(['<', ' ']).next().unwrap_or_default();
         let parsed =
@@ -136,8 +136,8 @@ impl Parser {
         let (thread, text) = line.split_once(' ').ok_or_else(error)?;
         let thread = thread.parse().map_err(|_| error())?;
         let mut text = text.trim_start();
-        // These lines report an exit and a signal.
-        if text.starts_with("+++") || text.starts_with("---") {
+        let is_exit_or_signal = text.starts_with("+++") || text.starts_with("---");
+        if is_exit_or_signal {
             return Ok(None);
         }
         let begins = !text.starts_with("<... ");
@@ -146,18 +146,27 @@ impl Parser {
             self.joined = self.unfinished.remove(&thread).ok_or_else(error)? + rest;
             text = &self.joined;
         }
-        let first_half =
-            text.strip_suffix(" <unfinished ...>").or_else(|| text.strip_suffix(" <detached ...>"));
-        let (call, result) = if let Some(first_half) = first_half {
+        let (call, result) = if let Some(first_half) = unfinished_call(text) {
             self.unfinished.insert(thread, first_half.to_owned());
             (first_half, None)
         } else {
-            let (call, result) = text.rsplit_once(" = ").ok_or_else(error)?;
-            (call.trim_end().strip_suffix(')').ok_or_else(error)?, Some(Value { text: result }))
+            let (call, result) = finished_call(text).ok_or_else(error)?;
+            (call, Some(result))
         };
         let (name, arguments) = call.split_once('(').ok_or_else(error)?;
         Ok(Some(Call { thread, name, arguments: split_arguments(arguments), begins, result }))
     }
+}
+
+/// The part `name(arguments` of a call that has not ended, or `None` if `text` reports the end of a call.
+fn unfinished_call(text: &str) -> Option<&str> {
+    text.strip_suffix(" <unfinished ...>").or_else(|| text.strip_suffix(" <detached ...>"))
+}
+
+/// Splits `name(arguments) = result` into `name(arguments` and the result.
+fn finished_call(text: &str) -> Option<(&str, Value<'_>)> {
+    let (call, result) = text.rsplit_once(" = ")?;
+    Some((call.trim_end().strip_suffix(')')?, Value { text: result }))
 }
 
 /// Splits at the commas that are outside all brackets.

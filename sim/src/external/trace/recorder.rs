@@ -9,6 +9,7 @@
 //! reason for ending the run as INCOMPLETE.
 
 use super::AllowedPaths;
+use super::answers::Answers;
 use super::calls::{self, Class, Condition, Model, Subject};
 use super::parse::{Call, Parser, Value};
 use super::sockets::Sockets;
@@ -17,7 +18,6 @@ use crate::external::directory::Directory;
 use crate::external::file_name;
 use crate::external::mappings::Mappings;
 use crate::external::operation::Operation;
-use crate::external::protocol::extra_output;
 use crate::external::shared_memory::SharedMemory;
 use crate::external::workspace::real_disk_failed;
 use crate::sorted::SortedMap;
@@ -53,7 +53,7 @@ pub struct Recorder {
     pub(super) stdout: PathBuf,
     /// The paths outside the node's disk that the program may change.
     pub(super) allowed: AllowedPaths,
-    /// The contents that the trace implies.
+    /// The contents of the node's disk, according to the trace so far.
     pub(super) directory: Directory,
     /// The files that the program can change through memory, without a system call.
     pub(super) mappings: Mappings,
@@ -68,14 +68,7 @@ pub struct Recorder {
     pub(super) unnamed: SortedMap<String, Weak<OpenFile>>,
     /// The number of such files so far, which names the next one.
     pub(super) unnamed_count: u64,
-    /// What the current line wrote to standard output.
-    output: Vec<u8>,
-    /// The number of bytes that were counted as output when their write began, but were not written. The
-    /// program writes them again, and they must not count twice.
-    unwritten_bytes: usize,
-    /// False from the end of an answer until the program next reads something. Output in between answers no
-    /// request.
-    may_answer: bool,
+    pub(super) answers: Answers,
 }
 
 impl Recorder {
@@ -102,9 +95,7 @@ impl Recorder {
             flush_starts: SortedMap::new(),
             unnamed: SortedMap::new(),
             unnamed_count: 0,
-            output: Vec::new(),
-            unwritten_bytes: 0,
-            may_answer: true,
+            answers: Answers::new(),
         }
     }
 
@@ -114,7 +105,7 @@ impl Recorder {
         let mut parser = std::mem::take(&mut self.parser);
         let recorded = parser.parse(line)?.map_or(Ok(()), |call| self.record_call(&call));
         self.parser = parser;
-        recorded.map(|()| std::mem::take(&mut self.output))
+        recorded.map(|()| self.answers.take_output())
     }
 
     /// The threads that have appeared since the previous call.
@@ -143,25 +134,15 @@ impl Recorder {
 
     /// Handles a line that reports the start of a call, its end, or both.
     fn record_call(&mut self, call: &Call<'_>) -> Result<(), String> {
-        // `task` is the calling thread's state, such as its working directory and open files.
         let task = self.tasks.apply(call)?;
         let class = calls::class(call.name);
-        // The start of three kinds of call matters: an answer on standard output, a server's reply on a
-        // socket, and a flush. None of them may be ordered after operations that ended while it was running.
-        match class {
-            Class::Modelled(Model::Write) if call.argument(0).target().as_ref() == Some(&self.stdout) => {
-                return self.write_output(call);
-            }
-            Class::Modelled(Model::Write) if call.begins => self.note_reply_start(call.argument(0)),
-            Class::Modelled(Model::Socket) if call.begins && call.name.starts_with("send") => {
-                self.note_reply_start(call.argument(0));
-            }
-            Class::Modelled(Model::Flush) if call.begins => {
-                self.flush_starts.insert(call.thread, self.batch.operations.len());
-            }
-            _ => {}
+        if class == Class::Modelled(Model::Write) && self.is_stdout(call.argument(0)) {
+            return self.answers.record_write(call);
         }
-        // Everything else counts when the call ends.
+        if call.begins {
+            self.note_call_start(class, call);
+        }
+        // The effects of a call count only when it ends.
         let Some(result) = call.result else { return Ok(()) };
         if let Some(error) = REAL_DISK_ERRORS.iter().find(|error| result.has_flag(error)) {
             return Err(real_disk_failed(&format!("{} failed with {error}", call.name)));
@@ -170,12 +151,27 @@ impl Recorder {
             (Class::Modelled(model), Ok(number)) => self.apply_modelled(model, &task, call, result, number),
             // The simulator has no model of this call, so the run may have to end as INCOMPLETE.
             (Class::Incomplete(condition), Ok(_)) => self.check_unmodelled(condition, &task, call),
-            // A failed call has no effect, except that a non-blocking `connect` continues, and a refused one
-            // is counted.
+            // Only `connect` matters when it fails. A non-blocking connection continues in the background,
+            // and every attempt to reach the reserved port is counted.
             (Class::Modelled(Model::Socket), Err(_)) if call.name == "connect" => {
                 self.connect(&task, call, result)
             }
             _ => Ok(()),
+        }
+    }
+
+    /// Notes where a flush, or a server's reply on a socket, begins in the batch. Neither may be ordered
+    /// after operations that end while it is running.
+    fn note_call_start(&mut self, class: Class, call: &Call<'_>) {
+        match class {
+            Class::Modelled(Model::Write) => self.note_reply_start(call.argument(0)),
+            Class::Modelled(Model::Socket) if call.name.starts_with("send") => {
+                self.note_reply_start(call.argument(0));
+            }
+            Class::Modelled(Model::Flush) => {
+                self.flush_starts.insert(call.thread, self.batch.operations.len());
+            }
+            _ => {}
         }
     }
 
@@ -200,7 +196,8 @@ impl Recorder {
             Model::Copy => self.copy(task, call, number),
             Model::Resize => self.resize(task, call),
             Model::Flush => self.flush(task, call),
-            Model::Map => self.map(task, call, number),
+            Model::Map if call.name == "mremap" => Self::mremap(task, call, number),
+            Model::Map => self.mmap(task, call, number),
             Model::Rename => self.rename(task, call),
             Model::Link => self.link(task, call),
             Model::Remove => self.remove(task, call),
@@ -233,43 +230,15 @@ impl Recorder {
     /// Records a read. A read of any descriptor is taken as the possible arrival of a request, so the program
     /// may answer again. The first read of standard input also marks where the request begins in the batch.
     pub(super) fn note_read(&mut self, descriptor: Value<'_>) {
-        self.may_answer = true;
+        self.answers.expect_answer();
         if descriptor.number() == Ok(STDIN) {
             self.batch.before_request.get_or_insert(self.batch.operations.len());
         }
     }
 
-    /// Records a write to standard output. It can fail or be short, for example with `RWF_NOWAIT`, and the
-    /// program then repeats the rest.
-    fn write_output(&mut self, call: &Call<'_>) -> Result<(), String> {
-        let bytes = call.argument(1).bytes()?;
-        let written = match call.result {
-            // An unfinished write is assumed to be complete. Its second line corrects that.
-            None => bytes.len(),
-            Some(result) => bytes.len().min(result.number().unwrap_or(0) as usize),
-        };
-        if call.begins {
-            return self.append_output(&bytes[..written]);
-        }
-        self.unwritten_bytes += bytes.len() - written;
-        Ok(())
-    }
-
-    /// Appends to the output, without the bytes that were already counted. Fails if no request awaits an
-    /// answer.
-    pub(super) fn append_output(&mut self, bytes: &[u8]) -> Result<(), String> {
-        let repeated = self.unwritten_bytes.min(bytes.len());
-        self.unwritten_bytes -= repeated;
-        let bytes = &bytes[repeated..];
-        if !self.may_answer && !bytes.is_empty() {
-            return Err(extra_output(bytes));
-        }
-        let ends_answer = bytes.contains(&b'\n');
-        if ends_answer {
-            self.may_answer = false;
-        }
-        self.output.extend_from_slice(bytes);
-        Ok(())
+    /// Whether a descriptor refers to the pipe on which the program answers.
+    pub(super) fn is_stdout(&self, descriptor: Value<'_>) -> bool {
+        descriptor.target().as_ref() == Some(&self.stdout)
     }
 
     /// The path relative to the node's disk, or `None` if it is elsewhere.

@@ -7,72 +7,11 @@
 //! file operations.
 
 use super::Recorder;
+use super::address::{Address, destinations, parse_port};
 use super::parse::{Call, Value};
 use super::tasks::Task;
-use crate::external::file_name;
 use crate::sorted::{SortedMap, SortedSet};
-use std::fmt;
-use std::net::IpAddr;
 use std::path::PathBuf;
-
-/// A socket address, classified by what it can reach.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Address {
-    /// A port on the loopback interface or on all interfaces.
-    Port(u16),
-    /// A Unix socket in the file system.
-    Path(PathBuf),
-    /// A Unix socket in Linux's abstract namespace.
-    Abstract(PathBuf),
-    /// Netlink, `AF_UNSPEC` or port 0, none of which leads to a process. The C library uses such addresses to
-    /// list interfaces and to sort the results of a lookup. A socket also has this address while the port
-    /// that the kernel chose for it is unknown.
-    Kernel,
-    /// Any other host.
-    Elsewhere(String),
-}
-
-impl Address {
-    /// Parses an address such as `{sa_family=AF_INET, sin_port=htons(80), sin_addr=inet_addr("...")}`.
-    fn parse(task: &Task, value: Value<'_>) -> Result<Self, String> {
-        if value.text.contains("AF_NETLINK") || value.text.contains("AF_UNSPEC") {
-            return Ok(Self::Kernel);
-        }
-        // `path` reads the quoted string in the address, which for an IP address is the host.
-        let name = value.path()?;
-        if value.text.contains("sun_path=@") {
-            return Ok(Self::Abstract(name));
-        }
-        if value.text.contains("sun_path=") {
-            return Ok(Self::Path(task.resolve(&name)));
-        }
-        let host = file_name::encode(&name);
-        let ip = host.parse::<IpAddr>().map(|ip| ip.to_canonical());
-        Ok(match port(value) {
-            Some(0) => Self::Kernel,
-            Some(port) if ip.is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified()) => Self::Port(port),
-            _ => Self::Elsewhere(host),
-        })
-    }
-}
-
-fn port(address: Value<'_>) -> Option<u16> {
-    let (_, rest) = address.text.split_once("_port=htons(")?;
-    let (digits, _) = rest.split_once(')')?;
-    digits.parse().ok()
-}
-
-impl fmt::Display for Address {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Port(port) => write!(f, "localhost:{port}"),
-            Self::Path(path) => f.write_str(&file_name::encode(path)),
-            Self::Abstract(name) => write!(f, "@{}", file_name::encode(name)),
-            Self::Kernel => f.write_str("the kernel"),
-            Self::Elsewhere(host) => f.write_str(host),
-        }
-    }
-}
 
 /// The sockets of one boot. Each is known by its name in the trace, such as `socket:[7]`.
 #[derive(Default)]
@@ -108,6 +47,19 @@ impl Sockets {
     fn record_address(&mut self, socket: PathBuf, address: Address) {
         self.own_addresses.insert(address.clone());
         self.bound.insert(socket, address);
+    }
+
+    fn listen(&mut self, socket: PathBuf) {
+        // If the socket was not bound, the kernel chooses a port.
+        let address = self.bound.entry(socket).or_insert(Address::Kernel).clone();
+        self.is_listening |= self.is_reserved(&address);
+    }
+
+    /// Remembers the peer's port for an accepted connection, which has the new `descriptor`.
+    fn accept(&mut self, descriptor: Value<'_>, peer_address: Value<'_>) {
+        if let (Some(socket), Some(peer_port)) = (descriptor.target(), parse_port(peer_address)) {
+            self.peer_ports.insert(socket, peer_port);
+        }
     }
 
     /// Fails if a connection began to a port that the node has not bound since.
@@ -153,28 +105,14 @@ impl Recorder {
         match call.name {
             "connect" => self.connect(task, call, result)?,
             "bind" => self.bind(socket, Address::parse(task, call.argument(1))?)?,
-            // Only `getsockname` shows the port that the kernel chose.
+            // A socket that was bound to port 0 has the address `Kernel` until this call shows its port.
             "getsockname" if self.sockets.bound.get(&socket) == Some(&Address::Kernel) => {
                 self.sockets.record_address(socket, Address::parse(task, call.argument(1))?);
             }
-            "listen" => {
-                // If the socket was not bound, the kernel chooses a port.
-                let address = self.sockets.bound.entry(socket).or_insert(Address::Kernel).clone();
-                self.sockets.is_listening |= self.sockets.is_reserved(&address);
-            }
-            "accept" | "accept4" => {
-                let accepted_socket = result.target();
-                let peer_port = port(call.argument(1));
-                if let (Some(accepted_socket), Some(peer_port)) = (accepted_socket, peer_port) {
-                    self.sockets.peer_ports.insert(accepted_socket, peer_port);
-                }
-            }
+            "listen" => self.sockets.listen(socket),
+            "accept" | "accept4" => self.sockets.accept(result, call.argument(1)),
             "sendto" | "sendmsg" | "sendmmsg" => {
-                // Destinations can be nested in message headers, and `sendmmsg` can have several.
-                let address_starts =
-                    call.arguments.iter().flat_map(|argument| argument.text.split("{sa_family=").skip(1));
-                for start in address_starts {
-                    let address = Value { text: start.split('}').next().unwrap_or_default() };
+                for address in destinations(call) {
                     self.check_destination(call, &Address::parse(task, address)?)?;
                 }
             }

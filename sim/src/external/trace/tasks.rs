@@ -39,7 +39,7 @@ impl OpenFile {
     }
 }
 
-/// One thread. Clones share their state.
+/// One thread. Cloning a `Task` gives another handle to the same state.
 #[derive(Clone)]
 pub struct Task {
     /// The working directory.
@@ -161,30 +161,39 @@ impl Tasks {
     /// Applies one line of the trace, and returns the task that made its call. strace splits an interrupted
     /// call into two lines: only the first has `call.begins`, and only the second has `call.result`.
     pub fn apply(&mut self, call: &Call<'_>) -> Result<Task, String> {
-        // An unknown thread is the child of an unfinished call, or else the first thread.
-        let new_task = || {
-            self.new_threads.push(call.thread);
-            self.unfinished_children.values().next().unwrap_or(&self.first).clone()
-        };
-        let task = self.by_thread.entry(call.thread).or_insert_with(new_task).clone();
+        let task = self.find_or_add(call.thread);
         let result = call.result.and_then(|result| result.number().ok());
-        if matches!(call.name, "clone" | "clone3" | "fork" | "vfork") {
-            let child = self.unfinished_children.remove(&call.thread).unwrap_or_else(|| task.child(call));
-            if call.result.is_none() {
-                self.unfinished_children.insert(call.thread, child);
-            } else if let Some(child_thread) = result {
-                self.by_thread.insert(child_thread as u32, child);
-                self.new_threads.push(child_thread as u32);
-            }
-        } else if call.name == "close" {
+        match (call.name, result) {
+            ("clone" | "clone3" | "fork" | "vfork", _) => self.apply_clone(&task, call),
             // Forget the descriptor when the call begins, because another thread can reuse its number before
             // the end is reported.
-            if call.begins {
-                task.set_file(call.argument(0).number()?, None);
-            }
-        } else if let Some(result) = result {
-            task.update(call, result)?;
+            ("close", _) if call.begins => task.set_file(call.argument(0).number()?, None),
+            ("close", _) | (_, None) => {}
+            (_, Some(result)) => task.update(call, result)?,
         }
         Ok(task)
+    }
+
+    /// The task of a thread. An unknown thread is the child of an unfinished call, or else the first thread.
+    fn find_or_add(&mut self, thread: u32) -> Task {
+        let new_task = || {
+            self.new_threads.push(thread);
+            self.unfinished_children.values().next().unwrap_or(&self.first).clone()
+        };
+        self.by_thread.entry(thread).or_insert_with(new_task).clone()
+    }
+
+    /// Creates the child of a `clone` or a `fork` when the call begins. The child gets its thread id when the
+    /// call returns, and is dropped if the call fails.
+    fn apply_clone(&mut self, parent: &Task, call: &Call<'_>) {
+        let child = self.unfinished_children.remove(&call.thread).unwrap_or_else(|| parent.child(call));
+        let Some(result) = call.result else {
+            self.unfinished_children.insert(call.thread, child);
+            return;
+        };
+        if let Ok(child_thread) = result.number() {
+            self.by_thread.insert(child_thread as u32, child);
+            self.new_threads.push(child_thread as u32);
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Tests the parser and the recorder on fixed and on generated traces.
+//! Tests the parser and the recorder on fixed traces, and holds the helpers of the child modules.
 //!
 //! A trace here is the output of strace, in which each line starts with a thread id. Text in backticks is
 //! converted to strace's hexadecimal escapes. The node's disk is `/d`, its standard output is `pipe:[1]`, and
@@ -8,13 +8,8 @@
 use super::{AllowedPaths, Recorder};
 use crate::external::directory::Directory;
 use crate::external::operation::Operation;
-use crate::external::pipe::Lines;
-use crate::external::protocol::{Answer, Decision, Verdict};
-use proptest::collection::vec;
-use proptest::prelude::*;
-use proptest::sample::Index;
-use proptest::test_runner::RngSeed;
 
+mod generated;
 mod models;
 mod sockets;
 
@@ -143,86 +138,4 @@ fn calls_that_cannot_be_simulated_are_named() {
         assert!(error.contains(cause), "{error}");
     }
     assert_eq!(recorded(r#"1 creat("`/logs/x`", 0666) = 4<`/logs/x`>"#), Ok(Vec::new()));
-}
-
-/// Replaces some bytes of `text` with other bytes of it, which tends to keep it almost valid.
-fn mutated(text: &str, edits: &[(Index, Index)]) -> String {
-    let mut bytes = text.as_bytes().to_vec();
-    for (target, source) in edits {
-        *target.get_mut(&mut bytes) = *source.get(text.as_bytes());
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig {
-        rng_seed: RngSeed::Fixed(1),
-        failure_persistence: None,
-        ..ProptestConfig::default()
-    })]
-
-    /// Three threads call `pwritev`. An interrupted call resumes just before its thread's next one, or never.
-    #[test]
-    fn writes_are_recovered_from_any_interleaving_and_chunking(
-        name in "f[ -.0-~é\n]{0,12}",
-        // Each write is (thread, buffers, offset, whether it is interrupted).
-        writes in vec((0..3_usize, vec(vec(any::<u8>(), 1..20), 1..4), 0..5_000_u64, any::<bool>()), 1..20),
-        chunk_bytes in 1..400_usize,
-    ) {
-        // Build the trace and the expected operations together. A write counts when it ends.
-        let file = format!("3<{}>", hex(format!("/d/{name}")));
-        let mut trace = format!("9     creat(\"{}\", 0666) = {file}\n", hex(&name));
-        let name = crate::external::file_name::encode(name.as_ref());
-        let mut expected = vec![Operation::Create(name.clone())];
-        // The length and the operation of the interrupted call of each thread.
-        let mut unfinished: [Option<(usize, Operation)>; 3] = Default::default();
-        for (thread, parts, offset, is_interrupted) in writes {
-            if let Some((length, write)) = unfinished[thread].take() {
-                trace += &format!("{thread} <... pwritev resumed>)    = {length}\n");
-                expected.push(write);
-            }
-            let vector: Vec<_> = parts.iter().map(|part| format!("{{iov_base=\"{}\", iov_len={}}}", hex(part), part.len())).collect();
-            trace += &format!("{thread} pwritev({file}, [{}], {}, {offset}", vector.join(", "), parts.len());
-            let bytes = bytes::Bytes::from(parts.concat());
-            let length = bytes.len();
-            let write = Operation::Write { path: name.clone(), offset, bytes, is_synchronous: false, is_mapped: false };
-            if is_interrupted {
-                trace += " <unfinished ...>\n";
-                unfinished[thread] = Some((length, write));
-            } else {
-                trace += &format!(") = {length}\n");
-                expected.push(write);
-            }
-        }
-        let mut recorder = recorder();
-        // Feed the trace in chunks that ignore line boundaries, as a pipe does.
-        let mut lines = Lines::default();
-        for chunk in trace.as_bytes().chunks(chunk_bytes) {
-            lines.extend(chunk);
-            while let Some(line) = lines.next_line() {
-                prop_assert_eq!(recorder.record(str::from_utf8(line).unwrap()), Ok(Vec::new()));
-            }
-        }
-        prop_assert_eq!(recorder.take_operations().unwrap().operations, expected);
-    }
-
-    /// A damaged trace never causes a panic, and an error message is neither almost empty nor a long dump.
-    #[test]
-    fn fuzz_exec_trace(edits in vec(any::<(Index, Index)>(), 1..6)) {
-        if let Err(error) = recorded(&mutated(DUP_AND_FORK_TRACE, &edits)) {
-            prop_assert!((10..400).contains(&error.len()), "{}", error);
-        }
-    }
-
-    /// A program writes each answer as a line of JSON, here one with the verdict `challenge`. A damaged
-    /// answer either still has that verdict or is reported as malformed.
-    #[test]
-    fn fuzz_exec_protocol(edits in vec(any::<(Index, Index)>(), 1..6)) {
-        let line = mutated(r#"{"verdict":"challenge","token":9007199254740991,"reason":["é\u0000",-1e9]}"#, &edits);
-        match Decision::parse(line.as_bytes()) {
-            // A token must be exact as a double, which has 53 bits of precision.
-            Ok(decision) => prop_assert!(matches!(decision.verdict, Verdict::Challenge { token } if token.0 < 1 << 53), "{}", line),
-            Err(error) => prop_assert!(error.starts_with("malformed answer")),
-        }
-    }
 }

@@ -1,4 +1,4 @@
-//! The handlers of the [`Recorder`] for calls that open files and change their contents.
+//! The handlers of the [`Recorder`] for calls that write, copy or resize files.
 //!
 //! A change to a file on the node's disk becomes an [`Operation`]. A file elsewhere is checked once, when it
 //! is opened for writing, and later writes to it are ignored.
@@ -7,16 +7,15 @@
 //! `opened_path` gives the path on the node's disk to which a descriptor refers, or `None` for any other
 //! file.
 
-use super::parse::{Call, Target, Value};
+use super::parse::{Call, Value};
 use super::recorder::not_modelled;
-use super::tasks::{Access, OpenFile, Task};
+use super::tasks::Task;
 use super::{MAX_WRITE_BYTES, Recorder};
 use crate::external::directory::check_length;
-use crate::external::operation::{Operation, UNNAMED};
+use crate::external::operation::Operation;
 use crate::external::workspace::real_disk_failed;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
-use std::rc::Rc;
 
 /// The source or the destination of a write or a copy.
 #[derive(Clone, Copy)]
@@ -26,80 +25,47 @@ struct Endpoint<'a> {
     position: Option<u64>,
 }
 
-impl Recorder {
-    /// Records a successful `open` or one of its variants. `result` is the new descriptor.
-    pub(super) fn open(&mut self, task: &Task, call: &Call<'_>, result: Value<'_>) -> Result<(), String> {
-        let access = if call.has_flag("O_PATH") {
-            Access::PathOnly
-        } else if call.has_flag("O_RDONLY") {
-            Access::Read
+impl Endpoint<'_> {
+    /// Accounts for a read of `length` bytes, and returns the offset at which the read began, if it is known.
+    fn advance(self, task: &Task, length: u64) -> Result<Option<u64>, String> {
+        let file = task.file(self.descriptor.number()?);
+        if self.position.is_some() {
+            return Ok(self.position);
+        }
+        let Some(file) = file else { return Ok(None) };
+        let offset = file.offset.get();
+        file.advance(length);
+        Ok(Some(offset))
+    }
+}
+
+struct CopyEndpoints<'a> {
+    source: Endpoint<'a>,
+    destination: Endpoint<'a>,
+}
+
+impl<'a> CopyEndpoints<'a> {
+    fn parse(call: &Call<'a>) -> Self {
+        let with_position = |index| Endpoint {
+            descriptor: call.argument(index),
+            position: call.argument(index + 1).pointee(),
+        };
+        if call.name == "sendfile" {
+            // sendfile(destination, source, &source_position, ...)
+            let destination = Endpoint { descriptor: call.argument(0), position: None };
+            Self { source: with_position(1), destination }
         } else {
-            Access::Write
-        };
-        // `creat` implies both of these flags, and `O_PATH` disables them.
-        let takes_effect = |flag| access != Access::PathOnly && (call.name == "creat" || call.has_flag(flag));
-        let creates = takes_effect("O_CREAT");
-        let truncates = takes_effect("O_TRUNC");
-        // strace prints the path of the opened file beside the new descriptor.
-        let Target { path: target, is_deleted } = result.last_target().unwrap_or_default();
-        let is_unnamed = call.has_flag("O_TMPFILE") || call.has_flag("__O_TMPFILE");
-        // The path on the node's disk, or `None` for a file that is not tracked.
-        let path = match self.path_on_disk(&target) {
-            Some(_) if is_unnamed => {
-                // The simulated disk needs a path for every file, so invent a placeholder.
-                self.unnamed_count += 1;
-                Some(format!("{UNNAMED}{}", self.unnamed_count))
-            }
-            _ if is_deleted => None,
-            // Outside the disk, only check that the program may create or change the file.
-            None if creates => {
-                self.check_creation(&target)?;
-                None
-            }
-            None if access == Access::Write || truncates => {
-                self.check_change(&target)?;
-                None
-            }
-            path => path,
-        };
-        if let Some(path) = path.clone() {
-            match self.directory.file(&path) {
-                None if creates || is_unnamed => self.push(Operation::Create(path))?,
-                Some(_) if truncates => self.push(Operation::SetLength { path, length: 0 })?,
-                _ => {}
-            }
+            // copy_file_range or splice(source, &source_position, destination, &destination_position, ...)
+            Self { source: with_position(0), destination: with_position(2) }
         }
-        let file = Rc::new(OpenFile {
-            id: path.as_ref().and_then(|path| self.directory.id(path)),
-            access,
-            offset: 0.into(),
-            appends: call.has_flag("O_APPEND").into(),
-            is_synchronous: call.has_flag("O_SYNC") || call.has_flag("O_DSYNC"),
-        });
-        // The weak reference shows when the last descriptor of the file is closed.
-        if is_unnamed && let Some(path) = path {
-            self.unnamed.insert(path, Rc::downgrade(&file));
-        }
-        task.set_file(result.number()?, Some(file));
-        Ok(())
     }
+}
 
-    /// Removes each `O_TMPFILE` file whose last descriptor was closed before it got a name.
-    pub(super) fn remove_closed_unnamed_files(&mut self) -> Result<(), String> {
-        for (path, file) in std::mem::take(&mut self.unnamed) {
-            if file.strong_count() > 0 {
-                self.unnamed.insert(path, file);
-            } else if self.directory.file(&path).is_some() {
-                self.push(Operation::Remove(path))?;
-            }
-        }
-        Ok(())
-    }
-
+impl Recorder {
     /// Records a `write` or one of its variants, which wrote `written` bytes.
     pub(super) fn write(&mut self, task: &Task, call: &Call<'_>, written: u64) -> Result<(), String> {
-        // The longest variant is pwritev2(descriptor, data, count, position, flags). A position that is
-        // missing or -1 is not a number here.
+        // The longest variant is pwritev2(descriptor, data, count, position, flags). If the position is
+        // missing or -1, `number` fails, and the write uses the descriptor's own offset.
         let destination = Endpoint { descriptor: call.argument(0), position: call.argument(3).number().ok() };
         let Some(path) = self.opened_path(task, destination.descriptor) else { return Ok(()) };
         let bytes = call.argument(1).bytes()?;
@@ -147,49 +113,30 @@ impl Recorder {
     /// Records `copy_file_range`, `sendfile` or `splice`. The trace does not show their data, so it is taken
     /// from the source.
     pub(super) fn copy(&mut self, task: &Task, call: &Call<'_>, length: u64) -> Result<(), String> {
-        // Each descriptor is followed by a pointer to its position, except the destination of `sendfile`,
-        // which comes first.
-        let endpoint = |index| Endpoint {
-            descriptor: call.argument(index),
-            position: call.argument(index + 1).pointee(),
-        };
-        let (source, destination) = if call.name == "sendfile" {
-            (endpoint(1), Endpoint { descriptor: call.argument(0), position: None })
-        } else {
-            (endpoint(0), endpoint(2))
-        };
+        let CopyEndpoints { source, destination } = CopyEndpoints::parse(call);
         if length == 0 {
             return Ok(());
         }
         // A copy counts as a read of its source, which may be standard input, wherever the data goes.
         self.note_read(source.descriptor);
-        let source_file = task.file(source.descriptor.number()?);
-        let offset = source.position.or(source_file.as_ref().map(|file| file.offset.get()));
-        // Without an explicit position, the source's own offset advances.
-        if let (None, Some(file)) = (source.position, source_file) {
-            file.advance(length);
-        }
+        let offset = source.advance(task, length)?;
 
         // The data matters only if it goes to the node's disk or to standard output.
         let path = self.opened_path(task, destination.descriptor);
-        let is_stdout = || destination.descriptor.target().as_ref() == Some(&self.stdout);
-        if path.is_none() && !is_stdout() {
+        if path.is_none() && !self.is_stdout(destination.descriptor) {
             return Ok(());
         }
         let destination_name = path.as_deref().unwrap_or("standard output");
         check_length(destination_name, length)?;
         let bytes =
             offset.and_then(|offset| self.read_source(task, source.descriptor, offset, length as usize));
-        let unknown_data = || {
-            not_modelled(
-                &format!("{} from a pipe, a socket or a temporary file", call.name),
-                destination_name,
-            )
+        let Some(bytes) = bytes else {
+            let unknown_source = format!("{} from a pipe, a socket or a temporary file", call.name);
+            return Err(not_modelled(&unknown_source, destination_name));
         };
-        let bytes = bytes.ok_or_else(unknown_data)?;
         match path {
             Some(path) => self.record_write(task, destination, path, bytes, Value::EMPTY),
-            None => self.append_output(&bytes),
+            None => self.answers.append(&bytes),
         }
     }
 

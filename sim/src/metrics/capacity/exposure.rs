@@ -8,68 +8,24 @@
 //! - A burst, a flood or a replay counts once for each of its messages or frames.
 //! - A clock error counts once for each steady message whose sender and receiver disagree about the time.
 
+use super::fault_exposure::{FaultExposure, Site};
 use crate::figures::{Figure, Shape};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
+use crate::plan::Plan;
 use crate::plan::traffic::schedule_of;
-use crate::plan::{FaultKind, LinkFault, Plan};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::SortedSet;
 use crate::units::{ActionId, FaultId, NodeId, REPLAYED, SimTime};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-// Names of counts in the metric. Other faults are counted under the kind in their description.
-const CRASH: &str = "crash";
+// Names of counts in the metric. `FaultExposure` names the counts of the plan's faults.
 const BURST: &str = "burst";
 const FLOOD: &str = "flood";
 const REPLAY: &str = "replay";
 const SKEW: &str = "clock-skew";
 const WRONG_AT_BOOT: &str = "clock-wrong-at-boot";
-
-/// The node or link at which a fault can affect traffic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Site {
-    Node(NodeId),
-    /// The lower node comes first.
-    Link(NodeId, NodeId),
-}
-
-impl Site {
-    fn link(one: NodeId, other: NodeId) -> Self {
-        Self::Link(one.min(other), one.max(other))
-    }
-}
-
-struct PlannedFault {
-    /// The name under which it is counted.
-    count_name: &'static str,
-    site: Site,
-    fault_kind: FaultKind,
-    /// Whether its `FaultEnded` event also ends its effect. A clock step outlasts the event, and a crash
-    /// lasts until the node is ready.
-    ends_with_event: bool,
-    has_met_traffic: bool,
-}
-
-impl PlannedFault {
-    /// Whether it affects traffic from `sender` at its site. `channel` is the channel of a frame on a link,
-    /// and `None` for a message that has only been offered.
-    fn affects(&self, sender: NodeId, channel: Option<u8>) -> bool {
-        // A fault of a node affects all of its traffic.
-        let FaultKind::Link { from, one_way, fault, .. } = self.fault_kind else { return true };
-        let is_hit = match fault {
-            LinkFault::StallChannel { channel: stalled } | LinkFault::StallReceiver { channel: stalled } => {
-                channel == Some(stalled)
-            }
-            // These can keep a message from being sent at all. The others affect only frames.
-            LinkFault::Partition | LinkFault::DropConnection => true,
-            _ => channel.is_some(),
-        };
-        let covers_direction = !one_way || from == sender;
-        is_hit && covers_direction
-    }
-}
 
 /// Tracks which of the plan's faults, bursts and attacks have met the steady traffic.
 pub(super) struct Exposure {
@@ -83,9 +39,7 @@ pub(super) struct Exposure {
     flooders: SortedSet<NodeId>,
     /// The kinds of clock error, [`SKEW`] or [`WRONG_AT_BOOT`], that each node has from the start.
     clock_errors: SortedSet<(NodeId, &'static str)>,
-    faults: SortedMap<FaultId, PlannedFault>,
-    /// The faults in effect that have not met traffic yet.
-    pending_faults: SortedMap<Site, Vec<FaultId>>,
+    faults: FaultExposure,
     /// Counts of everything but the plan's faults, by kind.
     counts: BTreeMap<&'static str, u64>,
 }
@@ -98,12 +52,11 @@ impl Exposure {
             steady_actions: SortedSet::new(),
             flooders: SortedSet::new(),
             clock_errors: SortedSet::new(),
-            faults: SortedMap::new(),
-            pending_faults: SortedMap::new(),
+            faults: FaultExposure::new(plan),
             counts: BTreeMap::new(),
         };
         exposure.register_actions(plan);
-        exposure.register_faults(plan);
+        exposure.register_clock_errors(plan);
         exposure
     }
 
@@ -131,8 +84,8 @@ impl Exposure {
         }
     }
 
-    /// Records the nodes' initial clock errors and the plan's faults.
-    fn register_faults(&mut self, plan: &Plan) {
+    /// Records the nodes' initial clock errors, and starts a count for each kind.
+    fn register_clock_errors(&mut self, plan: &Plan) {
         for node in &plan.nodes {
             let is_skewed = node.clock.offset_ms != 0 || node.clock.drift_ppm != 0;
             let is_wrong_at_boot = node.clock.wrong_at_boot_ms != 0;
@@ -143,26 +96,6 @@ impl Exposure {
                 }
             }
         }
-        for fault in &plan.faults {
-            let description = plan.describe_fault(fault);
-            let site = match fault.kind {
-                FaultKind::Link { from, to, .. } => Site::link(from, to),
-                _ => Site::Node(fault.kind.nodes()[0]),
-            };
-            let count_name =
-                if matches!(fault.kind, FaultKind::Crash { .. }) { CRASH } else { description.kind };
-            let fault_kind = fault.kind.clone();
-            self.faults.insert(
-                fault.id,
-                PlannedFault {
-                    count_name,
-                    site,
-                    fault_kind,
-                    ends_with_event: description.lasts,
-                    has_met_traffic: false,
-                },
-            );
-        }
     }
 
     /// Reads one event. `clocks_differ` returns whether the wall clocks of two nodes show different times
@@ -170,26 +103,9 @@ impl Exposure {
     pub fn event(&mut self, now: SimTime, event: &Event<'_>, clocks_differ: &dyn Fn(NodeId, NodeId) -> bool) {
         let is_measured = self.window.contains(&now);
         match *event {
-            Event::FaultBegan { fault } => {
-                let site = self.faults[&fault].site;
-                self.pending_faults.entry(site).or_default().push(fault);
-            }
-            Event::FaultEnded { fault } if self.faults[&fault].ends_with_event => {
-                let planned = self.faults.get_mut(&fault).expect("only planned faults end");
-                let is_receiver_disk_fault = planned.site == Site::Node(self.receiver)
-                    && matches!(planned.fault_kind, FaultKind::Disk { .. });
-                // A disk fault may have hit the work for messages that arrived before it began.
-                if is_measured && is_receiver_disk_fault {
-                    planned.has_met_traffic = true;
-                }
-                self.pending_faults.entry(planned.site).or_default().retain(|other| *other != fault);
-            }
-            // A crash is in effect until its node is ready again.
-            Event::Ready { node, .. } => {
-                if let Some(pending) = self.pending_faults.get_mut(&Site::Node(node)) {
-                    pending.retain(|fault| self.faults[fault].count_name != CRASH);
-                }
-            }
+            Event::FaultBegan { fault } => self.faults.begin(fault),
+            Event::FaultEnded { fault } => self.faults.end(fault, self.receiver, is_measured),
+            Event::Ready { node, .. } => self.faults.end_crashes(node),
             // The workload offers a message.
             Event::Intended { message, node, to, .. } if is_measured && to == self.receiver => {
                 if self.steady_actions.contains(&message.action) {
@@ -198,7 +114,7 @@ impl Exposure {
                     self.count_if_planned(BURST);
                 }
                 for site in [Site::Node(node), Site::Node(to), Site::link(node, to)] {
-                    self.mark_faults_met(site, node, None);
+                    self.faults.record_traffic(site, node, None);
                 }
             }
             Event::FrameSent { message, copy, from, to, channel, .. } => {
@@ -214,14 +130,14 @@ impl Exposure {
                 if is_measured && copy == REPLAYED {
                     self.count_if_planned(REPLAY);
                 } else if is_measured && is_traffic {
-                    self.mark_faults_met(Site::link(from, to), from, Some(channel));
-                    self.mark_faults_met(Site::Node(from), from, None);
-                    self.mark_faults_met(Site::Node(to), from, None);
+                    self.faults.record_traffic(Site::link(from, to), from, Some(channel));
+                    self.faults.record_traffic(Site::Node(from), from, None);
+                    self.faults.record_traffic(Site::Node(to), from, None);
                 }
             }
             // A crash also meets the messages that were already in flight.
             Event::FrameLost { message: Some(_), cause: LossCause::RECEIVER_CRASH, .. } if is_measured => {
-                self.mark_faults_met(Site::Node(self.receiver), self.receiver, None);
+                self.faults.record_traffic(Site::Node(self.receiver), self.receiver, None);
             }
             _ => {}
         }
@@ -246,24 +162,10 @@ impl Exposure {
         }
     }
 
-    /// Marks the pending faults at `site` that affect this traffic. See [`PlannedFault::affects`] for the
-    /// parameters.
-    fn mark_faults_met(&mut self, site: Site, sender: NodeId, channel: Option<u8>) {
-        let Some(pending) = self.pending_faults.get_mut(&site) else { return };
-        pending.retain(|id| {
-            let fault = self.faults.get_mut(id).expect("only planned faults begin");
-            fault.has_met_traffic |= fault.affects(sender, channel);
-            !fault.has_met_traffic
-        });
-    }
-
     /// Builds the metric. A disk fault in `idle_faults` hit no operation, so it does not count even if its
     /// node had traffic.
     pub fn figure(mut self, idle_faults: &SortedSet<FaultId>) -> Figure {
-        for (id, fault) in &self.faults {
-            let has_met_traffic = fault.has_met_traffic && !idle_faults.contains(id);
-            *self.counts.entry(fault.count_name).or_default() += u64::from(has_met_traffic);
-        }
+        self.faults.add_counts(idle_faults, &mut self.counts);
         Figure::new("Faults and bursts that met the traffic", "times", Shape::Counts(self.counts))
     }
 }

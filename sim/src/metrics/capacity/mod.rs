@@ -6,6 +6,7 @@
 //! warm-up.
 
 mod exposure;
+mod fault_exposure;
 mod restarts;
 mod troughs;
 mod utilisation;

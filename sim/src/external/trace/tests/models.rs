@@ -109,11 +109,16 @@ fn copies_take_their_bytes_from_the_source_and_move_only_implicit_offsets() {
         Operation::Write { path, offset, bytes, .. } if path == "b" => Some((*offset, &bytes[..])),
         _ => None,
     });
-    // Each pair is an offset in `b` and the bytes written there. The read moves the offset of `a` to 1, and
-    // the first copy takes "bc" from there. The second names position 0 explicitly, which leaves the offset
-    // of `a` at 3 for the third. Likewise, the first copy names position 7 of `b`, which leaves its offset
-    // at 0.
-    assert_eq!(Vec::from_iter(writes), [(7, &b"bc"[..]), (0, b"a"), (1, b"def")]);
+    // Each pair is an offset in `b` and the bytes written there. The read has moved the offset of `a` to 1.
+    let expected = [
+        // This copy moves the offset of `a` to 3. It names position 7 of `b`, whose offset stays at 0.
+        (7, &b"bc"[..]),
+        // This copy names position 0 of `a`, whose offset stays at 3. It moves the offset of `b` to 1.
+        (0, b"a"),
+        // This copy uses the offsets of both files.
+        (1, b"def"),
+    ];
+    assert_eq!(Vec::from_iter(writes), expected);
 }
 
 #[test]
@@ -129,9 +134,7 @@ fn output_that_is_written_again_after_a_failure_counts_once() {
 }
 
 #[test]
-fn state_elsewhere_and_failures_of_the_real_disk_end_the_run() {
-    // Each line is paired with a part of its error. The first six keep or move state where the simulation
-    // cannot follow it. The last two, a failed and a short write, mean that the real disk is full.
+fn state_that_the_simulation_cannot_follow_ends_the_run() {
     for (line, cause) in [
         ("1 shmget(0x2a, 4096, IPC_CREAT|0600) = 5", "uses shmget"),
         (r#"1 mq_open("`q`", O_RDWR) = 4"#, "uses mq_open"),
@@ -139,13 +142,24 @@ fn state_elsewhere_and_failures_of_the_real_disk_end_the_run() {
         (r#"1 sendto(4, "`x`", 1, 0, {sa_family=AF_UNIX, sun_path="`/s`"}, 5) = 1"#, "sendto /s"),
         (r#"1 link("`a`", "`/logs/a`") = 0"#, "a link out of"),
         ("1 splice(5<`pipe:[2]`>, NULL, 3<`/d/a`>, NULL, 9, 0) = 9", "splice from a pipe"),
-        (r#"1 write(3<`/d/a`>, "`xy`", 2) = -1 ENOSPC (No space left on device)"#, "TMPDIR"),
-        (r#"1 write(3<`/d/a`>, "`xy`", 2) = 1"#, "TMPDIR"),
     ] {
         let error = recorded(line).unwrap_err();
         assert!(error.contains(cause), "{error}");
     }
-    // A private object, a connected socket and netlink are all permitted.
+}
+
+#[test]
+fn a_full_real_disk_ends_the_run_with_advice_to_set_tmpdir() {
+    let failed_write = r#"1 write(3<`/d/a`>, "`xy`", 2) = -1 ENOSPC (No space left on device)"#;
+    let short_write = r#"1 write(3<`/d/a`>, "`xy`", 2) = 1"#;
+    for line in [failed_write, short_write] {
+        let error = recorded(line).unwrap_err();
+        assert!(error.contains("TMPDIR"), "{error}");
+    }
+}
+
+#[test]
+fn a_private_object_a_connected_socket_and_netlink_are_permitted() {
     for line in [
         "1 shmget(IPC_PRIVATE, 4096, IPC_CREAT|0600) = 5",
         r#"1 sendto(4, "`x`", 1, 0, NULL, 0) = 1"#,

@@ -19,6 +19,11 @@ fn tcp(port: u16) -> String {
     format!(r#"{{sa_family=AF_INET, sin_port=htons({port}), sin_addr=inet_addr("`127.0.0.1`")}}"#)
 }
 
+/// The address of a socket file as strace prints it.
+fn unix(path: &str) -> String {
+    format!(r#"{{sa_family=AF_UNIX, sun_path="`{path}`"}}"#)
+}
+
 fn connect(address: &str, result: &str) -> String {
     format!("1 connect(5<`socket:[5]`>, {address}, 16) = {result}\n")
 }
@@ -30,7 +35,7 @@ fn bind(address: &str) -> String {
 const IN_PROGRESS: &str = "-1 EINPROGRESS (Operation now in progress)";
 
 #[test]
-fn a_port_is_permitted_only_if_the_node_has_bound_it() {
+fn a_connection_that_stays_within_the_node_is_permitted() {
     let chosen = format!("{}2 getsockname(4<`socket:[4]`>, {}, [16]) = 0\n", bind(&tcp(ANY_PORT)), tcp(PORT));
     for trace in [
         bind(&tcp(PORT)) + &connect(&tcp(PORT), "0"),
@@ -45,25 +50,32 @@ fn a_port_is_permitted_only_if_the_node_has_bound_it() {
     ] {
         assert_eq!(recorded(&trace), Ok(Vec::new()), "{trace}");
     }
-    // The node has bound only another port.
+}
+
+#[test]
+fn a_port_that_the_node_has_not_bound_ends_the_run() {
     for result in ["0", IN_PROGRESS] {
         let error = recorded(&(bind(&tcp(OTHER_PORT)) + &connect(&tcp(PORT), result))).unwrap_err();
         assert!(error.contains("connect localhost:7"), "{error}");
     }
-    // The port is right, but the host is not.
+}
+
+#[test]
+fn another_host_ends_the_run_even_on_a_port_that_the_node_has_bound() {
     let remote = tcp(PORT).replace("127.0.0.1", "192.0.2.1");
     assert!(recorded(&(bind(&tcp(PORT)) + &connect(&remote, "0"))).unwrap_err().contains("192.0.2.1"));
 }
 
 #[test]
 fn a_socket_file_is_not_part_of_the_disk_and_must_be_private() {
-    let unix = |path: &str| format!(r#"{{sa_family=AF_UNIX, sun_path="`{path}`"}}"#);
     // The relative path `s` is `/d/s`. Creating, using and removing this socket records no file operation.
     let trace = bind(&unix("s")) + &connect(&unix("/d/s"), "0") + r#"2 unlink("`s`") = 0"#;
     assert_eq!(recorded(&trace), Ok(Vec::new()));
     assert!(recorded(&bind(&unix("/run/s"))).unwrap_err().contains("outside its working directory"));
+}
 
-    // A socket on an allowed path is permitted, but is reported as an outside server.
+#[test]
+fn a_socket_on_an_allowed_path_is_reported_as_an_outside_server() {
     let mut recorder = recorder();
     recorder.record(&encoded(&connect(&unix("/logs/s"), "0"))).unwrap();
     assert_eq!(recorder.take_operations().unwrap().outside_server.as_deref(), Some("/logs/s"));

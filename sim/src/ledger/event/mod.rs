@@ -7,6 +7,9 @@
 //! traffic class) and travels on one of the link's channels. A `Life` numbers a node's boots, and a `Death`
 //! is a kind of crash.
 
+mod encoding;
+mod text;
+
 #[doc(hidden)]
 pub use crate::compat::renamed::event::*;
 
@@ -14,19 +17,17 @@ pub use crate::compat::renamed::event::*;
 #[doc(hidden)]
 pub use crate::compat::paths::event::*;
 
+#[doc(hidden)]
+pub use text::{Copy, MessageSuffix};
+
 use super::actor::Task;
 use super::loss::LossCause;
-use super::names::Names;
 use crate::plan::{Death, DiskOperation};
-use crate::units::REPLAYED;
 use crate::units::{FaultId, FrameNumber, Lane, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::{
-    BatchNumber, CommitEvent, Encode, NodeLookup, Reported, Roles, Step, number,
-};
+use groundhog_engine::host::observe::{BatchNumber, CommitEvent, Encode, Reported, Roles, Step};
 use groundhog_engine::units::WallMs;
 use std::any::Any;
-use std::fmt::{self, Write};
 
 /// The last step of a commit that an engine reported, the number of its batch, and how many sender and
 /// receiver records it touched.
@@ -85,8 +86,8 @@ groundhog_engine::events! {
     Intended = 11 "intend" { message: MessageId, node: NodeId, to: NodeId, lane: Lane, };
     /// A message was abandoned before any of its frames was sent.
     NotSent = 12 "not-sent" { message: MessageId, node: NodeId, cause: LossCause, };
-    /// A frame is handed to a channel. `copy` is 0 for the original of a message, and [`REPLAYED`] for an
-    /// attacker's frame.
+    /// A frame is handed to a channel. `copy` is 0 for the original of a message, and
+    /// [`REPLAYED`](crate::units::REPLAYED) for an attacker's frame.
     FrameSent = 15 "send" {
         frame: FrameNumber,
         message: Option<MessageId>,
@@ -157,6 +158,13 @@ impl Event<'_> {
         event.downcast_ref().cloned()
     }
 
+    /// The node and the report, if this event is an engine's report of type `T`.
+    pub fn reported<T: Any>(&self) -> Option<(NodeId, &T)> {
+        let Self::Engine { node, event, .. } = self else { return None };
+        let event: &dyn Any = *event;
+        Some((*node, event.downcast_ref()?))
+    }
+
     /// The message that a node acts on in this event, if any.
     #[doc(hidden)]
     pub fn dispatched(&self) -> Option<MessageId> {
@@ -221,158 +229,4 @@ impl Event<'_> {
             }
         }
     }
-
-    /// Appends a description of the event.
-    ///
-    /// # Errors
-    /// If writing to `out` fails.
-    #[doc(hidden)]
-    pub fn say(&self, out: &mut String, names: &Names) -> fmt::Result {
-        // Lets a protection's events show an account (a DID) as the node that owns it.
-        let node_of: NodeLookup<'_> = &|did| (names.account_of)(did).map(|node| node.0);
-        match *self {
-            Self::Booted { wall, .. } => write!(out, "wall {wall}"),
-            Self::Ready { .. } | Self::Quiesced => Ok(()),
-            // A panic message may span several lines, so collapse its whitespace.
-            Self::Panicked { message, .. } => {
-                message.split_whitespace().try_for_each(|word| write!(out, "{word} "))
-            }
-            Self::ThreadStarted { task, .. } => write!(out, "started by {task}"),
-            Self::OpenFailed { reason, .. } => out.write_str(reason),
-            Self::Died { death, during: last_step, gathering: is_next_batch_waiting, fault, .. } => {
-                out.write_str(death.id())?;
-                if let Some(LastStep(step, batch, roles)) = last_step {
-                    write!(out, ", last step {} of batch {}{roles}", step.id(), batch.0)?;
-                }
-                if is_next_batch_waiting {
-                    out.write_str(", next batch waiting")?;
-                }
-                if let Some(fault) = fault {
-                    write!(out, ", fault {}", fault.0)?;
-                }
-                Ok(())
-            }
-            Self::PowerLost { kept, lost, .. } => write!(out, "unflushed changes: {kept} kept, {lost} lost"),
-            Self::ClockSet { from, to, .. } => {
-                let step_ms = i128::from(to.0) - i128::from(from.0);
-                write!(out, "by {step_ms:+} ms, from {from}")
-            }
-            Self::DiskAnswered { .. } => self.describe_disk_operation(out, None),
-            Self::FaultBegan { fault } | Self::FaultEnded { fault } => {
-                write!(out, "fault {}", fault.0)?;
-                if let Some(label) = names.faults.get(&fault) {
-                    write!(out, ": {label}")?;
-                }
-                Ok(())
-            }
-            Self::Intended { message, to, lane, .. } => {
-                write!(out, "message {message} to n{} {}", to.0, names.lane(lane))
-            }
-            Self::NotSent { message, cause, .. } => write!(out, "message {message}: {}", cause.id()),
-            Self::FrameSent { frame, message, copy, to, lane, channel, bytes, .. } => {
-                let lane = names.lane(lane);
-                write!(out, "frame {} to n{} {lane} ch {channel} {bytes} B", frame.0, to.0)?;
-                let copy_suffix = Copy(copy);
-                write!(out, "{}{copy_suffix}", MessageSuffix(message))
-            }
-            Self::FrameLost { frame, message, cause } => {
-                write!(out, "frame {}: {}{}", frame.0, cause.id(), MessageSuffix(message))
-            }
-            Self::FrameDelivered { frame, message, duplicate, .. } => {
-                let duplicate = if duplicate { " (duplicate)" } else { "" };
-                write!(out, "frame {}{duplicate}{}", frame.0, MessageSuffix(message))
-            }
-            Self::ReplayMissed { .. } => {
-                out.write_str("no such frame was recorded, or there is no connection")
-            }
-            Self::Commit { event, .. } => event.say(out),
-            Self::Engine { event, .. } => event.say(out, node_of),
-            Self::Seen { event } => event.say(out, node_of),
-        }
-    }
-
-    /// Describes a disk operation on `files`. Writes nothing for any other event.
-    pub(super) fn describe_disk_operation(&self, out: &mut String, files: Option<&str>) -> fmt::Result {
-        let Self::DiskAnswered { number, operation, bytes, error, injected, .. } = *self else {
-            return Ok(());
-        };
-        write!(out, "op {number} {}", operation.id())?;
-        if let Some(files) = files {
-            write!(out, " {files}")?;
-        }
-        if bytes > 0 {
-            write!(out, " {bytes} B")?;
-        }
-        if let Some(error) = error {
-            write!(out, " failed: {}", error.id())?;
-        }
-        if injected {
-            out.write_str(" (fault)")?;
-        }
-        Ok(())
-    }
-}
-
-/// Formats an optional message id as the suffix of a timeline line.
-#[doc(hidden)]
-pub struct MessageSuffix(pub Option<MessageId>);
-
-impl fmt::Display for MessageSuffix {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.map_or(Ok(()), |message| write!(f, " message {message}"))
-    }
-}
-
-/// Formats a copy number as the suffix of a timeline line. The original has no suffix.
-#[doc(hidden)]
-pub struct Copy(pub u32);
-
-impl fmt::Display for Copy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            0 => Ok(()),
-            REPLAYED => f.write_str(" replayed"),
-            copy => write!(f, " copy {copy}"),
-        }
-    }
-}
-
-// The next two encodings add 1 to their first number. That leaves the byte 0 for `None`, so an `Option` needs
-// no presence byte. `number` appends an integer in LEB128.
-impl Encode for LastStep {
-    fn encode(&self, out: &mut Vec<u8>) {
-        let Self(step, batch, roles) = self;
-        out.push(1 + *step as u8);
-        (batch, roles).encode(out);
-    }
-
-    fn encode_option(option: &Option<Self>, out: &mut Vec<u8>) {
-        let Some(step) = option else { return out.push(0) };
-        step.encode(out);
-    }
-}
-
-impl Encode for MessageId {
-    #[inline]
-    fn encode(&self, out: &mut Vec<u8>) {
-        number(1 + u64::from(self.action.0), out);
-        number(u64::from(self.ordinal), out);
-    }
-
-    #[inline]
-    fn encode_option(option: &Option<Self>, out: &mut Vec<u8>) {
-        let Some(message) = option else { return out.push(0) };
-        message.encode(out);
-    }
-}
-
-// Implements `Encode` for each type, as one `byte` or as a LEB128 `number`.
-groundhog_engine::encoded! {
-    byte Death: |death| *death as u8;
-    byte DiskOperation: |operation| *operation as u8;
-    byte Lane: |lane| lane.0;
-    number NodeId: |node| node.0.into();
-    number Life: |life| life.0.into();
-    number FaultId: |fault| fault.0.into();
-    number FrameNumber: |frame| frame.0;
 }

@@ -7,6 +7,14 @@
 //! A node's store keeps each record in a file of its own, and a marker file that shows that the record should
 //! exist. The marker distinguishes a lost record from one that was never written.
 
+mod clock_span;
+mod explanation;
+mod loaded_record;
+
+pub use clock_span::ClockSpan;
+pub use explanation::Explanation;
+pub use loaded_record::LoadedRecord;
+
 use super::view::RecordImage;
 use crate::plan::DiskOperation;
 use crate::units::{FaultId, Life, SimTime};
@@ -14,7 +22,6 @@ use bytes::{Buf, Bytes};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::frame;
-use groundhog_engine::store::name::record_name;
 
 /// Selects one file of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -211,112 +218,5 @@ impl FileChange {
             Self::Write => format!("a write to {file}"),
             Self::Directory => format!("the directory of {file}"),
         }
-    }
-}
-
-/// A record as a boot found it when it opened its store.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct LoadedRecord {
-    /// Its name.
-    pub name: RecordName,
-    /// What was read. A record that could not be read is torn.
-    pub image: RecordImage,
-    /// Whether the file is complete but belongs under another name.
-    pub is_misfiled: bool,
-    /// Whether its marker was listed. A marked record that is absent is missing.
-    pub is_marked: bool,
-    /// The effects of [unavoidable](EffectCause::is_unavoidable) faults that the read met, oldest first.
-    pub damage: Vec<Effect>,
-}
-
-impl LoadedRecord {
-    /// A record that no fault has touched.
-    pub const fn new(name: RecordName, image: RecordImage, is_marked: bool) -> Self {
-        Self { name, image, is_misfiled: false, is_marked, damage: Vec::new() }
-    }
-
-    /// Whether the record is torn, unreadable, misfiled or missing.
-    pub fn is_bad(&self) -> bool {
-        match self.image {
-            RecordImage::Absent => self.is_marked,
-            RecordImage::Whole { .. } => self.is_misfiled,
-            RecordImage::Torn => true,
-        }
-    }
-
-    /// Decodes the file that a boot read under `name`.
-    pub(crate) fn read(name: RecordName, version: &FileVersion, is_marked: bool, damage: &[Effect]) -> Self {
-        let image = version.record();
-        let is_misfiled = match (version, &image) {
-            (FileVersion::Content(bytes), RecordImage::Whole { .. }) => {
-                // A record's name is derived from the storage key inside it.
-                frame::prefix_key(bytes).is_none_or(|key| record_name(key) != name)
-            }
-            _ => false,
-        };
-        Self { name, image, is_misfiled, is_marked, damage: damage.to_vec() }
-    }
-}
-
-/// How a node's clocks really ran during an interval. The default describes perfect clocks.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ClockSpan {
-    /// The oscillator's largest error on the slow side, in parts per million.
-    pub slow_ppm: u64,
-    /// The oscillator's largest error on the fast side, in parts per million.
-    pub fast_ppm: u64,
-    /// How long the machine was paused.
-    pub paused_ns: u64,
-    /// How far the wall clock was behind true time at worst, rounded up.
-    pub behind_ms: u64,
-    /// How far the wall clock was ahead of true time at worst.
-    pub ahead_ms: u64,
-    /// The most time that the wall clock lost between any two instants, by a step, a freeze, drift or its correction.
-    pub lost_ms: u64,
-}
-
-const MILLION: u64 = 1_000_000;
-
-/// Computes `ns * numerator / denominator`, rounded up and saturating.
-fn scale(ns: u64, numerator: u64, denominator: u64) -> u64 {
-    let scaled = (u128::from(ns) * u128::from(numerator)).div_ceil(denominator.into());
-    u64::try_from(scaled).unwrap_or(u64::MAX)
-}
-
-impl ClockSpan {
-    /// The most true time that a wait of `ns` on the monotonic clock can take.
-    pub fn longest_ns(&self, ns: u64) -> u64 {
-        scale(ns, MILLION, MILLION - self.slow_ppm).saturating_add(self.paused_ns)
-    }
-
-    /// The least true time that a wait of `ns` on the monotonic clock can take.
-    pub fn shortest_ns(&self, ns: u64) -> u64 {
-        scale(ns, MILLION, MILLION + self.fast_ppm)
-    }
-
-    /// The most by which the monotonic clock can advance in `ns` of true time.
-    pub fn most_elapsed_ns(&self, ns: u64) -> u64 {
-        scale(ns, MILLION + self.fast_ppm, MILLION)
-    }
-}
-
-/// The subject of a violation, and what faults did to it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Explanation {
-    /// What the violation is about, such as a record of a node. `None` if the invariant did not name anything.
-    pub subject: Option<String>,
-    /// One sentence for each effect on the subject, oldest first. Empty if no fault touched it.
-    pub effects: Vec<String>,
-    /// The sentence of `effects` that is about the node's clocks, if any.
-    pub clocks: Option<String>,
-}
-
-impl Explanation {
-    /// Creates an explanation.
-    pub const fn new(subject: String, effects: Vec<String>) -> Self {
-        Self { subject: Some(subject), effects, clocks: None }
     }
 }

@@ -1,0 +1,118 @@
+//! Connects a run to its metrics.
+//!
+//! The [`Meter`] accounts for the events that mean the same in every protection, and then passes each event
+//! to the protection's [`Instrument`]. At the end of the run, it adds the metrics to the outcome.
+
+use super::gauge::{self, Gauge};
+use super::messages::{Messages, Settled};
+use super::slices::Slices;
+use super::{FOOTPRINT, Instrument, Metrics};
+use crate::figures::{ByName, Figure, Shape};
+use crate::ledger::event::Event;
+use crate::ledger::loss::LossCause;
+use crate::outcome::Outcome;
+use crate::plan::Plan;
+use crate::units::SimTime;
+use std::ops::Range;
+
+/// Feeds the events of a run to an instrument.
+pub(crate) struct Meter {
+    instrument: Box<dyn Instrument>,
+    metrics: Metrics,
+}
+
+impl Meter {
+    /// `window` is the measurement window, if the plan has steady traffic.
+    pub fn new(mut instrument: Box<dyn Instrument>, plan: &Plan, window: Option<Range<SimTime>>) -> Self {
+        let slices = Slices::for_plan(plan);
+        let mut metrics = Metrics {
+            now: SimTime(0),
+            slices,
+            messages: Messages::new(window, slices),
+            gauges: ByName::default(),
+            settings: ByName::default(),
+            memory_per_record: None,
+        };
+        instrument.begin(&mut metrics);
+        Self { instrument, metrics }
+    }
+
+    /// Reads one event, and returns the messages that are no longer in flight because of it.
+    pub fn event(&mut self, now: SimTime, event: &Event<'_>) -> impl Iterator<Item = Settled> {
+        let metrics = &mut self.metrics;
+        metrics.now = now;
+        record_common_event(metrics, now, event);
+        self.instrument.event(event, metrics);
+        std::iter::from_fn(|| metrics.messages.settled.pop())
+    }
+
+    /// The number of offered messages that are not yet delivered, refused or lost.
+    pub const fn backlog(&self) -> u64 {
+        self.metrics.messages.backlog
+    }
+
+    /// Records a gauge's value at this instant only.
+    pub fn sample(&mut self, now: SimTime, gauge: Gauge, value: u64) {
+        self.metrics.now = now;
+        self.metrics.sample(gauge, value);
+    }
+
+    /// Adds the metrics to an outcome. `footprint` measures the stores, given the bytes of memory per record.
+    pub fn finish(mut self, outcome: &mut Outcome, footprint: impl FnOnce(u64) -> Figure) {
+        let Metrics { slices, messages, gauges, settings, memory_per_record, .. } = self.metrics;
+        // `outcome.covered` is the simulated time at which the run ended.
+        let mut common = ByName::from_iter(messages.figures(outcome.covered));
+        // Do not overwrite a third-party protection's metric with the same id.
+        common.retain(|id, _| !outcome.figures.contains_key(id));
+        gauge::add_figures(gauges, &mut common);
+        // A width of 0 means that the protection has not chosen one for time series of its own.
+        if outcome.slice_ns == 0 {
+            outcome.slice_ns = slices.width_ns();
+        } else if outcome.slice_ns != slices.width_ns() {
+            remove_time_series(&mut common);
+        }
+        let figures = &mut outcome.figures;
+        figures.extend(common);
+        if let Some(memory_per_record) = memory_per_record {
+            figures.insert(FOOTPRINT, footprint(memory_per_record));
+        }
+        self.instrument.finish(figures);
+        figures.extend(settings);
+    }
+}
+
+/// Records what an event means for the metrics of any protection.
+fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
+    match *event {
+        // `Intended` means that the workload offers a message.
+        Event::Intended { message, .. } => metrics.messages.offer(now, message),
+        Event::FrameSent { message: Some(message), .. } => metrics.messages.send(now, message),
+        Event::NotSent { message, cause, .. } | Event::FrameLost { message: Some(message), cause, .. } => {
+            // A full lane is a capacity limit, so it counts as a refusal.
+            if cause == LossCause::LANE_FULL {
+                metrics.refused(message, cause.id());
+            } else {
+                metrics.lost(message);
+            }
+        }
+        Event::Died { node, .. } => {
+            // A crash resets the node's reading of every gauge.
+            for readings in metrics.gauges.values_mut() {
+                readings.update(now, node, |_| 0);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Removes the common time series. An outcome has one slice width, so they cannot be kept if a protection
+/// sets another.
+fn remove_time_series(figures: &mut ByName<Figure>) {
+    // `Rates` and `Longest` are the shapes of time series. A gauge keeps its peak and loses its series.
+    figures.retain(|_, figure| !matches!(figure.shape, Shape::Rates(_) | Shape::Longest(_)));
+    for figure in figures.values_mut() {
+        if let Shape::Limit { over_time, .. } = &mut figure.shape {
+            over_time.clear();
+        }
+    }
+}
