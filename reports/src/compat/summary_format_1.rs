@@ -104,6 +104,17 @@ fn take_key(entry: &mut Object, field: &'static str) -> serde_json::Result<Strin
 /// Converts the totals of one scenario or run, and adds its `fingerprints` by seed.
 fn migrate_totals(totals: &mut Value, fingerprints: Value) -> serde_json::Result<()> {
     let mut old: Object = serde_json::from_value(totals.take())?;
+    let figures = take_metrics(&mut old)?;
+    remove_repeat_commands(&mut old);
+    *totals =
+        old.into_iter().map(|(field, value)| (renamed(&RENAMED_FIELDS, &field).to_owned(), value)).collect();
+    totals["figures"] = figures;
+    totals["fingerprints"] = fingerprints;
+    Ok(())
+}
+
+/// Removes the metrics from the totals of format 1, and returns them as the `figures` of format 3.
+fn take_metrics(old: &mut Object) -> serde_json::Result<Value> {
     // Removes a list of objects from `old`. A missing list is empty.
     let mut take_list =
         |field| old.shift_remove(field).map_or(Ok(Vec::<Object>::new()), serde_json::from_value);
@@ -135,17 +146,16 @@ fn migrate_totals(totals: &mut Value, fingerprints: Value) -> serde_json::Result
             figures[id]["counts"] = counts;
         }
     }
-    // Remove the `repeat` command from violations (`laws_broken`) and stopped runs (`cut`), because a
-    // command line is not a metric.
+    Ok(figures)
+}
+
+/// Removes the `repeat` command from violations (`laws_broken`) and stopped runs (`cut`), because a command
+/// line is not a metric.
+fn remove_repeat_commands(old: &mut Object) {
     for list in ["laws_broken", "cut"] {
         let entries = old.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         for entry in entries.filter_map(Value::as_object_mut) {
             entry.shift_remove("repeat");
         }
     }
-    *totals =
-        old.into_iter().map(|(field, value)| (renamed(&RENAMED_FIELDS, &field).to_owned(), value)).collect();
-    totals["figures"] = figures;
-    totals["fingerprints"] = fingerprints;
-    Ok(())
 }

@@ -59,7 +59,7 @@ pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String
             h2 { "Largest metric changes" } (section(&largest_changes(nights)))
             h2 { "Coverage points" } (section(&missed_coverage(nights)))
             h2 { "Slowest detections" } (section(&slowest_detections(nights)))
-            h2 { "Scenarios" } (section(&scenarios(nights)))
+            h2 { "Scenarios" } (section(&scenario_totals(nights)))
         }
         script { (PreEscaped(AGE_SCRIPT)) }
     };
@@ -141,10 +141,7 @@ fn largest_changes(nights: &[NightlyRun]) -> Section {
     let mut changes = Vec::new();
     for (scenario, results) in &latest.scenarios {
         for (metric, latest_value) in &results.figures {
-            let value_in = |night: &NightlyRun| night.scenarios.get(scenario)?.figures.get(metric).copied();
-            let mut earlier_values: Vec<u64> = earlier.iter().filter_map(value_in).collect();
-            earlier_values.sort_unstable();
-            let median = earlier_values.get(earlier_values.len() / 2).copied().unwrap_or(0);
+            let median = median_of_metric(earlier, scenario, metric);
             if median == 0 {
                 continue;
             }
@@ -169,6 +166,14 @@ fn largest_changes(nights: &[NightlyRun]) -> Section {
         "The latest run compared with the median of up to {COMPARED_RUNS} earlier runs. Latencies are in \
          simulated time."
     ))
+}
+
+/// The median of a scenario's metric over the nightly runs that measured it, or 0 if none did.
+fn median_of_metric(nights: &[NightlyRun], scenario: &str, metric: &str) -> u64 {
+    let value_in = |night: &NightlyRun| night.scenarios.get(scenario)?.figures.get(metric).copied();
+    let mut values: Vec<u64> = nights.iter().filter_map(value_in).collect();
+    values.sort_unstable();
+    values.get(values.len() / 2).copied().unwrap_or(0)
 }
 
 /// A row for each coverage point that the latest run missed, with the last run that reached it.
@@ -210,7 +215,7 @@ fn slowest_detections(nights: &[NightlyRun]) -> Section {
 }
 
 /// A row for each scenario, with its totals over all nightly runs.
-fn scenarios(nights: &[NightlyRun]) -> Section {
+fn scenario_totals(nights: &[NightlyRun]) -> Section {
     let names: BTreeSet<&String> = nights.iter().flat_map(|night| night.scenarios.keys()).collect();
     let row = |name: &String| {
         let all_results = || nights.iter().filter_map(|night| night.scenarios.get(name));

@@ -29,7 +29,7 @@ pub(super) fn metric_chapters(
     for table in &tables {
         match totals.figures.get(table.id).map(|total| &total.figure.shape) {
             Some(Shape::Latency(latencies)) => {
-                chapters.push((table.title, latency(table, latencies, charts)))
+                chapters.push((table.title, latency_chapter(table, latencies, charts)))
             }
             _ => other_tables.push(table),
         }
@@ -60,31 +60,38 @@ fn counter_columns(counters: &[Section], totals: &Totals) -> Markup {
 }
 
 /// Charts and tables of latency from the intended send time (corrected) and the actual one (uncorrected).
-fn latency(corrected_table: &Section, latencies: &ByName<Latency>, charts: &mut Charts) -> Markup {
-    // Draws one histogram of each message class, in as many charts as it takes to give each its own colour.
-    let mut plot = |caption: &str, histogram_of: fn(&Latency) -> &Histogram<u64>| {
-        let title = format!("{} {caption}", corrected_table.title);
-        let mut series = Vec::new();
-        for (colour_index, (name, latency)) in latencies.iter().enumerate() {
-            series.push(LatencySeries { colour_index, name, histogram: histogram_of(latency) });
-        }
-        html! {
-            @for group in series.chunks(MAX_SERIES) {
-                @let group: Vec<_> = group.iter().copied().filter(|line| !line.histogram.is_empty()).collect();
-                @if !group.is_empty() { (charts.add(&plot::latency(&title, &group))) }
-            }
-        }
-    };
+fn latency_chapter(corrected_table: &Section, latencies: &ByName<Latency>, charts: &mut Charts) -> Markup {
+    let corrected_title = format!("{} from the intended send time (corrected)", corrected_table.title);
+    let uncorrected_title = format!("{} from the actual send time (uncorrected)", corrected_table.title);
     html! {
         p.note {
             "Times are simulated: they come from the protocol and the disk, network and CPU models. "
             "Both axes of the plots are logarithmic; the horizontal one shows 1 / (1 \u{2212} percentile). "
             "A line ends when fewer than ten samples are above it; the dot to its right is the maximum."
         }
-        (plot("from the intended send time (corrected)", |latency| &latency.from_intended))
+        (latency_charts(&corrected_title, latencies, |latency| &latency.from_intended, charts))
         (section(corrected_table))
-        (plot("from the actual send time (uncorrected)", |latency| &latency.from_sent))
+        (latency_charts(&uncorrected_title, latencies, |latency| &latency.from_sent, charts))
         (section(&latency_table(latencies, |latency| &latency.from_sent)))
+    }
+}
+
+/// Draws one histogram of each message class, in as many charts as it takes to give each its own colour.
+fn latency_charts(
+    title: &str,
+    latencies: &ByName<Latency>,
+    histogram_of: fn(&Latency) -> &Histogram<u64>,
+    charts: &mut Charts,
+) -> Markup {
+    let mut series = Vec::new();
+    for (colour_index, (name, latency)) in latencies.iter().enumerate() {
+        series.push(LatencySeries { colour_index, name, histogram: histogram_of(latency) });
+    }
+    html! {
+        @for group in series.chunks(MAX_SERIES) {
+            @let group: Vec<_> = group.iter().copied().filter(|line| !line.histogram.is_empty()).collect();
+            @if !group.is_empty() { (charts.add(&plot::latency(title, &group))) }
+        }
     }
 }
 

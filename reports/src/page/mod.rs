@@ -4,6 +4,7 @@
 //! The rest of a report is a list of chapters. Every chart in it is also added to [`Charts`], which collects
 //! them as SVG files.
 
+mod chapters;
 mod diagram;
 mod elements;
 mod history;
@@ -13,19 +14,16 @@ mod search;
 
 use crate::VERSION;
 use crate::curves::Sizing;
-use crate::format::{count, counted, describe_swarm, file_stem, hex, real, reserve_unique_name};
-use crate::overview::{self, capitalised};
+use crate::format::{count, counted, file_stem, hex, real, reserve_unique_name};
 use crate::plot::{self, Charts};
-use crate::report::{Report, Run, ScenarioFacts};
-use crate::sections::{Section, run_coverage_table, scenario_coverage_table, span_table, swarm_table};
-use crate::terminal::{describe_messages, describe_size};
+use crate::report::{Report, ScenarioFacts};
+use crate::sections::Section;
 use crate::timeline::Timeline;
-use crate::totals::{InvariantViolations, Totals};
+use crate::totals::Totals;
 use crate::trace::Trace;
+use chapters::scenario_chapters;
 use elements::{facts, failures, page, section, verdict_line};
-use groundhog_sim::outcome::{Outcome, Violation};
-use groundhog_sim::plan::Crypto;
-use groundhog_sim::protection;
+use groundhog_sim::outcome::Outcome;
 pub(crate) use history::history_page;
 pub use history::nights_page;
 use maud::{Markup, html};
@@ -50,31 +48,11 @@ pub(crate) fn report_page(
     attachments: &[Attachment],
     charts: &mut Charts,
 ) -> String {
-    let scenarios = report.scenarios;
     let title = report_title(report);
-    // `report.run` holds the plan and outcome if the report is of a single run, and so of one scenario.
-    let explanation = match report.run {
-        Some((_, outcome)) => explain_run_verdict(outcome, &scenarios[0].totals),
-        None => {
-            let (seeds, passed) = report.seeds_and_passed();
-            format!("{} of {} passed", count(passed), counted(seeds, "seed"))
-        }
-    };
+    let explanation = explain_verdict(report);
     // The element ids of chapters and scenarios, which links refer to.
     let mut taken_ids = BTreeSet::new();
-    let mut chapters = Vec::new();
-    if let Some(table) = crate::untested::table(report) {
-        chapters.push(("Not tested", section(&table)));
-    }
-    let has_checks_besides_seeds = !report.parts.is_empty();
-    if scenarios.len() > 1 || has_checks_besides_seeds {
-        chapters.push(("Summary", scenarios::summary(report)));
-    }
-    match scenarios {
-        [] => {}
-        [scenario] => chapters.extend(scenario_chapters(scenario, report.run, charts)),
-        _ => chapters.push(("Scenarios", folded_scenarios(scenarios, &mut taken_ids, charts))),
-    }
+    let mut chapters = result_chapters(report, &mut taken_ids, charts);
     chapters.push(("Run details", run_details(report, attachments)));
     let mut anchored_chapters: Vec<(String, &str, Markup)> = Vec::new();
     for (title, body) in chapters {
@@ -95,6 +73,28 @@ pub(crate) fn report_page(
         }
     };
     page(&title, &body)
+}
+
+/// The chapters with the results of all scenarios. `taken_ids` holds the element ids that are in use.
+fn result_chapters<'r>(
+    report: &'r Report<'_>,
+    taken_ids: &mut BTreeSet<String>,
+    charts: &mut Charts,
+) -> Vec<Chapter<'r>> {
+    let mut chapters = Vec::new();
+    if let Some(table) = crate::untested::table(report) {
+        chapters.push(("Not tested", section(&table)));
+    }
+    let has_checks_besides_seeds = !report.parts.is_empty();
+    if report.scenarios.len() > 1 || has_checks_besides_seeds {
+        chapters.push(("Summary", scenarios::summary(report)));
+    }
+    match report.scenarios {
+        [] => {}
+        [scenario] => chapters.extend(scenario_chapters(scenario, report.run, charts)),
+        several => chapters.push(("Scenarios", folded_scenarios(several, taken_ids, charts))),
+    }
+    chapters
 }
 
 /// Names the scenario and the seed, or gives their numbers if there are several.
@@ -151,7 +151,16 @@ fn run_details(report: &Report<'_>, attachments: &[Attachment]) -> Markup {
     }
 }
 
-/// The phrase that follows the verdict of a single run.
+/// The phrase that follows the verdict.
+fn explain_verdict(report: &Report<'_>) -> String {
+    // `report.run` holds the plan and outcome if the report is of a single run, and so of one scenario.
+    if let Some((_, outcome)) = report.run {
+        return explain_run_verdict(outcome, &report.scenarios[0].totals);
+    }
+    let (seeds, passed) = report.seeds_and_passed();
+    format!("{} of {} passed", count(passed), counted(seeds, "seed"))
+}
+
 fn explain_run_verdict(outcome: &Outcome, totals: &Totals) -> String {
     let failed_determinism_check = totals.differ > 0;
     let was_stopped_early = outcome.cut.is_some();
@@ -168,106 +177,6 @@ fn explain_run_verdict(outcome: &Outcome, totals: &Totals) -> String {
         "every invariant held, apart from the excused violations below".to_owned()
     } else {
         "every invariant held".to_owned()
-    }
-}
-
-/// The overview chapter: injected bugs, the size of the runs, their load and, for a single run, its plan.
-fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Markup {
-    let mut entries = vec![
-        ("Simulated", html! { (describe_size(totals)) }),
-        ("Messages", html! { (describe_messages(totals)) }),
-    ];
-    let periods = overview::period_lines(totals).into_iter().map(|(label, text)| (capitalised(&label), text));
-    let load = overview::load_lines(totals).into_iter().map(|(label, text)| (capitalised(label), text));
-    let overview: Vec<_> = periods.chain(load).collect();
-    entries.extend(overview.iter().map(|(label, text)| (label.as_str(), html! { (text) })));
-    if let Some((plan, outcome)) = run {
-        let actions = counted(plan.actions.len() as u64, "action");
-        let faults = counted(plan.faults.len() as u64, "fault");
-        let effects = count(outcome.fault_spans.len() as u64);
-        entries.push(("Plan", html! { (actions) ", " (faults) ", " (effects) " took effect" }));
-        if !plan.swarm.is_empty() {
-            entries.push(("Swarm", html! { (describe_swarm(&plan.swarm)) }));
-        }
-    }
-    let signatures = match totals.signatures {
-        Crypto::KeyedHash => "replaced by a keyed hash (same verdicts for the same plan; keys are real)",
-        Crypto::Ed25519 => "real Ed25519",
-    };
-    entries.push(("Signatures", html! { (signatures) }));
-    html! {
-        @for id in &totals.bugs {
-            p.note {
-                "Injected bug: " code { (id) } ". "
-                @if let Some(bug) = protection::bug(id) { (bug.summary) }
-            }
-        }
-        (facts(&entries))
-    }
-}
-
-/// All chapters of one scenario. `run` is set in the report of a single run, which has extra chapters.
-fn scenario_chapters<'r>(
-    scenario: &'r ScenarioFacts,
-    run: Option<Run<'_>>,
-    charts: &mut Charts,
-) -> Vec<Chapter<'r>> {
-    let totals = &scenario.totals;
-    let outcome = run.map(|(_, outcome)| outcome);
-    let mut chapters = Vec::new();
-    if let Some(run) = run {
-        chapters.push(metrics::throughput_and_latency(run, charts));
-    }
-    chapters.push(("Overview", overview_facts(totals, run)));
-    let has_violations = !totals.broken.is_empty();
-    if has_violations {
-        chapters.push(("Violated invariants", violations_table(totals, outcome)));
-    }
-    if let Some(table) = crate::sections::adjusted::table(totals) {
-        chapters.push(("Adjusted settings", section(&table)));
-    }
-    chapters.extend(metrics::metric_chapters(totals, run, charts));
-    let coverage = if run.is_some() { run_coverage_table(totals) } else { scenario_coverage_table(scenario) };
-    chapters.push(("Coverage points", section(&coverage)));
-    if run.is_none() && !totals.swarm.is_empty() {
-        chapters.push(("Swarm", section(&swarm_table(totals))));
-    }
-    if let Some(outcome) = outcome.filter(|outcome| !outcome.fault_spans.is_empty()) {
-        let faults = outcome.fault_spans.iter().map(|span| (&span.label, span.from, span.until));
-        chapters.push(("Fault log", section(&span_table("fault", faults))));
-    }
-    chapters
-}
-
-/// The first violation of each invariant and, for a single run, a collapsed list of all violations.
-fn violations_table(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
-    let invariant_row = |violated: &InvariantViolations| {
-        let InvariantViolations { invariant, violations, first_seed, first, .. } = violated;
-        let seed_prefix = if outcome.is_none() { format!("seed {first_seed}, ") } else { String::new() };
-        vec![format!("{invariant}: {}", first.saw), count(*violations), format!("{seed_prefix}{}", first.at)]
-    };
-    let violation_row = |violation: &Violation| {
-        vec![format!("{}: {}", violation.invariant, violation.saw), violation.at.to_string()]
-    };
-    let by_invariant = Section::plain(
-        vec!["invariant and first violation", "times", "first"],
-        totals.broken.values().map(invariant_row).collect(),
-    );
-    let violations: &[Violation] = match outcome {
-        Some(outcome) => &outcome.violations,
-        None => &[],
-    };
-    // The full list adds nothing unless an invariant was violated more than once.
-    let has_repeated_violations = violations.len() > totals.broken.len();
-    html! {
-        (section(&by_invariant))
-        @if has_repeated_violations {
-            @let rows = violations.iter().map(violation_row).collect();
-            details {
-                summary { "all " (count(violations.len() as u64)) " violations in chronological order" }
-                (section(&Section::plain(vec!["invariant and violation", "time"], rows)))
-            }
-        }
     }
 }
 

@@ -126,21 +126,7 @@ impl<'a> Faults<'a> {
         for ((caption, spans), row) in rows.into_iter().zip(0..) {
             plot.row_captions.push(caption);
             for bar in merge_into_bars(&spans, self.column_ns) {
-                let mut tooltip = describe_fault_span(bar.first);
-                if bar.merged_faults > 0 {
-                    tooltip += &format!(", and {}", counted(bar.merged_faults, "other fault"));
-                }
-                let x_range = (to_f64(bar.first.from.0), to_f64(bar.until_ns));
-                // The vertical axis runs downwards, and row `n` covers `n..n + 1`.
-                let y_range = (to_f64(row) + BAR_BOTTOM, to_f64(row) + BAR_TOP);
-                plot.bands.push(Band {
-                    name: String::new(),
-                    tooltip,
-                    colour: FAULT,
-                    opacity: 1.0,
-                    x_range,
-                    y_range,
-                });
+                plot.bands.push(bar.band_in_row(row));
             }
         }
         Some(plot)
@@ -164,6 +150,19 @@ struct Bar<'a> {
     until_ns: u64,
     /// The number of faults after the first.
     merged_faults: u64,
+}
+
+impl Bar<'_> {
+    fn band_in_row(&self, row: u64) -> Band {
+        let mut tooltip = describe_fault_span(self.first);
+        if self.merged_faults > 0 {
+            tooltip += &format!(", and {}", counted(self.merged_faults, "other fault"));
+        }
+        let x_range = (to_f64(self.first.from.0), to_f64(self.until_ns));
+        // The vertical axis runs downwards, and row `n` covers `n..n + 1`.
+        let y_range = (to_f64(row) + BAR_BOTTOM, to_f64(row) + BAR_TOP);
+        Band { name: String::new(), tooltip, colour: FAULT, opacity: 1.0, x_range, y_range }
+    }
 }
 
 /// Widens spans to `min_ns` and merges those that then overlap.

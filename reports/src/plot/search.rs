@@ -47,41 +47,22 @@ pub(super) fn against_varied_key(report: &SearchReport, title: &str, y_axis: Axi
 
 /// One chart of series that share a unit, with a line for each requirement and for the last good value.
 fn chart(report: &SearchReport, series: &[Series<'_>]) -> Plot {
-    let mut metrics: Vec<&Metric> = series.iter().map(|line| line.metric).collect();
+    let mut metrics: Vec<&Metric> = series.iter().map(|one| one.metric).collect();
     metrics.dedup_by(|metric, previous| metric.name == previous.name);
     // A bound is the text of a requirement and its threshold.
     let bounds = || metrics.iter().flat_map(|metric| &metric.bounds);
-    let values = series.iter().flat_map(|line| line.search.measurements(line.metric)).map(|(_, value)| value);
+    let values = series.iter().flat_map(|one| one.search.measurements(one.metric)).map(|(_, value)| value);
     let bound_values = bounds().map(|(_, bound)| *bound);
     let y_scale = Scale::covering(values.clone().chain(bound_values)).including_zero();
     let mut y_axis = y_scale.axis(MAX_Y_TICKS, |value| metrics[0].unit.format(value));
     if values.clone().any(f64::is_infinite) {
-        // Infinite values are drawn at the top edge, so extend the axis by a tenth and label that edge.
-        y_axis.until += (y_axis.until - y_axis.from) / 10.0;
-        y_axis.ticks.push(Tick { coordinate: y_axis.until, label: "infinite".to_owned() });
+        make_room_for_infinity(&mut y_axis);
     }
     let names: Vec<&str> = metrics.iter().map(|metric| metric.name.as_str()).collect();
     let title = format!("{} by {}", names.join(", "), report.varied_key);
     let (mut plot, x_scale) = against_varied_key(report, &title, y_axis);
 
-    // Ordinary trials form a line. Infinite results and confirmation runs get separate markers.
-    let mut markers = Vec::new();
-    for (index, line) in series.iter().enumerate() {
-        let colour = Colour::series(index);
-        let mut points = Vec::new();
-        for (trial, value) in line.search.measurements(line.metric) {
-            let point = (x_scale.coordinate(trial.value), y_scale.coordinate(value));
-            if value.is_infinite() {
-                markers.push(Line::markers("infinite (undelivered)", colour, Marker::Cross, vec![point]));
-            } else if trial.is_confirmation {
-                markers.push(Line::markers("confirmation", colour, Marker::Ring, vec![point]));
-            } else {
-                points.push(point);
-            }
-        }
-        plot.lines.push(Line { dots: points.clone(), ..Line::new(&line.name, colour, points) });
-    }
-    plot.lines.extend(markers);
+    plot.lines = measured_lines(series, x_scale, y_scale);
     // Axes clamp coordinates, so these lines run from edge to edge.
     for (requirement, bound) in bounds() {
         let y = y_scale.coordinate(*bound);
@@ -94,4 +75,33 @@ fn chart(report: &SearchReport, series: &[Series<'_>]) -> Plot {
         plot.lines.push(Line::new(&name, PASSED, vec![(x, f64::MIN), (x, f64::MAX)]));
     }
     plot
+}
+
+/// Extends the axis by a tenth and labels its top edge, at which infinite values are drawn.
+fn make_room_for_infinity(y_axis: &mut Axis) {
+    y_axis.until += (y_axis.until - y_axis.from) / 10.0;
+    y_axis.ticks.push(Tick { coordinate: y_axis.until, label: "infinite".to_owned() });
+}
+
+/// A line through the ordinary trials of each series, then markers for infinite results and confirmations.
+fn measured_lines(series: &[Series<'_>], x_scale: Scale, y_scale: Scale) -> Vec<Line> {
+    let mut lines = Vec::new();
+    let mut markers = Vec::new();
+    for (index, one) in series.iter().enumerate() {
+        let colour = Colour::series(index);
+        let mut points = Vec::new();
+        for (trial, value) in one.search.measurements(one.metric) {
+            let point = (x_scale.coordinate(trial.value), y_scale.coordinate(value));
+            if value.is_infinite() {
+                markers.push(Line::markers("infinite (undelivered)", colour, Marker::Cross, vec![point]));
+            } else if trial.is_confirmation {
+                markers.push(Line::markers("confirmation", colour, Marker::Ring, vec![point]));
+            } else {
+                points.push(point);
+            }
+        }
+        lines.push(Line { dots: points.clone(), ..Line::new(&one.name, colour, points) });
+    }
+    lines.extend(markers);
+    lines
 }

@@ -31,22 +31,28 @@ pub fn table(headings: &[&str], rows: &[Vec<String>], width: usize) -> String {
     // The labels get the width that the values leave over.
     let min_label_width = MIN_LABEL_WIDTH.min(available_width / 2);
     labels.wrap(available_width.saturating_sub(values_width).max(min_label_width));
-
-    let mut blocks = Vec::new();
-    let mut columns = vec![&labels];
-    let mut block_width = labels.width;
     for column in &mut values {
         column.wrap(available_width - labels.width - MIN_GAP);
+    }
+    render_in_blocks(&labels, &values, available_width)
+}
+
+/// Renders the columns in as many blocks as it takes to fit the width. Each block starts with `labels`.
+fn render_in_blocks(labels: &Column, values: &[Column], available_width: usize) -> String {
+    let mut blocks = Vec::new();
+    let mut block = vec![labels];
+    let mut block_width = labels.width;
+    for column in values {
         if block_width + MIN_GAP + column.width > available_width {
-            blocks.push(render(&columns, available_width));
-            // The next block starts with the labels again.
-            columns.truncate(1);
+            blocks.push(render_block(&block, available_width));
+            // Keep only the labels.
+            block.truncate(1);
             block_width = labels.width;
         }
         block_width += MIN_GAP + column.width;
-        columns.push(column);
+        block.push(column);
     }
-    blocks.push(render(&columns, available_width));
+    blocks.push(render_block(&block, available_width));
     blocks.join("\n")
 }
 
@@ -77,7 +83,7 @@ impl Column {
 }
 
 /// Renders one block of columns that fit side by side.
-fn render(columns: &[&Column], available_width: usize) -> String {
+fn render_block(columns: &[&Column], available_width: usize) -> String {
     let spare = available_width - columns.iter().map(|column| column.width).sum::<usize>();
     // Divide the spare width among the gaps between the columns.
     let gap = (spare / (columns.len() - 1).max(1)).clamp(MIN_GAP, MAX_GAP);

@@ -41,6 +41,21 @@ struct LocalAlias {
     messages: BTreeSet<MessageId>,
 }
 
+impl LocalAlias {
+    /// The message with this name, or `None` if the name is ambiguous.
+    fn only_message(&self) -> Option<MessageId> {
+        if self.messages.len() == 1 { self.messages.first().copied() } else { None }
+    }
+
+    /// If the alias is a sequence number, the text that keeps the number visible after the canonical name.
+    fn sequence_suffix(&self) -> String {
+        match self.kind {
+            AliasKind::Sequence(sequence) => format!(" (sequence {sequence})"),
+            _ => String::new(),
+        }
+    }
+}
+
 /// A text in which each alias is replaced by its message's canonical name.
 pub(super) struct Renamed {
     pub text: String,
@@ -90,7 +105,7 @@ impl MessageNames {
     }
 
     /// The last message that `action` has sent so far.
-    pub(super) fn last_of(&self, action: ActionId) -> Option<MessageId> {
+    pub(super) fn last_sent_by(&self, action: ActionId) -> Option<MessageId> {
         self.last_by_action.get(&action).copied()
     }
 
@@ -118,9 +133,17 @@ impl MessageNames {
         (self.messages_by_preferred_name[name].len() == 1).then_some(name)
     }
 
-    /// Whether the workload has sent `message`. An action sends its messages in the order of their ids.
-    fn was_sent(&self, message: MessageId) -> bool {
-        self.last_of(message.action).is_some_and(|last| message <= last)
+    /// Parses `word` as the id of a message. Other things have ids of the same form, so the id counts only if
+    /// the workload has sent that message.
+    fn sent_message_with_id(&self, word: &str) -> Option<MessageId> {
+        let message = parse_message_id(word)?;
+        // An action sends its messages in the order of their ids.
+        let last_sent = self.last_sent_by(message.action)?;
+        (message <= last_sent).then_some(message)
+    }
+
+    fn local_alias(&self, node: Option<NodeId>, name: &str) -> Option<&LocalAlias> {
+        self.local_aliases.get(&node?)?.get(name)
     }
 
     /// Replaces each alias or id in `text` with the canonical name, and shortens digests. `node` is the node
@@ -132,20 +155,16 @@ impl MessageNames {
         for word in text.split(' ') {
             let bare_word = word.trim_start_matches('(').trim_end_matches([',', ':', ';', '.', ')']);
 
-            // Find the one message, if any, that the word refers to. Other things have ids of the same form,
-            // so an id counts only if the workload has sent that message.
-            let mut message = parse_message_id(bare_word).filter(|id| self.was_sent(*id));
+            let mut message = self.sent_message_with_id(bare_word);
             let mut suffix = String::new();
             if let Some(named) = self.messages_by_preferred_name.get(bare_word) {
                 // A preferred name is left as it is.
                 messages.extend(named);
                 preferred_names_in_text.insert(bare_word);
-            } else if let Some(alias) = node.and_then(|node| self.local_aliases.get(&node)?.get(bare_word)) {
+            } else if let Some(alias) = self.local_alias(node, bare_word) {
                 messages.extend(&alias.messages);
-                message = if alias.messages.len() == 1 { alias.messages.first().copied() } else { None };
-                if let AliasKind::Sequence(sequence) = alias.kind {
-                    suffix = format!(" (sequence {sequence})");
-                }
+                message = alias.only_message();
+                suffix = alias.sequence_suffix();
             }
             let Some(message) = message else {
                 words.push(word.to_owned());

@@ -70,7 +70,7 @@ impl Selection<'_> {
             collapse_repeats(rows, &in_focus, &mut visibility);
             self.limit_height(rows, &in_focus, height, &mut visibility);
         }
-        fold(rows, &visibility, messages)
+        to_parts(rows, &visibility, messages)
     }
 
     fn initial_visibility(&self, row: &Row) -> Visibility {
@@ -145,25 +145,7 @@ fn pattern(row: &Row) -> (Vec<NodeId>, String) {
 fn collapse_repeats(rows: &[Row], in_focus: &[bool], visibility: &mut [Visibility]) {
     let shown: Vec<usize> = (0..rows.len()).filter(|index| visibility[*index] == Visibility::Shown).collect();
     for stretch in shown.split(|index| rows[*index].role == Role::Landmark) {
-        // The rows about the violation's message collapse only among themselves.
-        let mut rows_by_pattern: BTreeMap<_, Vec<usize>> = BTreeMap::new();
-        for index in stretch {
-            rows_by_pattern.entry((in_focus[*index], pattern(&rows[*index]))).or_default().push(*index);
-        }
-        for ((is_in_focus, pattern), indexes) in &rows_by_pattern {
-            if indexes.len() < MIN_REPEATS {
-                continue;
-            }
-            // The last row normally stays visible, to show where the repetition ends. If a row in focus with
-            // the same pattern comes later, that row shows the end, so the last row is hidden too.
-            let similar_in_focus = || rows_by_pattern.get(&(true, pattern.clone()));
-            let is_followed_by_focus =
-                !is_in_focus && similar_in_focus().is_some_and(|focused| focused.last() > indexes.last());
-            let end = if is_followed_by_focus { indexes.len() } else { indexes.len() - 1 };
-            for index in &indexes[1..end] {
-                visibility[*index] = Visibility::Repeat;
-            }
-        }
+        mark_repeats(rows, stretch, in_focus, visibility);
     }
     // Undo the collapse for runs of consecutive repeats that are too short to be worth a summary.
     let runs = shown.split(|index| visibility[*index] != Visibility::Repeat);
@@ -173,17 +155,63 @@ fn collapse_repeats(rows: &[Row], in_focus: &[bool], visibility: &mut [Visibilit
     }
 }
 
+/// Marks the repeats in `stretch`, which holds the indexes of the shown rows between two landmarks.
+fn mark_repeats(rows: &[Row], stretch: &[usize], in_focus: &[bool], visibility: &mut [Visibility]) {
+    // Rows in focus are grouped separately, so that they collapse only among themselves.
+    let mut rows_by_pattern: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for index in stretch {
+        rows_by_pattern.entry((in_focus[*index], pattern(&rows[*index]))).or_default().push(*index);
+    }
+    for ((is_in_focus, pattern), indexes) in &rows_by_pattern {
+        if indexes.len() < MIN_REPEATS {
+            continue;
+        }
+        // The last row normally stays visible, to show where the repetition ends. If a row in focus with the
+        // same pattern comes later, that row shows the end, so the last row is hidden too.
+        let similar_in_focus = || rows_by_pattern.get(&(true, pattern.clone()));
+        let is_followed_by_focus =
+            !is_in_focus && similar_in_focus().is_some_and(|focused| focused.last() > indexes.last());
+        let end = if is_followed_by_focus { indexes.len() } else { indexes.len() - 1 };
+        for index in &indexes[1..end] {
+            visibility[*index] = Visibility::Repeat;
+        }
+    }
+}
+
+/// The fold that collects the hidden rows since the last shown one.
+#[derive(Default)]
+struct OpenFold {
+    fold: Fold,
+    /// Whether it has an omitted row. It then cannot be summarised as repeats of the rows above.
+    has_omissions: bool,
+}
+
+impl OpenFold {
+    /// Counts a hidden row, unless the row is a detail.
+    fn count(&mut self, row: &Row, visibility: Visibility) {
+        if visibility == Visibility::Detail {
+            return;
+        }
+        self.fold.events += 1;
+        self.has_omissions |= visibility == Visibility::Omitted;
+        if self.has_omissions {
+            self.fold.repeats = None;
+        } else {
+            let first = self.fold.repeats.map_or(row.at, |repeats| repeats.first);
+            self.fold.repeats = Some(TimeRange { first, last: row.at });
+        }
+    }
+}
+
 /// Converts the rows to parts, with a fold, perhaps empty, before each shown row and at the end.
-fn fold(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, usize>) -> Vec<Part> {
+fn to_parts(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, usize>) -> Vec<Part> {
     let hidden = visibility.iter().filter(|visibility| **visibility != Visibility::Shown).count();
     // The oldest hidden rows are counted, but not kept.
     let mut to_drop = hidden.saturating_sub(MAX_HIDDEN);
     let mut parts = Vec::new();
     // The nodes that are down at the current row.
     let mut crashed_nodes = BTreeSet::new();
-    let mut fold = Fold::default();
-    // Whether the current fold has an omitted row. It then cannot be summarised as repeats of the rows above.
-    let mut has_omissions = false;
+    let mut open = OpenFold::default();
     for (row, visibility) in rows.iter().zip(visibility) {
         let entry = || Entry {
             step: row.step(&crashed_nodes),
@@ -191,20 +219,13 @@ fn fold(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, 
             is_detail: *visibility == Visibility::Detail,
         };
         if *visibility == Visibility::Shown {
-            parts.push(Part::Hidden(std::mem::take(&mut fold)));
+            parts.push(Part::Hidden(std::mem::take(&mut open).fold));
             parts.push(Part::Shown(entry()));
-            has_omissions = false;
         } else {
+            open.count(row, *visibility);
             match to_drop {
-                0 => fold.entries.push(entry()),
+                0 => open.fold.entries.push(entry()),
                 _ => to_drop -= 1,
-            }
-            has_omissions |= *visibility == Visibility::Omitted;
-            if *visibility != Visibility::Detail {
-                fold.events += 1;
-                // While the fold holds only repeats, extend their time range to this row.
-                let first = fold.repeats.map_or(row.at, |repeats| repeats.first);
-                fold.repeats = if has_omissions { None } else { Some(TimeRange { first, last: row.at }) };
             }
         }
         match row.place {
@@ -213,7 +234,7 @@ fn fold(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, 
             _ => {}
         }
     }
-    parts.push(Part::Hidden(fold));
+    parts.push(Part::Hidden(open.fold));
     parts
 }
 

@@ -3,8 +3,12 @@
 //! The horizontal coordinate of a point is in nanoseconds. The vertical one is in millionths of a limit, or
 //! in thousandths of an event per second.
 
-use super::*;
-use groundhog_sim::figures::LimitUse;
+use super::limits::per_million;
+use super::{NS_PER_S, TimeCharts, messages_over_time, metrics_over_time};
+use crate::report::Run;
+use groundhog_sim::figures::{Figure, LimitUse, Shape};
+use groundhog_sim::metrics::{GAUGE_SAMPLES, THROUGHPUT_OVER_TIME};
+use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::streams::benchmark_plans;
 use groundhog_sim::units::SimTime;

@@ -7,15 +7,17 @@
 //! A [`Line`] is one data series. It has a line through its `points` and a marker at each of its `dots`, and
 //! either list may be empty. A [`Band`] is a filled rectangle behind the series.
 
+mod header;
+
 use super::axis::Axis;
-use super::fault_labels::{self, PlacedLabel};
-use super::theme::{Colour, FAULT, GRID, INK, LABEL, PAPER, style_sheet};
-use super::{Band, Line, Marker, Plot, to_f64};
+use super::fault_labels::PlacedLabel;
+use super::theme::{Colour, FAULT, GRID, LABEL, PAPER, style_sheet};
+use super::{Band, Line, Marker, Plot, Point, to_f64};
 use crate::text::{replace_invalid_xml_characters, wrapped};
+use header::Header;
 use maud::{Markup, PreEscaped, html};
 use plotters::coord::Shift;
 use plotters::prelude::*;
-use std::collections::BTreeSet;
 use unicode_width::UnicodeWidthStr;
 
 type Canvas<'a> = DrawingArea<SVGBackend<'a>, Shift>;
@@ -27,11 +29,8 @@ type Pixel = (i32, i32);
 const FONT_SIZE: f64 = 17.5;
 /// A generous estimate of a character's width, since the viewer chooses the font.
 const CHARACTER_WIDTH: i32 = 8;
-const LINE_HEIGHT: i32 = 22;
 const FAULT_LABEL_HEIGHT: i32 = 17;
 const MARGIN: i32 = 8;
-const SWATCH_WIDTH: i32 = 28;
-const SWATCH_HEIGHT: i32 = 12;
 /// The distances of a fault label from its pointer line, and of a row's caption from the row's corner.
 const FAULT_LABEL_INSET: i32 = 3;
 const CAPTION_INSET_X: i32 = 4;
@@ -122,25 +121,13 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
     // Draw from back to front: bands, fault labels, row captions, series.
     let mut band_corners = Vec::new();
     for band in &plot.bands {
-        let (x_from, x_until) = band.x_range;
-        let (y_bottom, y_top) = band.y_range;
-        let (left, bottom) = chart.backend_coord(&(x_from, y_bottom));
-        let (right, top) = chart.backend_coord(&(x_until, y_top));
-        // A band is at least one pixel wide, so that an instant stays visible.
-        let corners = [(left, top), (right.max(left + 1), bottom)];
+        let corners = corners_of(band, |point| chart.backend_coord(&point));
         draw_band(&canvas, band, corners)?;
         band_corners.push(corners);
     }
     for label in &header.fault_labels {
-        // A vertical line points from the label down to the time at which the fault starts.
-        let (start, top) = chart.backend_coord(&(label.start_ns, plot.y_axis.until));
-        let label_top = top - FAULT_LABEL_HEIGHT * (label.row as i32 + 1);
-        canvas.draw(&PathElement::new(
-            [(start, label_top), (start, top)],
-            FAULT.rgb().mix(FAULT_POINTER_OPACITY),
-        ))?;
-        let label_left = left + (label.column * f64::from(CHARACTER_WIDTH)) as i32;
-        canvas.draw_text(&label.text, &font(LABEL), (label_left + FAULT_LABEL_INSET, label_top))?;
+        let fault_start = chart.backend_coord(&(label.start_ns, plot.y_axis.until));
+        draw_fault_label(&canvas, label, fault_start, left)?;
     }
     for (row, caption) in plot.row_captions.iter().enumerate() {
         // In a chart with rows, a row's index is the vertical coordinate of its top edge.
@@ -199,6 +186,32 @@ fn horizontal_axis(plot: &Plot, plot_width: i32) -> Axis {
     (plot.build_x_axis)(MIN_X_TICKS)
 }
 
+/// The top left and bottom right corners of a band. It is at least one pixel wide, so that an instant stays
+/// visible.
+fn corners_of(band: &Band, pixel_of: impl Fn(Point) -> Pixel) -> [Pixel; 2] {
+    let (x_from, x_until) = band.x_range;
+    let (y_bottom, y_top) = band.y_range;
+    let (left, bottom) = pixel_of((x_from, y_bottom));
+    let (right, top) = pixel_of((x_until, y_top));
+    [(left, top), (right.max(left + 1), bottom)]
+}
+
+/// Draws a label above the plotting area, with a vertical line down to `fault_start`. That pixel is on the
+/// top edge of the plotting area, and `plot_left` is the area's left edge.
+fn draw_fault_label(
+    canvas: &Canvas<'_>,
+    label: &PlacedLabel,
+    fault_start: Pixel,
+    plot_left: i32,
+) -> DrawResult {
+    let (start_x, plot_top) = fault_start;
+    let label_top = plot_top - FAULT_LABEL_HEIGHT * (label.row as i32 + 1);
+    let pointer = [(start_x, label_top), fault_start];
+    canvas.draw(&PathElement::new(pointer, FAULT.rgb().mix(FAULT_POINTER_OPACITY)))?;
+    let label_left = plot_left + (label.column * f64::from(CHARACTER_WIDTH)) as i32;
+    canvas.draw_text(&label.text, &font(LABEL), (label_left + FAULT_LABEL_INSET, label_top))
+}
+
 fn draw_band(canvas: &Canvas<'_>, band: &Band, corners: [Pixel; 2]) -> DrawResult {
     canvas.draw(&Rectangle::new(corners, band.colour.rgb().mix(band.opacity).filled()))
 }
@@ -237,96 +250,5 @@ fn shortened(text: &str, pixels: i32) -> String {
     match lines_within(text, pixels).as_slice() {
         [first, _, ..] => format!("{first}\u{2026}"),
         _ => text.to_owned(),
-    }
-}
-
-/// The sample of a line or band that precedes its name in the legend.
-enum Swatch<'a> {
-    Line(&'a Line),
-    Band(&'a Band),
-}
-
-/// The title, the legend and the fault labels, laid out above the plotting area. The built-in legend of
-/// plotters would cover data.
-struct Header<'a> {
-    texts: Vec<(Pixel, String)>,
-    swatches: Vec<(Pixel, Swatch<'a>)>,
-    fault_labels: Vec<PlacedLabel>,
-    height: i32,
-}
-
-impl<'a> Header<'a> {
-    fn new(plot: &'a Plot, layout: Layout) -> Self {
-        let mut header =
-            Self { texts: Vec::new(), swatches: Vec::new(), fault_labels: Vec::new(), height: MARGIN };
-        let right = layout.width() - MARGIN;
-        if layout == Layout::File {
-            header.add_text(&plot.title, (MARGIN, MARGIN), right);
-        }
-        let visible = plot.lines.iter().filter(|line| !line.points.is_empty() || !line.dots.is_empty());
-        let lines = visible.map(|line| (&line.name, Swatch::Line(line)));
-        let bands = plot.bands.iter().map(|band| (&band.name, Swatch::Band(band)));
-        let mut legend_names = BTreeSet::new();
-        // Legend entries flow from left to right, and continue on a new line when one is full.
-        let mut entry_left = MARGIN;
-        let mut entry_top = header.height;
-        for (name, swatch) in lines.chain(bands) {
-            // Lines and bands with the same name share one entry.
-            if name.is_empty() || !legend_names.insert(name) {
-                continue;
-            }
-            let entry_width = SWATCH_WIDTH + MARGIN + text_width(name);
-            if entry_left + entry_width > right {
-                entry_left = MARGIN;
-                entry_top = header.height;
-            }
-            header.swatches.push(((entry_left, entry_top), swatch));
-            header.add_text(name, (entry_left + SWATCH_WIDTH + MARGIN, entry_top), right);
-            entry_left += entry_width + 3 * MARGIN;
-        }
-        header.height += MARGIN;
-        header.add_fault_labels(plot, layout);
-        header
-    }
-
-    /// Places the fault labels, and grows the header to hold them. Their layout works in character columns.
-    fn add_fault_labels(&mut self, plot: &Plot, layout: Layout) {
-        let HorizontalLayout { left, right, x_axis } = HorizontalLayout::new(plot, layout);
-        let characters = |pixels: i32| f64::from(pixels) / f64::from(CHARACTER_WIDTH);
-        let column_of = |time_ns: f64| characters(x_axis.map(&time_ns, (0, layout.width() - left - right)));
-        let width = characters(layout.width() - left - MARGIN);
-        self.fault_labels = fault_labels::layout(&plot.fault_labels, column_of, width);
-        let rows = self.fault_labels.iter().map(|label| label.row as i32 + 1).max().unwrap_or(0);
-        self.height += rows * FAULT_LABEL_HEIGHT;
-    }
-
-    /// Adds text that wraps at `right`, and grows the header to hold it.
-    fn add_text(&mut self, text: &str, (left, mut top): Pixel, right: i32) {
-        for line in lines_within(text, right - left) {
-            self.texts.push(((left, top), line));
-            top += LINE_HEIGHT;
-        }
-        self.height = self.height.max(top);
-    }
-
-    fn draw(&self, canvas: &Canvas<'_>) -> DrawResult {
-        for (position, text) in &self.texts {
-            canvas.draw_text(text, &font(INK), *position)?;
-        }
-        for &((left, top), ref swatch) in &self.swatches {
-            let right = left + SWATCH_WIDTH;
-            let middle = top + SWATCH_HEIGHT / 2;
-            match swatch {
-                Swatch::Band(band) => draw_band(canvas, band, [(left, top), (right, top + SWATCH_HEIGHT)])?,
-                // A series that has only markers is shown by one marker.
-                Swatch::Line(line) if line.points.is_empty() => {
-                    draw_marker(canvas, line, (left.midpoint(right), middle), MARKER_RADIUS)?;
-                }
-                Swatch::Line(line) => {
-                    canvas.draw(&PathElement::new([(left, middle), (right, middle)], stroke(line)))?;
-                }
-            }
-        }
-        Ok(())
     }
 }

@@ -1,34 +1,26 @@
 //! Charts of metrics over simulated time.
 //!
-//! A run records each time series as one value per *slice*, a fixed interval of `Outcome::slice_ns`. Charts
-//! of rates combine several slices into a *step*. The horizontal coordinate is in nanoseconds.
+//! A run records each time series as one value per *slice*, a fixed interval of `Outcome::slice_ns`. The
+//! horizontal coordinate is in nanoseconds.
 //!
 //! A `Figure` is a metric, and its `Shape` holds its values. A `Run` is a plan and its outcome.
 
+mod limits;
+mod rates;
+
 use super::faults::Faults;
-use super::theme::{Colour, FAILED, SERIES};
-use super::{Axis, Band, Line, Marker, Plot, Point, Tick, Y_TICKS, to_f64};
-use crate::format::{decimal, round_duration};
+use super::theme::{Colour, SERIES};
+use super::{Axis, Line, Marker, Plot, Point, Tick, to_f64};
+use crate::format::round_duration;
 use crate::report::Run;
 use groundhog_sim::figures::{ByName, Figure, Shape};
 use groundhog_sim::metrics::{GAUGE_SAMPLES, LATENCY_OVER_TIME, MAX_SLICES, THROUGHPUT_OVER_TIME};
 use groundhog_sim::outcome::Outcome;
-use std::cmp::Reverse;
 
 const NS_PER_S: u64 = 1_000_000_000;
 
 /// A chart continues past the last activity by one part in this many, which is 4 %.
 const END_MARGIN_DIVISOR: u64 = 25;
-
-/// A rate is averaged over steps that hold about this many events, so that single events do not look like
-/// peaks.
-const EVENTS_PER_STEP: u64 = 20;
-/// The preferred range of the number of steps in a chart.
-const MIN_STEPS: usize = 24;
-const MAX_STEPS: usize = 320;
-
-/// The marks of periods such as stalls reach from this fraction of a chart's height to its top.
-const PERIOD_MARK_BOTTOM: f64 = 0.965;
 
 /// The time axis counts in minutes, hours or days if it spans at least this many of them.
 const MIN_UNITS_PER_AXIS: u64 = 4;
@@ -62,7 +54,7 @@ pub(crate) fn metrics_over_time(run: Run<'_>) -> TimeCharts {
             plots.extend(window.charts(figure));
         }
     }
-    plots.extend(window.limits());
+    plots.extend(window.limit_charts());
     TimeCharts { plots, until_ns: window.until_ns }
 }
 
@@ -102,14 +94,14 @@ impl<'a> TimeWindow<'a> {
     /// none.
     fn charts(&self, figure: &Figure) -> Vec<Plot> {
         match &figure.shape {
-            Shape::Rates(counts) => self.rates(figure.title, counts),
-            Shape::Longest(durations) => self.durations(figure.title, durations),
+            Shape::Rates(counts) => self.rate_charts(figure.title, counts),
+            Shape::Longest(durations) => self.duration_charts(figure.title, durations),
             _ => Vec::new(),
         }
     }
 
     /// A dot for each slice that has a value, on a logarithmic axis.
-    fn durations(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
+    fn duration_charts(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
         let values =
             || series.values().flat_map(|values| values.iter().take(self.slices())).filter(|ns| **ns > 0);
         let (Some(min_ns), Some(max_ns)) = (values().min(), values().max()) else { return Vec::new() };
@@ -122,100 +114,6 @@ impl<'a> TimeWindow<'a> {
         });
         let y_axis = Axis::logarithmic(*min_ns, *max_ns, round_duration);
         self.charts_with_lines(&format!("{title} over time"), &y_axis, lines.collect())
-    }
-
-    /// Charts of event counts as rates: per second, or per hour if no series reaches one event per second.
-    fn rates(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
-        let step = slices_per_step(series, self.slices());
-        let step_ns = self.slice_ns.saturating_mul(step as u64);
-        let counts: Vec<_> =
-            series.values().map(|counts| sums_per_step(counts, self.slices(), step)).collect();
-        let max_count = counts.iter().flatten().copied().max().unwrap_or(0);
-        // Whether the busiest step has at least one event per second.
-        let is_frequent = u128::from(max_count) * u128::from(NS_PER_S) >= u128::from(step_ns);
-        let (unit_ns, unit) = if is_frequent { (NS_PER_S, "second") } else { (3_600 * NS_PER_S, "hour") };
-        // The rate of a step with `count` events. It is in thousandths, so that a few events a day do not
-        // round to zero.
-        let rate = |count: u64| {
-            let thousandths = 1_000 * u128::from(count) * u128::from(unit_ns) / u128::from(step_ns);
-            u64::try_from(thousandths).unwrap_or(u64::MAX)
-        };
-        let lines = series.keys().zip(&counts).enumerate().map(|(index, (name, counts))| {
-            Line::new(name, Colour::series(index), staircase(counts.iter().copied().map(rate), step_ns))
-        });
-        let y_axis = Axis::linear(rate(max_count), Y_TICKS, |rate| decimal(to_f64(rate) / 1_000.0));
-        let mut plots = self.charts_with_lines(&format!("{title} per {unit}"), &y_axis, lines.collect());
-        for plot in &mut plots {
-            plot.x_title = format!("simulated time, in steps of {}", round_duration(step_ns));
-        }
-        plots
-    }
-
-    /// The share of each limit that was in use, fullest first. Periods such as stalls are marked along the
-    /// top.
-    fn limits(&self) -> Vec<Plot> {
-        let mut lines = Vec::new();
-        for (id, figure) in &self.outcome.figures {
-            let Shape::Limit { used, over_time } = &figure.shape else { continue };
-            let line = self.limit_line(id, figure.title, used.limit, over_time);
-            if has_data(&line) {
-                let peak_per_million = per_million(used.most, used.limit);
-                lines.push((peak_per_million, line));
-            }
-        }
-        lines.sort_by_key(|(peak, _)| Reverse(*peak));
-        let mut plots = Vec::new();
-        // A chart takes one line for each colour in `SERIES`, and its axis is scaled to the fullest of them.
-        for group in lines.chunks(SERIES.len()) {
-            let (highest_peak, _) = group[0];
-            let as_percent = |millionths: u64| format!("{} %", to_f64(millionths) / 10_000.0);
-            let y_axis = Axis::linear(highest_peak, Y_TICKS, as_percent);
-            let coloured =
-                group.iter().zip(SERIES).map(|((_, line), colour)| Line { colour, ..line.clone() });
-            let title = if plots.is_empty() { "Peak use of limits" } else { "Peak use of further limits" };
-            plots.extend(self.charts_with_lines(title, &y_axis, coloured.collect()));
-        }
-        if let Some(plot) = plots.first_mut() {
-            self.mark_periods(plot);
-        }
-        plots
-    }
-
-    /// The use of one limit, in millionths. The caller assigns the final colour.
-    ///
-    /// A limit that is only sampled is drawn as dots, because its level between the samples is unknown. Any
-    /// other keeps its last level until the end of the window.
-    fn limit_line(&self, id: &str, title: &str, limit: u64, peak_per_slice: &[u64]) -> Line {
-        let to_millionths =
-            |values: &[u64]| -> Vec<u64> { values.iter().map(|value| per_million(*value, limit)).collect() };
-        // The metric `GAUGE_SAMPLES` has a series for each limit that is only sampled.
-        let sampled_limits = self.outcome.figures.get(GAUGE_SAMPLES).map(|figure| &figure.shape);
-        if let Some(Shape::Longest(samples_by_id)) = sampled_limits
-            && let Some(samples) = samples_by_id.get(id)
-        {
-            let samples = to_millionths(samples);
-            let dots = self.nonzero_points(&samples).collect();
-            return Line::markers(title, SERIES[0], Marker::Dot, dots);
-        }
-        let mut levels = to_millionths(peak_per_slice);
-        levels.resize(self.slices(), levels.last().copied().unwrap_or(0));
-        Line::new(title, SERIES[0], staircase(levels.into_iter(), self.slice_ns))
-    }
-
-    /// Marks each period that a metric reports, such as a stall, with a thin band along the top.
-    fn mark_periods(&self, plot: &mut Plot) {
-        let top = plot.y_axis.until;
-        for figure in self.outcome.figures.values() {
-            let Shape::Spans(spans) = &figure.shape else { continue };
-            plot.bands.extend(spans.iter().map(|span| Band {
-                colour: FAILED,
-                name: figure.title.to_owned(),
-                tooltip: span.label.clone(),
-                x_range: (to_f64(span.from.0), to_f64(span.until.0)),
-                y_range: (top * PERIOD_MARK_BOTTOM, top),
-                opacity: 1.0,
-            }));
-        }
     }
 
     /// A point in the middle of each slice whose value is not zero.
@@ -278,32 +176,6 @@ fn has_data(line: &Line) -> bool {
     !line.dots.is_empty() || line.points.iter().any(|(_, value)| *value > 0.0)
 }
 
-/// How many slices to average a rate over. The step grows until the busiest series is smooth and has at most
-/// [`MAX_STEPS`] steps, or until the next size would leave fewer than [`MIN_STEPS`].
-fn slices_per_step(series: &ByName<Vec<u64>>, slices: usize) -> usize {
-    let Some(busiest) = series.values().max_by_key(|counts| counts.iter().sum::<u64>()) else { return 1 };
-    let mut chosen = 1;
-    // The sizes are round, because the chart prints the duration of a step.
-    for larger in [2, 4, 5, 10, 20, 40, 50, 100, 200] {
-        let counts = sums_per_step(busiest, slices, chosen);
-        let busy_steps = counts.iter().filter(|count| **count > 0).count() as u64;
-        let is_smooth = counts.iter().sum::<u64>() >= EVENTS_PER_STEP * busy_steps;
-        let is_large_enough = is_smooth && counts.len() <= MAX_STEPS;
-        if is_large_enough || slices / larger < MIN_STEPS {
-            break;
-        }
-        chosen = larger;
-    }
-    chosen
-}
-
-/// Adds up each `step` of the first `slices` counts. Missing counts are zero.
-fn sums_per_step(counts: &[u64], slices: usize, step: usize) -> Vec<u64> {
-    let mut counts = counts.to_vec();
-    counts.resize(slices, 0);
-    counts.chunks(step).map(|group| group.iter().sum()).collect()
-}
-
 /// A line that is level within each step.
 fn staircase(values: impl Iterator<Item = u64>, step_ns: u64) -> Vec<Point> {
     let values: Vec<u64> = values.collect();
@@ -317,11 +189,5 @@ fn staircase(values: impl Iterator<Item = u64>, step_ns: u64) -> Vec<Point> {
     points
 }
 
-/// The used share of a limit in millionths. It rounds up, so that any use is visible.
-fn per_million(used: u64, limit: u64) -> u64 {
-    used.saturating_mul(1_000_000).div_ceil(limit.max(1))
-}
-
 #[cfg(test)]
-#[path = "time_tests.rs"]
 mod tests;

@@ -1,0 +1,148 @@
+//! Finishes a [`Diagram`]: chooses the nodes that get a column, and lets [`Selection`] choose the rows.
+//!
+//! The result is a [`Timeline`], which holds the visible [`SequenceDiagram`] and the events that it hides.
+
+use super::{Diagram, Until};
+use crate::sequence_diagram::{Place, SequenceDiagram};
+use crate::timeline::ascii;
+use crate::timeline::folded::Timeline;
+use crate::timeline::rows::{Role, Row};
+use crate::timeline::selection::Selection;
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::units::{MessageId, NodeId};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The height of a diagram, excluding violations and notes.
+const MAX_LINES: usize = 72;
+
+impl Diagram {
+    /// Finishes the diagram, with the steps that fit one screen of `width` columns.
+    pub fn story(self, outcome: &Outcome, width: usize) -> SequenceDiagram {
+        self.timeline(outcome, width).diagram
+    }
+
+    /// Like [`story`](Self::story), and keeps the hidden events.
+    pub fn timeline(mut self, outcome: &Outcome, width: usize) -> Timeline {
+        self.add_final_violations(outcome);
+        let rows = self.rows.finish();
+        let focus = self.messages_in_focus(&rows);
+        let (columns, nodes_without_column) = self.choose_columns(&rows, ascii::max_columns(width));
+        let disks = self.nodes_with_visible_disk();
+        let hidden_disks = nodes_with_hidden_disk(&rows, &columns, &disks);
+        let (message_names, message_indexes) = self.list_messages(&rows, &focus);
+
+        let height = self.height();
+        let selection = Selection { columns: &columns, disks: &disks, focus: &focus, width, height };
+        let parts = selection.parts(&rows, &message_indexes);
+        let diagram =
+            SequenceDiagram { planned: self.plan_sentences(), nodes: columns, ..SequenceDiagram::default() };
+        let mut timeline = Timeline::new(diagram, parts, message_names);
+        timeline.diagram.notes = self.notes(&timeline.diagram, &hidden_disks, &nodes_without_column, outcome);
+        timeline
+    }
+
+    /// Adds the violations that were found at the end of the run. They come with no event, so `take` has not
+    /// seen them.
+    fn add_final_violations(&mut self, outcome: &Outcome) {
+        for violation in &outcome.violations {
+            if self.end_time.is_none() && !self.all_violations.contains(violation) {
+                self.add_violation(violation);
+            }
+        }
+    }
+
+    /// The number of lines that the rows may take.
+    fn height(&self) -> Option<usize> {
+        match self.until {
+            // Without a height, there is no limit on lines and repeated rows do not collapse.
+            Until::End => None,
+            // The largest height leaves no row out for lack of space, but repeated rows still collapse.
+            _ if self.is_unabridged => Some(usize::MAX),
+            _ => Some(MAX_LINES),
+        }
+    }
+
+    /// Lists the names of all messages: first those in focus, then the most recently mentioned. Also returns
+    /// the index of each message in that list.
+    fn list_messages(
+        &self,
+        rows: &[Row],
+        focus: &BTreeSet<MessageId>,
+    ) -> (Vec<String>, BTreeMap<MessageId, usize>) {
+        let mut names = Vec::new();
+        let mut indexes = BTreeMap::new();
+        let latest_first = rows.iter().rev().flat_map(|row| &row.messages);
+        for message in focus.iter().chain(latest_first) {
+            indexes.entry(*message).or_insert_with(|| {
+                names.push(self.rows.names.name(*message));
+                names.len() - 1
+            });
+        }
+        (names, indexes)
+    }
+
+    /// The nodes whose disk operations are shown: those with a violation, the requested ones and the server.
+    fn nodes_with_visible_disk(&self) -> BTreeSet<NodeId> {
+        let mut nodes: BTreeSet<NodeId> =
+            self.shown_violations.iter().filter_map(|violation| violation.node).collect();
+        nodes.extend(&self.requested_nodes);
+        nodes.extend(self.rows.server);
+        nodes
+    }
+
+    /// The messages that the diagram is about, whose rows are kept first. They are those that the ending
+    /// violation names. If it names none, they come from the last row at its node that names a message.
+    fn messages_in_focus(&self, rows: &[Row]) -> BTreeSet<MessageId> {
+        let is_ending_violation = |row: &Row| {
+            let Place::Broken(invariant) = row.place else { return false };
+            self.shown_violations
+                .iter()
+                .any(|violation| violation.invariant == invariant && self.until.is(violation))
+        };
+        let Some(end) = rows.iter().position(is_ending_violation) else { return BTreeSet::new() };
+        let violating_node = rows[end].source_node;
+        let is_at_violating_node = |row: &Row| violating_node.is_none() || row.source_node == violating_node;
+        let latest =
+            rows[..=end].iter().rev().find(|row| is_at_violating_node(row) && !row.messages.is_empty());
+        latest.map(|row| row.messages.clone()).unwrap_or_default()
+    }
+
+    /// Returns the nodes that get a column, sorted by id, and the others that take part.
+    ///
+    /// Requested nodes are preferred, then the server, then those involved in the violation, then the
+    /// busiest.
+    fn choose_columns(&self, rows: &[Row], max_columns: usize) -> (Vec<NodeId>, Vec<NodeId>) {
+        let always_candidates = self.requested_nodes.iter().chain(&self.involved_nodes);
+        let mut rows_per_node: BTreeMap<NodeId, u64> = always_candidates.map(|node| (*node, 0)).collect();
+        for row in rows {
+            // Count crashes, faults and ordinary events, but not disk operations or internal details.
+            if row.matches_filter && matches!(row.role, Role::Landmark | Role::Step) {
+                for node in row.nodes() {
+                    *rows_per_node.entry(node).or_default() += 1;
+                }
+            }
+        }
+        let mut nodes: Vec<NodeId> = rows_per_node.keys().copied().collect();
+        nodes.sort_by_key(|node| {
+            let is_requested = self.requested_nodes.contains(node);
+            let is_server = self.rows.server == Some(*node);
+            let relevance =
+                self.involved_nodes.iter().position(|involved| involved == node).unwrap_or(usize::MAX);
+            (Reverse(is_requested), Reverse(is_server), relevance, Reverse(rows_per_node[node]), *node)
+        });
+        let mut column_count = nodes.len().min(max_columns);
+        if !self.requested_nodes.is_empty() {
+            column_count = column_count.min(self.requested_nodes.len());
+        }
+        let without_column = nodes.split_off(column_count);
+        nodes.sort_unstable();
+        (nodes, without_column)
+    }
+}
+
+/// The nodes that have a column and disk operations, but are not among `visible_disks`.
+fn nodes_with_hidden_disk(rows: &[Row], columns: &[NodeId], visible_disks: &BTreeSet<NodeId>) -> Vec<NodeId> {
+    let uses_disk = |node: NodeId| rows.iter().any(|row| row.role == Role::Disk && row.nodes() == [node]);
+    columns.iter().copied().filter(|node| !visible_disks.contains(node) && uses_disk(*node)).collect()
+}

@@ -1,0 +1,227 @@
+//! Converts each event of a run to a row of a sequence diagram.
+//!
+//! [`Rows`] receives each event as a [`Line`]. The module `captions` chooses the row's place, text and
+//! [`Role`]. An event without a caption becomes a *detail*, a row that is hidden by default.
+//!
+//! A [`Place`] is a node's column, an arrow between two columns, or the whole width. `Place::Broken` is the
+//! row of a violated invariant. An *alias* is another name by which a node's code refers to a message.
+
+mod captions;
+
+use super::caption::{Caption, Describer, SequenceNumbers, spaced};
+use super::names::MessageNames;
+use crate::sequence_diagram::{Mark, Place, Step};
+use groundhog_engine::host::observe::RecordName;
+use groundhog_sim::ledger::event::Event;
+use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::outcome::Violation;
+use groundhog_sim::plan::{Fault, FaultKind, Plan};
+use groundhog_sim::units::{FaultId, FrameNumber, Life, MessageId, NodeId, SimTime};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The number of most recent details that are kept.
+const MAX_DETAILS: usize = 2_000;
+
+const FIRST_BOOT: Life = Life(0);
+
+/// How important a row is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// A crash, a boot, a fault or a violation.
+    Landmark,
+    /// An ordinary event, such as a delivery.
+    Step,
+    /// An operation that changes or flushes the disk, and that no fault struck.
+    Disk,
+    /// An internal step, which only the HTML report can show.
+    Detail,
+}
+
+/// One event or violation.
+#[derive(Clone, Debug)]
+pub struct Row {
+    pub at: SimTime,
+    pub place: Place,
+    pub text: String,
+    pub role: Role,
+    /// The node at which the event happened. The text uses that node's aliases for messages.
+    pub source_node: Option<NodeId>,
+    /// The messages that the text names. Set by [`Rows::finish`].
+    pub messages: BTreeSet<MessageId>,
+    /// Whether the event passed the user's filter. If not, the row is only counted as omitted.
+    pub matches_filter: bool,
+}
+
+impl Row {
+    pub fn new(at: SimTime, place: Place, text: &str) -> Self {
+        let role = match place {
+            Place::At(_, Mark::Death | Mark::Boot | Mark::Fault) | Place::Broken(_) => Role::Landmark,
+            _ => Role::Step,
+        };
+        Self {
+            at,
+            place,
+            text: text.to_owned(),
+            role,
+            source_node: None,
+            messages: BTreeSet::new(),
+            matches_filter: true,
+        }
+    }
+
+    /// Converts the row to a step of the diagram, during which the nodes in `down` have no lifeline. The
+    /// step's count of omitted events, `passed`, starts at 0.
+    pub fn step(&self, down: &BTreeSet<NodeId>) -> Step {
+        Step { at: self.at, place: self.place, words: self.text.clone(), down: down.clone(), passed: 0 }
+    }
+
+    /// The nodes in whose columns it appears.
+    pub fn nodes(&self) -> Vec<NodeId> {
+        match self.place {
+            Place::At(node, _) => vec![node],
+            Place::Between(from, to) => vec![from, to],
+            Place::Across | Place::Broken(_) => Vec::new(),
+        }
+    }
+}
+
+/// A detail. Details are stored apart from the main rows, so that the oldest can be dropped.
+struct DetailRow {
+    /// The number of main rows before it.
+    position: usize,
+    row: Row,
+}
+
+/// One transmission over a link. It may carry a message.
+#[derive(Clone, Debug)]
+struct Frame {
+    from: NodeId,
+    to: NodeId,
+    message: Option<MessageId>,
+    /// The text on its arrow.
+    label: String,
+    has_arrived: bool,
+}
+
+/// The column and the label of a fault. A crash has none, because its own event shows it.
+fn fault_label(plan: &Plan, fault: &Fault) -> Option<(NodeId, String)> {
+    let description = plan.describe_fault(fault);
+    match (&fault.kind, &fault.kind.nodes()[..]) {
+        (FaultKind::Crash { .. }, _) | (_, []) => None,
+        // A fault at one node appears in its column, so the label need not name the node.
+        (_, [node]) => Some((*node, spaced(description.kind) + &description.detail)),
+        (_, [node, ..]) => Some((*node, description.label())),
+    }
+}
+
+/// The rows so far, and the state that later captions depend on.
+#[derive(Default)]
+pub struct Rows {
+    /// All rows except details.
+    main_rows: Vec<Row>,
+    /// The most recent details.
+    details: VecDeque<DetailRow>,
+    pub names: MessageNames,
+    /// What the records of the nodes' stores hold, as far as captions have stated it.
+    pub records: BTreeMap<RecordName, String>,
+    /// The message that an attacker replayed, by time in microseconds and node.
+    pub replays: BTreeMap<(u64, NodeId), MessageId>,
+    /// The column and the label of each planned fault.
+    fault_labels: BTreeMap<FaultId, (NodeId, String)>,
+    sequence_numbers: SequenceNumbers,
+    /// The protection's function for captioning its own events.
+    describer: Option<Describer>,
+    frames: BTreeMap<FrameNumber, Frame>,
+    /// The messages that a node has acted on.
+    dispatched: BTreeSet<MessageId>,
+    /// Whether the protection is an external program. Its system calls are events of their own, which its
+    /// disk operations only repeat.
+    is_external: bool,
+    /// The node whose disk holds the state of all others.
+    pub server: Option<NodeId>,
+    has_faults: bool,
+    /// The number of main rows when each node became ready in its first boot.
+    rows_before_ready: BTreeMap<NodeId, usize>,
+}
+
+impl Rows {
+    pub fn new(plan: &Plan, describer: Option<Describer>) -> Self {
+        let fault_labels = plan.faults.iter().filter_map(|fault| Some((fault.id, fault_label(plan, fault)?)));
+        Self {
+            fault_labels: fault_labels.collect(),
+            describer,
+            server: plan.protection.server(plan),
+            has_faults: !plan.faults.is_empty(),
+            is_external: plan.protection.is_external(),
+            ..Self::default()
+        }
+    }
+
+    /// Adds the row of the next event. An event that only declares another name for a message has none.
+    pub fn add_event(&mut self, line: &Line<'_>, matches_filter: bool) {
+        // Learn any message name that the event introduces.
+        self.names.take(line);
+        if line.alias().is_some() {
+            return;
+        }
+        if let Some(message) = line.event.dispatched() {
+            self.dispatched.insert(message);
+        }
+        if let Event::Ready { node, life: FIRST_BOOT } = *line.event {
+            self.rows_before_ready.insert(node, self.main_rows.len());
+        }
+        let as_detail = || Caption::verbatim(line, Mark::Plain).with_role(Role::Detail);
+        let caption = self.caption(line).unwrap_or_else(as_detail);
+        self.records.extend(caption.record);
+        let mut row = Row::new(line.at, caption.place, &caption.text);
+        row.role = caption.role.unwrap_or(row.role);
+        row.source_node = line.node;
+        row.matches_filter = matches_filter;
+        if row.role == Role::Detail {
+            self.add_detail(row);
+        } else {
+            self.main_rows.push(row);
+        }
+    }
+
+    fn add_detail(&mut self, row: Row) {
+        self.details.push_back(DetailRow { position: self.main_rows.len(), row });
+        if self.details.len() > MAX_DETAILS {
+            self.details.pop_front();
+        }
+    }
+
+    pub fn add_violation(&mut self, violation: &Violation) {
+        let row = Row::new(violation.at, Place::Broken(violation.invariant), &violation.saw);
+        self.main_rows.push(Row { source_node: violation.node, ..row });
+    }
+
+    /// Takes all rows, in order, and replaces message aliases with canonical names.
+    pub fn finish(&mut self) -> Vec<Row> {
+        let mut details = std::mem::take(&mut self.details).into_iter().peekable();
+        let mut rows = Vec::new();
+        for (index, mut row) in std::mem::take(&mut self.main_rows).into_iter().enumerate() {
+            while let Some(detail) = details.next_if(|detail| detail.position <= index) {
+                rows.push(detail.row);
+            }
+            if self.creates_empty_store(&row, index) {
+                row.role = Role::Detail;
+            }
+            rows.push(row);
+        }
+        rows.extend(details.map(|detail| detail.row));
+        for row in &mut rows {
+            let renamed = self.names.rename(row.source_node, &row.text);
+            row.text = renamed.text;
+            row.messages = renamed.messages;
+        }
+        rows
+    }
+
+    /// Whether the main row at `index` is a disk operation from before its node was first ready. Such an
+    /// operation only creates the node's empty store, which is routine.
+    fn creates_empty_store(&self, row: &Row, index: usize) -> bool {
+        let ready_index = row.source_node.and_then(|node| self.rows_before_ready.get(&node));
+        row.role == Role::Disk && ready_index.is_some_and(|ready_index| index < *ready_index)
+    }
+}

@@ -1,0 +1,150 @@
+//! Converts the outcome of one run to [`Totals`], which can then be merged with those of other seeds.
+//!
+//! A `Figure` is a metric, and its `Shape` holds its values. An outcome's `cut` is the reason why the run was
+//! stopped early.
+
+use super::{
+    Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, NOTHING_DELIVERED, Totals, adjusted,
+    cut_id,
+};
+use crate::format::hex;
+use groundhog_sim::figures::{Figure, Shape};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::Plan;
+use groundhog_sim::plan::swarm::Level;
+use std::collections::BTreeMap;
+
+/// The key in `Outcome::losses` for losses without a known cause.
+const UNEXPLAINED: &str = "unexplained";
+
+/// The length of the part of a fingerprint that is kept.
+const FINGERPRINT_PREFIX_BYTES: usize = 8;
+
+impl Totals {
+    /// The totals of one run. Set `failed_determinism_check` if a second run of the same plan differed.
+    pub fn of_run(plan: &Plan, outcome: &Outcome, failed_determinism_check: bool) -> Self {
+        let all_losses: u64 = outcome.losses.values().sum();
+        let lost = all_losses - outcome.losses.get(UNEXPLAINED).unwrap_or(&0);
+
+        let violations = violations_by_invariant(outcome, plan.seed);
+        let mut causes = BTreeMap::new();
+        if let Some(first) = outcome.violations.first() {
+            causes.insert(first.invariant, Cause { seeds: 1, broken: violations.clone() });
+        }
+        let figures = outcome
+            .figures
+            .iter()
+            .filter_map(|(id, figure)| Some((*id, FigureTotal::for_seed(figure, plan.seed)?)))
+            .collect();
+
+        let completed_without_violation = outcome.held();
+        let mut totals = Self {
+            scenario: plan.scenario.clone(),
+            seeds: 1,
+            passed: u64::from(completed_without_violation && !failed_determinism_check),
+            differ: failed_determinism_check.into(),
+            may_rise_percent: BTreeMap::new(),
+            fingerprints: [(plan.seed, hex(&outcome.fingerprint[..FINGERPRINT_PREFIX_BYTES]))].into(),
+            bugs: plan.bugs.iter().cloned().collect(),
+            swarm: plan.swarm.iter().map(|(kind, level)| (kind.clone(), seeds_by_level(*level))).collect(),
+            signatures: plan.crypto,
+            nodes: plan.nodes.len() as u64,
+            events: outcome.events,
+            covered_ns: outcome.covered.0.into(),
+            intended: outcome.intended,
+            dispatched: outcome.dispatched,
+            arrived: outcome.arrived,
+            lost,
+            unexplained: outcome.intended.saturating_sub(outcome.dispatched).saturating_sub(lost),
+            causes,
+            broken: violations,
+            cuts: cuts_by_limit(plan, outcome),
+            deviations: deviations_by_id(plan, outcome),
+            coverage: outcome.coverage.clone(),
+            losses: outcome.losses.clone(),
+            faults: faults_by_kind(plan, outcome),
+            figures,
+        };
+        // Adjustments are the settings that the run did not apply as requested.
+        totals.add_adjustments(adjusted::run_adjustments(plan, outcome));
+        if completed_without_violation && !totals.checked_traffic() {
+            totals.record_seed_without_delivery();
+        }
+        totals
+    }
+
+    /// Counts this seed as one that checked nothing. The count is kept as a metric, because `Totals` is a
+    /// released struct and cannot gain a field.
+    fn record_seed_without_delivery(&mut self) {
+        let counts = Shape::Counts([("seeds", 1)].into());
+        let figure = Figure::new("Seeds that delivered nothing", "seeds", counts);
+        self.figures.insert(NOTHING_DELIVERED, FigureTotal { figure, seed: None });
+    }
+}
+
+impl FigureTotal {
+    /// The total of one seed, or `None` for a metric that is only a time series.
+    fn for_seed(figure: &Figure, seed: u64) -> Option<Self> {
+        let (shape, seed) = match &figure.shape {
+            Shape::Rates(_) | Shape::Longest(_) => return None,
+            Shape::Limit { used, .. } => (Shape::Limit { used: *used, over_time: Vec::new() }, Some(seed)),
+            Shape::Spans(spans) => (Shape::Spans(spans.clone()), Some(seed)),
+            summed => (summed.clone(), None),
+        };
+        Some(Self { figure: Figure { shape, ..*figure }, seed })
+    }
+}
+
+/// The number of faults of each kind that took effect.
+fn faults_by_kind(plan: &Plan, outcome: &Outcome) -> BTreeMap<&'static str, u64> {
+    let mut faults = BTreeMap::new();
+    for span in &outcome.fault_spans {
+        *faults.entry(span.kind).or_default() += 1;
+    }
+    // Clocks that are wrong from the start have no span.
+    for fault in plan.initial_clock_faults() {
+        *faults.entry(fault.kind).or_default() += 1;
+    }
+    faults
+}
+
+/// One entry for the limit that stopped the run, or no entry if the run completed.
+fn cuts_by_limit(plan: &Plan, outcome: &Outcome) -> BTreeMap<&'static str, CutTotal> {
+    let mut cuts = BTreeMap::new();
+    if let Some(cut) = &outcome.cut {
+        let limit = cut_id(cut);
+        cuts.insert(limit, CutTotal { limit, seeds: 1, first_seed: plan.seed, first: cut.clone() });
+    }
+    cuts
+}
+
+fn deviations_by_id(plan: &Plan, outcome: &Outcome) -> BTreeMap<&'static str, DeviationUse> {
+    let mut deviations = BTreeMap::new();
+    for (&id, &times) in &outcome.deviations {
+        let ceiling = plan.deviations.get(id).copied();
+        deviations.insert(id, DeviationUse { deviation: id, times, seeds: 1, most: times, ceiling });
+    }
+    deviations
+}
+
+/// The violations of one run, grouped by invariant.
+fn violations_by_invariant(outcome: &Outcome, seed: u64) -> BTreeMap<&'static str, InvariantViolations> {
+    let mut by_invariant = BTreeMap::new();
+    for violation in &outcome.violations {
+        let invariant = violation.invariant;
+        let entry = by_invariant.entry(invariant).or_insert_with(|| InvariantViolations {
+            invariant,
+            violations: 0,
+            seeds: 1,
+            first_seed: seed,
+            first: violation.clone(),
+        });
+        entry.violations += 1;
+    }
+    by_invariant
+}
+
+/// The number of seeds at each swarm level, for a single seed: 1 at its own level and 0 at the others.
+fn seeds_by_level(own_level: Level) -> BTreeMap<Level, u64> {
+    [Level::Off, Level::Light, Level::Heavy].map(|level| (level, u64::from(level == own_level))).into()
+}
