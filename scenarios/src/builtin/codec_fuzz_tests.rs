@@ -9,8 +9,8 @@ use groundhog_engine::bugs::Bugs;
 use groundhog_engine::identity::delegation::{Delegation, Signer};
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
 use groundhog_engine::identity::{Did, NetworkId};
-use groundhog_engine::receipts::{self, frame::Frame};
-use groundhog_engine::store::{frame, name};
+use groundhog_engine::receipts::{self, frame::Frame as ReceiptsFrame};
+use groundhog_engine::store::{frame as record_file, name::FileName};
 use groundhog_engine::streams::chunks::{Chunk, Envelope};
 use groundhog_engine::streams::evidence::ForkEvidence;
 use groundhog_engine::streams::inbox::HeldMail;
@@ -42,7 +42,7 @@ fn signer() -> Signer {
 }
 
 /// Signs `data` in a transaction with arbitrary fixed fields. `None` if `data` is not a valid message.
-fn payload(signer: &Signer, data: &[u8]) -> Option<Payload> {
+fn signed_payload(signer: &Signer, data: &[u8]) -> Option<Payload> {
     let draft = Draft {
         destination: signer.account(),
         id: TransactionId([3; 16]),
@@ -62,14 +62,16 @@ fn fuzz_signed_messages() {
     let signer = signer();
     // A message is a byte for its kind, followed by any content.
     let message = [MessageKind::plain(Class::Application) as u8, 7];
-    let original = payload(&signer, &message).unwrap();
+    let original = signed_payload(&signer, &message).unwrap();
+    // Evidence of a fork includes the digest of the transaction that was accepted earlier.
+    let earlier_digest = [4; 32];
     // The same transaction as a bare payload, as a link frame, as mail, and inside evidence of a fork.
     let samples = [
         original.encoded().clone(),
         SentReferences::new(REFERENCE_CAPACITY).frame(&original, MonotonicNs(0)),
         HeldMail::sign(original.clone(), NOW, &signer, NETWORK, CRYPTO).encoded().clone(),
-        // The first argument is the digest of the transaction that was accepted earlier.
-        ForkEvidence::sign([4; 32], original.transaction.clone(), NOW, &signer, NETWORK, CRYPTO).encode(),
+        ForkEvidence::sign(earlier_digest, original.transaction.clone(), NOW, &signer, NETWORK, CRYPTO)
+            .encode(),
     ];
     check(&samples, |bytes| {
         let bytes = Bytes::copy_from_slice(bytes);
@@ -96,7 +98,7 @@ fn fuzz_chunks() {
     let signer = signer();
     let sample = Chunk { position: 200, total: 300, data: Bytes::from_static(b"part of a message") };
     check(&[sample.encode()], |bytes| {
-        let Some(payload) = payload(&signer, bytes) else { return false };
+        let Some(payload) = signed_payload(&signer, bytes) else { return false };
         let verified = Verifier::new(NETWORK, CRYPTO, Bugs::NONE).verify(payload, NOW).unwrap();
         let Ok(envelope) = Envelope::of(&verified) else { return false };
         assert_eq!(envelope.chunk.encode(), bytes);
@@ -109,12 +111,14 @@ fn fuzz_chunks() {
 fn fuzz_receipt_frames() {
     let id = receipts::MessageId(std::array::from_fn(|_| 0x80));
     let message = receipts::Message { kind: receipts::Kind::Ordinary, id, body: "hello".into() };
-    let samples =
-        [Frame::Message { message, attempt: 1 }.encode(), Frame::Receipt { id, attempt: 2 }.encode()];
+    let samples = [
+        ReceiptsFrame::Message { message, attempt: 1 }.encode(),
+        ReceiptsFrame::Receipt { id, attempt: 2 }.encode(),
+    ];
     check(&samples, |bytes| {
-        let Ok(frame) = Frame::decode(&Bytes::copy_from_slice(bytes)) else { return false };
+        let Ok(frame) = ReceiptsFrame::decode(&Bytes::copy_from_slice(bytes)) else { return false };
         // postcard accepts padded varints, so the value round-trips but the bytes may not.
-        assert_eq!(Frame::decode(&frame.encode()).as_ref(), Ok(&frame));
+        assert_eq!(ReceiptsFrame::decode(&frame.encode()).as_ref(), Ok(&frame));
         true
     });
 }
@@ -125,7 +129,7 @@ fn record_files() -> Vec<Bytes> {
     let entries =
         ["guard", "transaction-replay"].into_iter().flat_map(|store| fs::read_dir(node.join(store)).unwrap());
     let files = entries.map(|entry| Bytes::from(fs::read(entry.unwrap().path()).unwrap()));
-    let mut files: Vec<Bytes> = files.filter(|file| frame::decode(file).is_ok()).collect();
+    let mut files: Vec<Bytes> = files.filter(|file| record_file::decode(file).is_ok()).collect();
     files.sort();
     files
 }
@@ -137,14 +141,14 @@ fn record_files() -> Vec<Bytes> {
 #[test]
 fn fuzz_store_records() {
     let files = record_files();
-    let values = files.iter().map(|file| frame::decode(file).unwrap().record.value);
+    let values = files.iter().map(|file| record_file::decode(file).unwrap().record.value);
     let samples: Vec<Bytes> = values.chain(files.clone()).collect();
     check(&samples, |bytes| {
         let bytes = Bytes::copy_from_slice(bytes);
-        let is_valid_file = frame::decode(&bytes).is_ok();
+        let is_valid_file = record_file::decode(&bytes).is_ok();
         assert_eq!(is_valid_file, files.contains(&bytes));
         // Every valid file begins with a readable storage key.
-        assert!(frame::prefix_key(&bytes).is_some() || !is_valid_file);
+        assert!(record_file::prefix_key(&bytes).is_some() || !is_valid_file);
         // The values must not make any decoder panic. `decode_own` reads the guard's lease, and `SEMANTICS`
         // is the current version of its records.
         let accepted = [
@@ -161,7 +165,7 @@ fn fuzz_store_records() {
 #[test]
 fn fuzz_store_names() {
     let files = record_files();
-    let mut keys = files.iter().filter_map(|file| frame::prefix_key(file));
+    let mut keys = files.iter().filter_map(|file| record_file::prefix_key(file));
     let key = keys.find(|key| streams::record::parse_storage_key(key).is_some()).unwrap();
     // This is the file name of a record. With the suffix `.p`, it names the marker of that record.
     let record_name = "ae515e0474d95205185eff6f197d2aa6175f591a";
@@ -174,7 +178,7 @@ fn fuzz_store_names() {
             );
         }
         let did = Did::parse(text).inspect(|did| assert_eq!(Did::parse(&did.to_string()), Some(*did)));
-        let is_store_file = name::FileName::parse(text) != name::FileName::parse("unrelated");
+        let is_store_file = FileName::parse(text) != FileName::parse("unrelated");
         is_store_file || key.is_some() || did.is_some()
     });
 }

@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// The receipts engine of the device that wrote the log.
 pub struct Receipts {
-    receipts: receipts::Receipts,
+    engine: receipts::Receipts,
     host: Host,
     /// The recipient of each message, because the record of a receipt does not name its sender.
     recipients: BTreeMap<MessageId, Did>,
@@ -53,8 +53,8 @@ impl Judge for Receipts {
     fn open(machine: &Arc<MemoryMachine>, _name: &str, config: &ReceiptsConfig) -> Opening<Self> {
         let host = machine.host();
         let device = RecordingDevice::default();
-        let receipts = receipts::Receipts::new(&host, Arc::new(device.clone()), *config);
-        ready(Ok(Self { receipts, host, recipients: BTreeMap::new(), device })).boxed()
+        let engine = receipts::Receipts::new(&host, Arc::new(device.clone()), *config);
+        ready(Ok(Self { engine, host, recipients: BTreeMap::new(), device })).boxed()
     }
 
     fn judge(&mut self, line: Line) -> Answering {
@@ -84,7 +84,7 @@ impl Receipts {
     fn receive(&self, from: Did, frame: &Frame) -> Answer {
         // No limit applies to the messages that wait for their receipt or handler.
         let max_backlog = usize::MAX;
-        match self.receipts.receive_within(max_backlog, Sender::Bound(from), &frame.encode()) {
+        match self.engine.receive_within(max_backlog, Sender::Bound(from), &frame.encode()) {
             Ok(Received::Recorded) => Answer::new("recorded"),
             Ok(Received::Duplicate) => Answer::new("duplicate"),
             Ok(Received::Acknowledged) => Answer::new("acknowledged"),
@@ -100,17 +100,11 @@ impl Receipts {
         let to = Did(id_from_name(to));
         let message = message_named(Kind::Reply, text.clone());
         self.recipients.insert(message.id, to);
-        let receipts = self.receipts.clone();
-        let mut sending = async move { receipts.send(to, message, Jitter::default()).await }.boxed();
+        let engine = self.engine.clone();
+        let mut sending = async move { engine.send(to, message, Jitter::default()).await }.boxed();
         // Poll once, because an immediate refusal belongs in the answer to this record.
         if let Some(result) = (&mut sending).now_or_never() {
-            let Err(error) = result else { return Answer::new("sent") };
-            let refused = Answer::refused(error.id());
-            return match error {
-                // The table of sends that wait for a receipt is full.
-                SendError::NoPlace(NoPlace::WaitsFull { limit }) => refused.with("limit", limit),
-                _ => refused,
-            };
+            return immediate_answer(result.err());
         }
         // The send now waits for its receipt in the background.
         let device = self.device.clone();
@@ -121,6 +115,17 @@ impl Receipts {
         };
         self.host.spawn("send", report_timeout).expect("the machine is never going down");
         Answer::new("sent")
+    }
+}
+
+/// The answer for a send that finished without waiting, with its error if it failed.
+fn immediate_answer(error: Option<SendError>) -> Answer {
+    let Some(error) = error else { return Answer::new("sent") };
+    let refused = Answer::refused(error.id());
+    match error {
+        // The table of sends that wait for a receipt is full.
+        SendError::NoPlace(NoPlace::WaitsFull { limit }) => refused.with("limit", limit),
+        _ => refused,
     }
 }
 
