@@ -54,14 +54,16 @@ impl FileName {
             "" => FileName::Record(name),
             ".p" => FileName::Marker(name),
             ".tmp" | ".p.tmp" => FileName::Temporary(name),
-            // Of all other suffixes, only `.BATCH.tmp` belongs to the store.
-            _ => rest
-                .strip_prefix('.')
-                .and_then(|rest| rest.strip_suffix(".tmp"))
-                .filter(|batch| !batch.is_empty() && batch.bytes().all(|digit| digit.is_ascii_digit()))
-                .map_or(FileName::Foreign, |_| FileName::Temporary(name)),
+            _ if is_batch_suffix(rest) => FileName::Temporary(name),
+            _ => FileName::Foreign,
         }
     }
+}
+
+/// Whether `rest`, the part of a file name after the record's name, is `.BATCH.tmp` for a decimal `BATCH`.
+fn is_batch_suffix(rest: &str) -> bool {
+    let batch = rest.strip_prefix('.').and_then(|rest| rest.strip_suffix(".tmp"));
+    batch.is_some_and(|batch| !batch.is_empty() && batch.bytes().all(|digit| digit.is_ascii_digit()))
 }
 
 /// Calls `use_text` with `name` in hex, followed by `suffix`. The text is built on the stack, because a path

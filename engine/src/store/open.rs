@@ -99,10 +99,10 @@ impl FileStore {
     async fn restore(&mut self, mut listing: Listing) -> Result<Scan, OpenError> {
         // Each `bugs.has` branch in this file is an injected bug, which is off in production.
         if self.bugs.has(Bug::MarkBeforeFlushAtOpen) {
-            self.mark_unmarked(&listing).await?;
+            self.create_missing_markers(&listing).await?;
             listing = Listing::read(&self.host, &self.root).await?;
         }
-        self.flush_directories().await?;
+        self.flush_root_and_ancestors().await?;
         for path in std::mem::take(&mut listing.temporaries) {
             self.host.remove(&path).await?;
             self.report_open_step(Step::OpenTemporaryRemoved);
@@ -113,9 +113,10 @@ impl FileStore {
             return Err(OpenError::BudgetLowered { root: self.root.clone(), used, capacity });
         }
         let mut restored = self.scan(&mut listing).await?;
-        self.rewrite_uncertain(&restored, &listing).await?;
-        self.mark_unmarked(&listing).await?;
-        self.flush_names().await?;
+        self.rewrite_uncertain_records(&restored).await?;
+        self.renew_uncertain_markers(&restored, &listing).await?;
+        self.create_missing_markers(&listing).await?;
+        self.flush_root_and_report().await?;
         if self.bugs.has(Bug::MemoryStoreAfterRestart) {
             restored.scan = Scan::default();
             self.bad_records = BTreeSet::new();
@@ -126,7 +127,7 @@ impl FileStore {
 
     /// Flushes the directory and every ancestor, deepest first, because a directory's entry is stored in its
     /// parent.
-    async fn flush_directories(&self) -> Result<(), OpenError> {
+    async fn flush_root_and_ancestors(&self) -> Result<(), OpenError> {
         let mut directory = Some(self.root.clone());
         while let Some(path) = directory {
             self.host.flush_directory(&path).await?;
@@ -139,24 +140,10 @@ impl FileStore {
         Ok(())
     }
 
-    /// Reads every record once. If a marker's record is not listed, the scan still tries to open it, because
-    /// on a case-insensitive volume it may be listed in upper case.
+    /// Reads every record once, fills the store's index, and corrects `listing` to match what was read.
     pub(super) async fn scan(&mut self, listing: &mut Listing) -> Result<Restored, OpenError> {
-        let unlisted: Vec<RecordName> =
-            listing.markers.iter().copied().filter(|name| !listing.records.contains_key(name)).collect();
-        let listed = listing.records.iter().map(|(name, entry)| (*name, Some(entry.kind)));
-        let names_and_kinds: Vec<_> = listed.chain(unlisted.into_iter().map(|name| (name, None))).collect();
-        // `run_each` runs the reads concurrently, so they finish in any order. The map sorts their outcomes
-        // by name.
-        let mut outcomes = BTreeMap::new();
+        let outcomes = self.read_all(listing).await;
         let mut restored = Restored::default();
-        let jobs = names_and_kinds.iter().map(|(name, kind)| self.read(*name, *kind));
-        run_each(&self.host, jobs, |(name, outcome)| {
-            let keep_going = outcome.is_ok();
-            outcomes.insert(name, outcome);
-            keep_going
-        })
-        .await;
         for (name, outcome) in outcomes {
             self.add_to_scan(name, outcome?, listing, &mut restored);
         }
@@ -166,12 +153,32 @@ impl FileStore {
         if let Some(newest) = restored.scan.records.iter().max_by_key(|record| record.generation) {
             let next = newest.generation.0.checked_add(1);
             self.next_batch = BatchNumber(next.ok_or(OpenError::BatchesExhausted { record: newest.name })?);
-            // The newest batch may not be durable yet, but `rewrite_uncertain` makes it durable before the
-            // open returns.
+            // The newest batch may not be durable yet, but `rewrite_uncertain_records` makes it durable
+            // before the open returns.
             self.last_durable_batch = newest.generation;
         }
         self.used_bytes = listing.record_bytes();
         Ok(restored)
+    }
+
+    /// Reads the records concurrently, and starts no further read after an error.
+    ///
+    /// It also tries to read the record of a marker if the listing does not have that record, because a
+    /// case-insensitive volume may list it in upper case.
+    async fn read_all(&self, listing: &Listing) -> BTreeMap<RecordName, Result<ReadOutcome, DiskError>> {
+        let unlisted: Vec<RecordName> =
+            listing.markers.iter().copied().filter(|name| !listing.records.contains_key(name)).collect();
+        let listed = listing.records.iter().map(|(name, entry)| (*name, Some(entry.kind)));
+        let names_and_kinds: Vec<_> = listed.chain(unlisted.into_iter().map(|name| (name, None))).collect();
+        let mut outcomes = BTreeMap::new();
+        let jobs = names_and_kinds.iter().map(|(name, kind)| self.read(*name, *kind));
+        run_each(&self.host, jobs, |(name, outcome)| {
+            let keep_going = outcome.is_ok();
+            outcomes.insert(name, outcome);
+            keep_going
+        })
+        .await;
+        outcomes
     }
 
     /// Adds a record to the valid or the bad ones, and corrects `listing` to match what was read.
@@ -249,9 +256,9 @@ impl FileStore {
         bytes
     }
 
-    /// Rewrites the files that an earlier boot may have left visible but not durable: records newer than the
-    /// last batch known to be durable, and the markers of that batch and later ones.
-    async fn rewrite_uncertain(&mut self, restored: &Restored, listing: &Listing) -> Result<(), OpenError> {
+    /// Rewrites the records that an earlier boot may have left visible but not durable, which are those newer
+    /// than the last batch known to be durable.
+    async fn rewrite_uncertain_records(&mut self, restored: &Restored) -> Result<(), OpenError> {
         let records = &restored.scan.records;
         let uncertain: Vec<&StoredRecord> =
             records.iter().filter(|record| record.generation > restored.known_durable).collect();
@@ -267,10 +274,15 @@ impl FileStore {
         }
         if !uncertain.is_empty() {
             // A marker is created only after its record's name is durable.
-            self.flush_names().await?;
+            self.flush_root_and_report().await?;
         }
-        // A marker is created after its batch is durable, so even the markers of `known_durable` are
-        // uncertain.
+        Ok(())
+    }
+
+    /// Renews the existing markers that may not be durable. A marker is created after its batch is durable,
+    /// so this includes the markers of the last batch known to be durable.
+    async fn renew_uncertain_markers(&self, restored: &Restored, listing: &Listing) -> Result<(), OpenError> {
+        let records = &restored.scan.records;
         for record in records.iter().filter(|record| record.generation >= restored.known_durable) {
             if listing.markers.contains(&record.name) {
                 self.renew_marker(record.name).await?;
@@ -282,7 +294,7 @@ impl FileStore {
 
     /// Creates a marker for every record without one, including bad records, so that a later loss is
     /// detected.
-    async fn mark_unmarked(&self, listing: &Listing) -> Result<(), OpenError> {
+    async fn create_missing_markers(&self, listing: &Listing) -> Result<(), OpenError> {
         for name in listing.unmarked() {
             self.create_marker(&marker_path(&self.root, name)).await?;
             self.report_open_step(Step::OpenMarked);
@@ -291,7 +303,7 @@ impl FileStore {
     }
 
     /// Flushes the store's directory, which makes the names of its files durable.
-    async fn flush_names(&mut self) -> Result<(), OpenError> {
+    async fn flush_root_and_report(&mut self) -> Result<(), OpenError> {
         self.flush_root().await.map_err(|error| match error.kind {
             DiskErrorKind::NotFound => OpenError::RootMissing { root: self.root.clone() },
             _ => error.into(),

@@ -1,8 +1,8 @@
 //! Writes a batch in an order that is safe at every crash point.
 //!
 //! When [`FileStore::write_batch`] succeeds, every value of the batch survives any crash. When it fails, the
-//! store's owner rolls back to the previous values, and every record whose state on disk is now unknown is
-//! rewritten before the next batch is reported as durable. That batch also tries to repair their markers.
+//! store's owner rolls back to the previous values. The records that the batch overwrote are then in an
+//! unknown state on disk, so the owner writes them again with its next batch.
 //!
 //! Each record has a *marker*, an empty file that reveals if the record is lost. A crash must never leave a
 //! marker without its record, so a marker is created after its record is durable, and removed before it.
@@ -32,6 +32,15 @@ use std::collections::BTreeSet;
 /// What a result callback of [`run_each`] returns to let the remaining jobs run.
 const KEEP_GOING: bool = true;
 
+/// How far a batch got. After a failure, this determines what must be cleaned up.
+#[derive(Default)]
+struct Progress {
+    /// Whether the batch has started to change records or markers.
+    has_started_changes: bool,
+    /// The number of temporary files that have been renamed into place.
+    renamed_files: usize,
+}
+
 impl FileStore {
     /// Writes a batch and returns once it is durable. It writes and flushes the temporary files, unlinks the
     /// markers of removed records, renames the temporary files in order, and flushes the directory once.
@@ -50,24 +59,23 @@ impl FileStore {
         crate::self_assert!(puts.iter().all(|put| put.name == record_name(&put.record.storage_key)));
         let temporaries: Vec<DiskPath> =
             puts.iter().map(|put| temporary_path(&self.root, put.name, batch)).collect();
-        // Number of files renamed so far; `None` until the batch starts to change records or markers.
-        let mut renamed_count = None;
+        let mut progress = Progress::default();
         if self.bugs.has(Bug::VanishedRootRecreated) {
             // If this fails, so do the operations that follow.
             let _ = create_directories(&self.host, &self.root).await;
         }
-        let written = self.write_and_flush(batch, puts, removals, &temporaries, &mut renamed_count).await;
+        let written = self.write_and_flush(batch, puts, removals, &temporaries, &mut progress).await;
         let Err(source) = written else {
             self.apply_durable_batch(batch, puts, removals);
             return Ok(());
         };
-        let may_be_on_disk = renamed_count.is_some();
+        let may_be_on_disk = progress.has_started_changes;
         if may_be_on_disk {
             self.track_failed_batch(puts, removals);
         }
         if !matches!(source, StoreError::StorageRootMissing { .. }) {
             // Remove the temporary files that were not renamed. The next open removes any that remain.
-            let leftovers = &temporaries[renamed_count.unwrap_or(0)..];
+            let leftovers = &temporaries[progress.renamed_files..];
             run_each(&self.host, leftovers.iter().map(|path| self.host.remove(path)), |_| KEEP_GOING).await;
         }
         Err(BatchError { batch, landed: may_be_on_disk, source })
@@ -104,15 +112,14 @@ impl FileStore {
         if record_first { marker_path(&self.root, name) } else { record_path(&self.root, name) }
     }
 
-    /// Runs the steps of a batch up to and including the directory flush, and tracks progress in
-    /// `renamed_count`.
+    /// Runs the steps of a batch up to and including the directory flush, and updates `progress`.
     async fn write_and_flush(
         &mut self,
         batch: BatchNumber,
         puts: &[Put],
         removals: &[Removal],
         temporaries: &[DiskPath],
-        renamed_count: &mut Option<usize>,
+        progress: &mut Progress,
     ) -> Result<(), StoreError> {
         self.check_budget(puts)?;
         let removed: Vec<RecordName> = removals
@@ -129,14 +136,14 @@ impl FileStore {
         try_run_all(&self.host, written).await.map_err(|error| self.to_store_error(error))?;
 
         // Change the markers and the records, then make all of it durable with one directory flush.
-        *renamed_count = Some(0);
+        progress.has_started_changes = true;
         let rewritten = self.rewrite_unknown_markers(&removed).await?;
         for name in &removed {
             ignore_not_found(self.host.remove(&self.path_to_unlink_first(*name)).await)?;
         }
-        for (index, (put, temporary)) in puts.iter().zip(temporaries).enumerate() {
+        for (put, temporary) in puts.iter().zip(temporaries) {
             self.host.rename(temporary, &record_path(&self.root, put.name)).await?;
-            *renamed_count = Some(index + 1);
+            progress.renamed_files += 1;
             self.report_step(Step::Renamed, batch, Roles::of([put.table]));
         }
         if self.bugs.has(Bug::OneFlushForMarkerAndRecord) {
@@ -201,15 +208,16 @@ impl FileStore {
     /// Rewrites every marker whose state is unknown, so that this batch's flush makes it durable, and returns
     /// those rewritten.
     ///
-    /// A marker that must be absent is created and then unlinked, so that the flush has a change to persist
-    /// whether or not the marker existed. An error there fails the batch. A marker that must be present is
-    /// renewed. If that fails, it stays unknown, and the next batch tries again.
+    /// - If the record is being removed or does not exist, the marker is created and then unlinked. The flush
+    ///   then has a change to persist whether or not the marker existed. An error fails the batch.
+    /// - Otherwise the marker is renewed. If that fails, it stays unknown, and the next batch tries again.
     async fn rewrite_unknown_markers(&self, removed: &[RecordName]) -> Result<Vec<RecordName>, DiskError> {
         let mut rewritten = Vec::new();
         for name in &self.unknown_markers {
             let path = marker_path(&self.root, *name);
-            // The marker must be absent if its record is being removed or does not exist.
-            if removed.contains(name) || !self.index.contains_key(name) {
+            let is_being_removed = removed.contains(name);
+            let has_record = self.index.contains_key(name);
+            if is_being_removed || !has_record {
                 self.create_marker(&path).await?;
                 ignore_not_found(self.host.remove(&path).await)?;
                 rewritten.push(*name);

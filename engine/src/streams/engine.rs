@@ -174,11 +174,10 @@ impl Streams {
         let stream = apply_key_bugs(stream, signer.delegation(), bugs);
         self.transact(|tables, staging| {
             let outcome = tables.reserve(&stream, count, staging);
-            let refusal = match &outcome.result {
-                Err(ReserveError::Refused(refusal)) => Some(refusal),
-                _ => None,
-            };
-            self.report_transition(Table::Sender, &stream, &outcome, refusal, tables, staging);
+            if let Err(ReserveError::Refused(refusal)) = &outcome.result {
+                self.report_refusal_details(refusal, tables, staging);
+            }
+            self.report_transition(Table::Sender, &stream, &outcome, tables, staging);
             outcome.result
         })
     }
@@ -222,38 +221,46 @@ impl Streams {
                 now: self.host.wall_now(),
                 monotonic_now: self.quota_clock(verified),
             };
-
-            // Remove what is spent first, so that it cannot cause a refusal.
-            let custody_before = tables.custody().len();
-            let expired = tables.expire_custody(arriving.now, staging);
-            // `sweep` retires spent streams.
-            for retirement_event in &tables.sweep(&arriving, staging) {
-                self.host.report(retirement_event);
-            }
-
-            let outcome = tables.admit(&arriving, staging);
-
-            // Report the effects on custody, and then the transition itself. The transaction has entered
-            // custody if there are more entries than the expiry alone would have left.
-            let entered_custody = tables.custody().len() + expired.len() > custody_before;
-            let change = match &outcome.result {
-                Ok(Verdict::Redelivered) => Some(CustodyChange::Redelivered),
-                Ok(_) if entered_custody => Some(CustodyChange::TakenIn { spent: arriving.spent }),
-                _ => None,
-            };
-            let change = change.map(|change| (arriving.held_delivery(), change));
-            self.report_custody(custody_before, &expired, change, tables, staging);
-            let refusal = match &outcome.result {
-                Err(AdmitError::Refused(refusal)) => Some(refusal),
-                _ => None,
-            };
+            let outcome = self.admit_and_report(&arriving, tables, staging);
             record = outcome.record;
-            self.report_transition(Table::Receiver, &stream, &outcome, refusal, tables, staging);
             let verdict = outcome.result?;
             // For a fork, this also keeps what is needed to sign the evidence.
             PendingVerdict::new(verdict, verified, arrival.witness, &self.config)
         });
         Admitting { record, verdict }
+    }
+
+    /// The part of an admission that changes the tables. It first removes spent mail and retires spent
+    /// streams, so that they cannot cause a refusal. It then decides on `arriving`, and reports the events.
+    fn admit_and_report(
+        &self,
+        arriving: &ArrivingTransaction<'_>,
+        tables: &mut Tables,
+        staging: &mut Staging<'_, Tables>,
+    ) -> TransitionOutcome<Verdict, AdmitError> {
+        let custody_before = tables.custody().len();
+        let expired = tables.expire_custody(arriving.now, staging);
+        for retirement_event in &tables.sweep(arriving, staging) {
+            self.host.report(retirement_event);
+        }
+
+        let outcome = tables.admit(arriving, staging);
+
+        let custody_after_expiry = custody_before - expired.len();
+        let entered_custody = tables.custody().len() > custody_after_expiry;
+        let change = match &outcome.result {
+            Ok(Verdict::Redelivered) => Some(CustodyChange::Redelivered),
+            Ok(_) if entered_custody => Some(CustodyChange::TakenIn { spent: arriving.spent }),
+            _ => None,
+        };
+        let change = change.map(|change| (arriving.held_delivery(), change));
+        self.report_custody(custody_before, &expired, change, tables, staging);
+
+        if let Err(AdmitError::Refused(refusal)) = &outcome.result {
+            self.report_refusal_details(refusal, tables, staging);
+        }
+        self.report_transition(Table::Receiver, arriving.stream, &outcome, tables, staging);
+        outcome
     }
 
     /// The time at which the quota charges `verified`. Call it under the lock, so that successive admissions
@@ -277,8 +284,7 @@ impl Streams {
             let outcome = tables.take(stream, sequence, digest, staging);
             let change = outcome.result.as_ref().ok().map(|held| (*held, CustodyChange::Taken));
             self.report_custody(custody_before, &expired, change, tables, staging);
-            let refusal = None;
-            self.report_transition(Table::Receiver, stream, &outcome, refusal, tables, staging);
+            self.report_transition(Table::Receiver, stream, &outcome, tables, staging);
             outcome.result.map(drop)
         })
     }
@@ -317,34 +323,38 @@ impl Streams {
         Waiting(started.map_err(|refusal| Some(refusal.into())))
     }
 
-    /// Reports a transition's events in order: details of its refusal, its quota charge, its decision, and
-    /// any change in table use. `refusal` is the [`Refusal`] inside the outcome's error, if there is one.
+    /// Reports the details of a refusal, if its kind has an event of its own. Call it before
+    /// `report_transition`.
+    fn report_refusal_details(&self, refusal: &Refusal, tables: &Tables, staging: &Staging<'_, Tables>) {
+        let transition = staging.transition();
+        let event = match *refusal {
+            Refusal::RelayCustodyFull { until, held, .. } => {
+                let stall = CustodyStall::Refused { until };
+                EngineEvent::CustodyStall { transition, stall, held: count(held) }
+            }
+            Refusal::StreamCapacityExceeded { introducer, limit, .. } => {
+                EngineEvent::LimitMet { transition, introducer, limit }
+            }
+            Refusal::StreamUnavailable { record, .. } => {
+                let refused_so_far = tables.counters().unavailable_stream;
+                EngineEvent::UnavailableRefused { transition, record, refused: refused_so_far }
+            }
+            _ => return,
+        };
+        self.host.report(&event);
+    }
+
+    /// Reports a transition's events in order: its quota charge, its decision, and any change in table use.
     fn report_transition<T, E>(
         &self,
         table: Table,
         stream: &StreamKey,
         outcome: &TransitionOutcome<T, E>,
-        refusal: Option<&Refusal>,
         tables: &mut Tables,
         staging: &Staging<'_, Tables>,
     ) {
         let transition = staging.transition();
         let stream = *stream;
-        match refusal {
-            Some(&Refusal::RelayCustodyFull { until, held, .. }) => {
-                let stall = CustodyStall::Refused { until };
-                self.host.report(&EngineEvent::CustodyStall { transition, stall, held: count(held) });
-            }
-            Some(&Refusal::StreamCapacityExceeded { introducer, limit, .. }) => {
-                self.host.report(&EngineEvent::LimitMet { transition, introducer, limit });
-            }
-            Some(&Refusal::StreamUnavailable { record, .. }) => {
-                // The total number of such refusals so far.
-                let refused = tables.counters().unavailable_stream;
-                self.host.report(&EngineEvent::UnavailableRefused { transition, record, refused });
-            }
-            _ => {}
-        }
         let TransitionOutcome { record, decision, staged, charge, .. } = *outcome;
         if let Some(charge) = charge {
             // An origin has one quota per class at this node, whichever destination it signs for.

@@ -155,13 +155,7 @@ impl Reported for EngineEvent {
                 Some(Alert { record: Some(record), ..Alert::new("stream-unavailable") })
             }
             Self::Transition { stream, decision, .. } | Self::LinkLocal { stream, decision, .. } => {
-                let topic = match decision {
-                    Decision::Verdict { verdict: VerdictKind::Fork, .. } => "fork",
-                    Decision::Refused { reason: "stream-capacity-exceeded" } => "table-full",
-                    Decision::Refused { reason: "relay-custody-full" } => "custody-full",
-                    _ => return None,
-                };
-                Some(Alert::of_peer(topic, stream.origin))
+                Some(Alert::of_peer(decision.alert_topic()?, stream.origin))
             }
             Self::Quota { stream, charge, .. } if charge.refused.is_some() => {
                 Some(Alert::of_peer("rate-limit", stream.origin))
@@ -187,20 +181,7 @@ impl Reported for EngineEvent {
                 "refused a message because its stream's record could not be restored; such refusals so far: {refused}"
             ),
             Self::Transition { stream, decision, .. } | Self::LinkLocal { stream, decision, .. } => {
-                let stream = name(stream);
-                match decision {
-                    Decision::Verdict { verdict: VerdictKind::Fork, sequence, .. } => write!(
-                        out,
-                        "refused a fork: stream {stream} has two different transactions with sequence {sequence}"
-                    ),
-                    Decision::Refused { reason: "stream-capacity-exceeded" } => {
-                        write!(out, "refused the new stream {stream} because its share of the table is full")
-                    }
-                    Decision::Refused { reason: "relay-custody-full" } => {
-                        write!(out, "refused mail of stream {stream} because custody is full")
-                    }
-                    _ => Ok(()),
-                }
+                decision.describe_alert(out, &name(stream))
             }
             Self::Quota { stream, charge: QuotaCharge { refused: Some(reason), .. }, .. } => {
                 write!(out, "the quota refused a message of stream {}: {reason}", name(stream))
@@ -264,7 +245,36 @@ impl Reported for EngineEvent {
     }
 }
 
-/// Formats the text that follows the stream in a trace line, such as `#41 advance`.
+impl Decision {
+    /// The topic of the alert that this decision raises, if it raises one.
+    fn alert_topic(self) -> Option<&'static str> {
+        match self {
+            Self::Verdict { verdict: VerdictKind::Fork, .. } => Some("fork"),
+            Self::Refused { reason: "stream-capacity-exceeded" } => Some("table-full"),
+            Self::Refused { reason: "relay-custody-full" } => Some("custody-full"),
+            _ => None,
+        }
+    }
+
+    /// Writes the text of that alert. `stream` is the name of the stream that the decision is about.
+    fn describe_alert(self, out: &mut dyn fmt::Write, stream: &str) -> fmt::Result {
+        match self {
+            Self::Verdict { verdict: VerdictKind::Fork, sequence, .. } => write!(
+                out,
+                "refused a fork: stream {stream} has two different transactions with sequence {sequence}"
+            ),
+            Self::Refused { reason: "stream-capacity-exceeded" } => {
+                write!(out, "refused the new stream {stream} because its share of the table is full")
+            }
+            Self::Refused { reason: "relay-custody-full" } => {
+                write!(out, "refused mail of stream {stream} because custody is full")
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Formats the text that follows the stream in a timeline line, such as `#41 advance`.
 impl fmt::Display for Decision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

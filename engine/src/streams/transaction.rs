@@ -69,6 +69,17 @@ pub enum DraftError {
     DataTooLong { bytes: usize },
 }
 
+/// Checks that the lifetime and the data of `draft` are within their limits.
+fn check_limits(draft: &Draft<'_>) -> Result<(), DraftError> {
+    if draft.lifetime_ms > LIFETIME_MAX_MS {
+        return Err(DraftError::LifetimeTooLong { lifetime_ms: draft.lifetime_ms });
+    }
+    if draft.data.len() > DATA_MAX_BYTES {
+        return Err(DraftError::DataTooLong { bytes: draft.data.len() });
+    }
+    Ok(())
+}
+
 /// A transaction with its origin's signature. Cheap to clone: encoding and data are shared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
@@ -105,15 +116,11 @@ impl Transaction {
         crypto: Crypto,
     ) -> Result<Self, DraftError> {
         let kind = MessageKind::of(draft.data)?;
-        if draft.lifetime_ms > LIFETIME_MAX_MS {
-            return Err(DraftError::LifetimeTooLong { lifetime_ms: draft.lifetime_ms });
-        }
-        if draft.data.len() > DATA_MAX_BYTES {
-            return Err(DraftError::DataTooLong { bytes: draft.data.len() });
-        }
+        check_limits(draft)?;
         let Draft { destination, id, sequence, reply_via, data, issued, lifetime_ms } = *draft;
         let hash = signed_hash(destination, id, sequence, reply_via, data);
         let statement = Statement::new(Purpose::Transaction, network_id, &hash, [issued.0, lifetime_ms]);
+
         let mut out = Vec::with_capacity(OVERHEAD_MAX_BYTES + data.len());
         out.extend_from_slice(&destination.0);
         out.extend_from_slice(&id.0);
@@ -129,6 +136,7 @@ impl Transaction {
         let seal = Seal::sign(signer, crypto, &statement);
         seal.put(&mut out);
         crate::self_assert!(out.len() <= OVERHEAD_MAX_BYTES + data.len());
+
         let encoded = Bytes::from(out);
         let data = encoded.slice(data_range);
         Ok(Self { encoded, data, kind, destination, id, sequence, reply_via, issued, lifetime_ms, seal })

@@ -8,7 +8,7 @@
 //! chunks are recognised and dropped. Incomplete messages and tombstones expire with the message's lifetime.
 //!
 //! Each chunk arrives in an `Envelope`, the signed transaction that carries it. All envelopes of one message
-//! have the same `MessageKey`.
+//! have the same `MessageKey`: their signer and the id of the chunked transaction.
 
 use super::{CHUNK_DATA_MAX_BYTES, CHUNKS_MAX, Chunk, Envelope, MESSAGE_MAX_BYTES, MessageKey};
 use crate::identity::Did;
@@ -157,6 +157,13 @@ impl Pending {
             == (sequence, chunk.total, issued, lifetime_ms)
     }
 
+    /// Buffers a copy of the chunk's data. A slice would keep the whole received frame alive.
+    fn insert(&mut self, chunk: &Chunk) {
+        let data = Bytes::copy_from_slice(&chunk.data);
+        self.buffered_bytes += data.len();
+        self.chunks.insert(chunk.position, data);
+    }
+
     const fn expires(&self) -> WallMs {
         self.issued.plus_ms(self.lifetime_ms)
     }
@@ -279,19 +286,24 @@ impl Reassembly {
         if peer_state.tombstones.iter().any(|tombstone| tombstone.key == key) {
             return Ok(Reassembled::AlreadyComplete);
         }
-        // The length of the message so far, including this chunk.
-        let mut message_bytes = chunk.data.len();
-        match peer_state.pending.get(&key) {
-            Some(pending) if !pending.is_continued_by(envelope) => return Err(Rejected::Mismatch),
-            Some(pending) if pending.chunks.contains_key(&chunk.position) => {
-                return Ok(Reassembled::Duplicate);
+        let earlier_bytes = match peer_state.pending.get(&key) {
+            Some(pending) => {
+                if !pending.is_continued_by(envelope) {
+                    return Err(Rejected::Mismatch);
+                }
+                if pending.chunks.contains_key(&chunk.position) {
+                    return Ok(Reassembled::Duplicate);
+                }
+                pending.buffered_bytes
             }
-            Some(pending) => message_bytes += pending.buffered_bytes,
-            None if peer_state.pending.len() >= limits.pending_messages => {
-                return Err(Rejected::TooManyMessages { limit: limits.pending_messages });
+            None => {
+                if peer_state.pending.len() >= limits.pending_messages {
+                    return Err(Rejected::TooManyMessages { limit: limits.pending_messages });
+                }
+                0
             }
-            None => {}
-        }
+        };
+        let message_bytes = earlier_bytes + chunk.data.len();
         if message_bytes > limits.message_bytes {
             Err(Rejected::MessageTooLong { limit: limits.message_bytes })
         } else if peer_state.cost_bytes + cost > limits.peer_cost_bytes {
@@ -303,33 +315,31 @@ impl Reassembly {
         }
     }
 
-    /// Stores a chunk that has passed all checks. If it completes its message, replaces the message's
-    /// buffers with a tombstone and returns the message.
+    /// Stores a chunk that has passed all checks, and returns its message if that is now complete.
     fn store_chunk(&mut self, peer: Did, envelope: &Envelope, cost: usize, now: WallMs) -> Reassembled {
-        let limits = self.limits;
         if !self.peers.contains_key(&peer) {
             // Tombstones have no cost, so those of departed peers would never trigger a sweep. Remove them
             // whenever a peer is added.
             self.peers.retain(|_, other| !other.has_only_expired_tombstones(now));
         }
-        let peer = self.peers.entry(peer).or_default();
-        let pending = peer.pending.entry(envelope.key()).or_insert_with(|| Pending::for_envelope(envelope));
-        // Copy the data, because a slice would keep the whole received frame alive.
-        let data = Bytes::copy_from_slice(&envelope.chunk.data);
-        pending.buffered_bytes += data.len();
-        pending.chunks.insert(envelope.chunk.position, data);
-        peer.cost_bytes += cost;
+        let key = envelope.key();
+        let peer_state = self.peers.entry(peer).or_default();
+        let pending = peer_state.pending.entry(key).or_insert_with(|| Pending::for_envelope(envelope));
+        pending.insert(&envelope.chunk);
+        peer_state.cost_bytes += cost;
         self.cost_bytes += cost;
         if pending.chunks.len() < pending.total as usize {
             return Reassembled::Waits;
         }
-        let complete = peer.pending.remove(&envelope.key()).expect("the message was just updated");
-        let freed = complete.cost(limits.slot_cost_bytes);
-        peer.cost_bytes -= freed;
+
+        // The message is complete, so a tombstone replaces its buffers.
+        let complete = peer_state.pending.remove(&key).expect("the message was just updated");
+        let freed = complete.cost(self.limits.slot_cost_bytes);
+        peer_state.cost_bytes -= freed;
         self.cost_bytes -= freed;
-        peer.tombstones.push_back(Tombstone { key: envelope.key(), expires: complete.expires() });
-        if peer.tombstones.len() > limits.tombstones {
-            peer.tombstones.pop_front();
+        peer_state.tombstones.push_back(Tombstone { key, expires: complete.expires() });
+        if peer_state.tombstones.len() > self.limits.tombstones {
+            peer_state.tombstones.pop_front();
             self.counters.tombstones_overflowed += 1;
         }
         Reassembled::Complete(complete.into_message())
