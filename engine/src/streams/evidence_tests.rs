@@ -63,27 +63,40 @@ fn anybody_verifies_evidence_and_the_accepted_transaction_completes_it() {
 }
 
 #[test]
-fn evidence_with_a_wrong_network_witness_digest_or_time_is_invalid() {
-    let case = ForkCase::new();
-    let good = case.evidence();
+fn evidence_is_invalid_on_another_network() {
+    let good = ForkCase::new().evidence();
     let on_other_network = good.verify(NetworkId(2), CRYPTO).unwrap_err();
     assert!(matches!(on_other_network, EvidenceError::Incoming(_)));
+}
 
+#[test]
+fn only_the_destination_can_be_the_witness() {
+    let case = ForkCase::new();
     let third_party_signer = signer(5, 6);
     let third_party = case.evidence_signed_by(&third_party_signer, case.accepted.digest());
     assert_eq!(third_party.verify(NETWORK, CRYPTO), Err(EvidenceError::NotDestination));
+}
 
+#[test]
+fn a_replay_is_not_a_fork() {
+    let case = ForkCase::new();
     let replay = case.evidence_signed_by(&case.destination, case.incoming.digest());
     assert_eq!(replay.verify(NETWORK, CRYPTO), Err(EvidenceError::SameDigest));
+}
 
-    // The witness's signature covers the accepted digest and the time.
+#[test]
+fn the_signature_of_the_witness_covers_the_accepted_digest_and_the_time() {
+    let good = ForkCase::new().evidence();
     let forged = ForkEvidence { accepted: [9; 32], ..good.clone() };
     assert_eq!(forged.verify(NETWORK, CRYPTO), Err(EvidenceError::BadSignature));
 
-    let later = ForkEvidence { witnessed: NOW.plus_ms(1), ..good.clone() };
+    let later = ForkEvidence { witnessed: NOW.plus_ms(1), ..good };
     assert_eq!(later.verify(NETWORK, CRYPTO), Err(EvidenceError::BadSignature));
+}
 
-    // The incoming transaction must have been valid when the fork was witnessed.
+#[test]
+fn the_incoming_transaction_must_be_valid_when_the_fork_is_witnessed() {
+    let good = ForkCase::new().evidence();
     let too_late = ForkEvidence { witnessed: NOW.plus_ms(DEFAULT_LIFETIME_MS + 1), ..good };
     assert!(matches!(
         too_late.verify(NETWORK, CRYPTO),

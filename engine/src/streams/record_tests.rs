@@ -31,9 +31,17 @@ fn full_window() -> Window {
     window
 }
 
-/// How much shorter the longest encoding of a 64-bit time is than that of the 128-bit time that the format
-/// allows. As varints, they take at most 10 and 19 bytes.
-const TIME_SLACK_BYTES: usize = 19 - 10;
+const TAG_BYTES: usize = 1;
+const DIGEST_BYTES: usize = 32;
+
+/// The longest varint of a 64-bit number, such as a sequence or a time that the encoder writes.
+const U64_BYTES: usize = 10;
+
+/// The longest varint of a 128-bit time, which the format allows.
+const FORMAT_TIME_BYTES: usize = 19;
+
+/// The bytes that the size constants allow for each time, but that the encoder never uses.
+const TIME_SLACK_BYTES: usize = FORMAT_TIME_BYTES - U64_BYTES;
 
 /// The length of a receiver record whose other fields have their longest encodings.
 fn widest_receiver_bytes(window: &Window, custody_entries: usize) -> usize {
@@ -44,41 +52,65 @@ fn widest_receiver_bytes(window: &Window, custody_entries: usize) -> usize {
 }
 
 #[test]
-fn maximum_encoded_sizes_match_their_constants() {
-    // A key is a network id (5 bytes), two account ids (43 each) and a class (1).
+fn the_longest_time_of_the_format_takes_19_bytes() {
+    assert_eq!(postcard::to_allocvec(&u128::MAX).unwrap().len(), FORMAT_TIME_BYTES);
+}
+
+#[test]
+fn the_widest_key_matches_its_constant() {
+    let network_bytes = 5;
+    let account_bytes = 43;
+    let class_bytes = 1;
     let mut key = Vec::new();
     put_key(&mut key, &widest_key());
-    assert_eq!(key.len(), 92);
-    assert_eq!(KEY_MAX_BYTES, 92);
-    assert_eq!(postcard::to_allocvec(&u128::MAX).unwrap().len(), 19, "the longest 128-bit time");
+    assert_eq!(key.len(), network_bytes + 2 * account_bytes + class_bytes);
+    assert_eq!(KEY_MAX_BYTES, key.len());
+}
 
-    // A full window has 31 more digests, of 32 bytes each, than a window with one slot.
-    let without_custody = |window: &Window| widest_receiver_bytes(window, 0);
-    let one_slot = Window::first(Sequence(u64::MAX), [1; 32]);
-    assert_eq!(without_custody(&full_window()) - without_custody(&one_slot), 31 * 32);
-    // The other fields are the tag (1 byte), the key (92), the number of custody entries (1) and the charge.
-    // The charge takes at most 23 bytes with a 128-bit time.
-    let other_fields_bytes = 1 + 92 + 1 + (23 - TIME_SLACK_BYTES);
-    // A window is its highest sequence (10 bytes), and 32 slots of a presence byte and a digest (33 each).
-    assert_eq!(without_custody(&full_window()) - other_fields_bytes, 1_066);
-    assert_eq!(WINDOW_MAX_BYTES, 1_066);
+#[test]
+fn the_widest_sender_record_matches_its_constant() {
+    let expected = TAG_BYTES + KEY_MAX_BYTES + U64_BYTES;
+    assert_eq!(encode_sender(&widest_key(), Sequence(u64::MAX)).len(), expected);
+    assert_eq!(SENDER_RECORD_MAX_BYTES, expected);
+}
 
-    // A custody entry is a sequence (10 bytes), a digest (32) and a time (19).
-    let with_custody = |entries| widest_receiver_bytes(&full_window(), entries);
-    assert_eq!(with_custody(1) - with_custody(0), 61 - TIME_SLACK_BYTES);
-    assert_eq!(CUSTODY_ENTRY_MAX_BYTES, 61);
-    // A charge is the introducer's tag, a 16-bit slot as a varint, and a time.
-    assert_eq!(CHARGE_MAX_BYTES, 1 + 3 + 19);
+#[test]
+fn the_widest_charge_matches_its_constant() {
+    let slot_index_bytes = 3;
+    assert_eq!(CHARGE_MAX_BYTES, TAG_BYTES + slot_index_bytes + FORMAT_TIME_BYTES);
+}
 
-    // The largest record has 65 times: one in each of its 64 custody entries, and one in its charge.
-    let widest = with_custody(64) + 65 * TIME_SLACK_BYTES;
-    assert_eq!(widest, 5_087);
-    assert_eq!(RECEIVER_RECORD_MAX_BYTES, widest + 2, "the constant includes a length prefix");
+#[test]
+fn the_widest_window_matches_its_constant() {
+    let record_bytes = widest_receiver_bytes(&full_window(), 0);
+    let one_digest = Window::first(Sequence(u64::MAX), [1; 32]);
+    assert_eq!(record_bytes - widest_receiver_bytes(&one_digest, 0), 31 * DIGEST_BYTES);
+
+    // A window is its highest sequence, and 32 slots of a presence byte and a digest.
+    let window_bytes = U64_BYTES + 32 * (1 + DIGEST_BYTES);
+    let custody_count_bytes = 1;
+    let charge_bytes = CHARGE_MAX_BYTES - TIME_SLACK_BYTES;
+    assert_eq!(record_bytes, TAG_BYTES + KEY_MAX_BYTES + window_bytes + custody_count_bytes + charge_bytes);
+    assert_eq!(WINDOW_MAX_BYTES, window_bytes);
+}
+
+#[test]
+fn the_widest_custody_entry_matches_its_constant() {
+    // An entry is a sequence, a digest and a time.
+    assert_eq!(CUSTODY_ENTRY_MAX_BYTES, U64_BYTES + DIGEST_BYTES + FORMAT_TIME_BYTES);
+    let encoded_bytes = widest_receiver_bytes(&full_window(), 1) - widest_receiver_bytes(&full_window(), 0);
+    assert_eq!(encoded_bytes + TIME_SLACK_BYTES, CUSTODY_ENTRY_MAX_BYTES);
+}
+
+#[test]
+fn the_widest_receiver_record_matches_its_constant() {
+    let custody_entries = 64;
+    // Each custody entry has a time, and so does the charge.
+    let times = custody_entries + 1;
+    let widest = widest_receiver_bytes(&full_window(), custody_entries) + times * TIME_SLACK_BYTES;
+    let length_prefix_bytes = 2;
+    assert_eq!(RECEIVER_RECORD_MAX_BYTES, widest + length_prefix_bytes);
     assert_eq!(RECEIVER_RECORD_MAX_BYTES, 5_089);
-
-    // A sender record is the tag (1 byte), the key (92) and a sequence (10).
-    assert_eq!(encode_sender(&widest_key(), Sequence(u64::MAX)).len(), 103);
-    assert_eq!(SENDER_RECORD_MAX_BYTES, 103);
 }
 
 #[test]
@@ -127,7 +159,7 @@ fn a_storage_key_is_prefix_table_and_hex() {
 }
 
 #[test]
-fn invalid_records_give_specific_errors() {
+fn a_wrong_length_or_tag_is_undecodable() {
     let good = encode_receiver(&widest_key(), &full_window(), &[], Introducer::Inbox, WallMs(5));
     assert!(decode(&good).is_ok());
     assert_eq!(decode(&good[..good.len() - 1]), Err(RecordError::Undecodable));
@@ -135,7 +167,10 @@ fn invalid_records_give_specific_errors() {
     assert_eq!(decode(&[]), Err(RecordError::Undecodable));
     let unknown_tag = 2;
     assert_eq!(decode(&[unknown_tag]), Err(RecordError::Undecodable));
+}
 
+#[test]
+fn an_invalid_window_custody_list_or_time_gives_its_own_error() {
     // Build records with postcard, because the encoder cannot produce invalid ones.
     let high = Sequence(7);
     let build_record = |slots, custody, spent_ms: u128| {

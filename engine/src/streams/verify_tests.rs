@@ -133,12 +133,15 @@ fn every_part_of_both_proofs_is_checked() {
         change(&mut changed);
         assert_eq!(verify(changed, NOW).unwrap_err().id(), expected, "{name}");
     }
+}
 
-    // The origin's signature must not pass as the hop's, although both cover the same hash.
-    let mut swapped = good.clone();
+/// Both signatures cover the same hash, but each is tagged with its own purpose.
+#[test]
+fn the_signature_of_the_origin_does_not_pass_as_that_of_the_hop() {
+    let mut swapped = signed_payload(&draft(), &origin_signer(), &hop_signer(), NETWORK, CRYPTO);
     swapped.seal = swapped.transaction.seal;
     let refused = verify(swapped, NOW).unwrap_err();
-    assert_eq!(refused, VerifyError::BadSignature { proof: Proof::Payload }, "signature domains differ");
+    assert_eq!(refused, VerifyError::BadSignature { proof: Proof::Payload });
 }
 
 #[test]

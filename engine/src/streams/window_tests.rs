@@ -85,16 +85,16 @@ fn verdicts_are_correct_at_the_edges_of_the_window_and_of_u64() {
         ("the same again is a replay", &[(5, 1), (5, 1)], &[First, Replay]),
         ("another at the same sequence is a fork", &[(5, 1), (5, 2)], &[First, Fork]),
         ("a fork changes nothing", &[(5, 1), (5, 2), (5, 2), (5, 1)], &[First, Fork, Fork, Replay]),
-        ("below 31 nothing is stale", &[(30, 1), (0, 2)], &[First, Late]),
-        ("at 31 sequence zero is still retained", &[(31, 1), (0, 2)], &[First, Late]),
-        ("at 32 sequence zero is stale", &[(32, 1), (0, 2), (1, 3)], &[First, Stale, Late]),
-        ("after a first the 31 below are late", &[(100, 1), (69, 2), (68, 3)], &[First, Late, Stale]),
+        ("at high 30, nothing is stale", &[(30, 1), (0, 2)], &[First, Late]),
+        ("at high 31, sequence 0 is retained", &[(31, 1), (0, 2)], &[First, Late]),
+        ("at high 32, sequence 0 is stale", &[(32, 1), (0, 2), (1, 3)], &[First, Stale, Late]),
+        ("the window reaches 31 below high", &[(100, 1), (69, 2), (68, 3)], &[First, Late, Stale]),
         ("a gap of 31 keeps the oldest slot", &[(9, 1), (40, 2), (9, 1)], &[First, Advance, Replay]),
         ("a gap of 32 keeps none", &[(9, 1), (41, 2), (9, 1), (10, 3)], &[First, Advance, Stale, Late]),
         ("a huge gap keeps none", &[(0, 1), (MAX, 2), (MAX - 31, 3)], &[First, Advance, Late]),
-        ("nothing is above the highest", &[(MAX, 1), (MAX, 1), (MAX - 31, 2)], &[First, Replay, Late]),
-        ("below the window of the highest", &[(MAX, 1), (MAX - 32, 1)], &[First, Stale]),
-        ("a late one is then a replay", &[(5, 1), (3, 2), (3, 2), (3, 3)], &[First, Late, Replay, Fork]),
+        ("the window works at u64::MAX", &[(MAX, 1), (MAX, 1), (MAX - 31, 2)], &[First, Replay, Late]),
+        ("32 below u64::MAX is stale", &[(MAX, 1), (MAX - 32, 1)], &[First, Stale]),
+        ("a late arrival is remembered", &[(5, 1), (3, 2), (3, 2), (3, 3)], &[First, Late, Replay, Fork]),
     ];
     for (name, arrivals, expected) in cases {
         assert_eq!(verdicts(arrivals), *expected, "{name}");
@@ -162,6 +162,7 @@ impl Filter for RestartableWindow {
     }
 }
 
+/// `groundhog_filter::check` feeds generated items to a filter, and panics if it breaks its promise.
 #[test]
 fn the_window_passes_the_filter_check_for_32_slots() {
     // The promise: a sliding window over all of `u64` that forgets nothing at a restart.
@@ -200,19 +201,19 @@ proptest! {
     #[test]
     fn acceptances_are_undone_in_reverse_order(arrivals in arrivals(), arrivals_kept in 0usize..80) {
         let mut window = None;
-        let mut undos = Vec::new();
-        let mut states = Vec::new();
+        // For each arrival, the state before it and its undo entry.
+        let mut history = Vec::new();
         for (sequence, seed) in arrivals {
-            states.push(as_model(&window));
+            let before = as_model(&window);
             let (_verdict, undo) = observe(&mut window, Sequence(sequence), &digest(seed));
-            undos.push(undo);
+            history.push((before, undo));
         }
         // The first arrival creates the window and has no undo, so it always stays.
-        while undos.len() > arrivals_kept.max(1) {
-            if let Some(undo) = undos.pop().expect("the loop checks the length") {
+        for (before, undo) in history.into_iter().skip(arrivals_kept.max(1)).rev() {
+            if let Some(undo) = undo {
                 window.as_mut().expect("a window").undo(&undo);
             }
-            prop_assert_eq!(as_model(&window), states.pop().expect("a state for each step"));
+            prop_assert_eq!(as_model(&window), before);
         }
     }
 

@@ -129,21 +129,23 @@ async fn a_directory_with_any_store_file_is_not_recreated() {
 }
 
 #[tokio::test]
-async fn a_foreign_file_is_never_removed() {
+async fn a_store_directory_with_a_foreign_file_is_not_recreated() {
     let machine = TestMachine::new();
     open_empty(&machine).await;
-    // The foreign file is in the store's directory.
     machine.put(&root().join("readme"), b"mine");
     let expected = [LOCK_AND_LIST, &["remove directory root"], FLUSH_PATH].concat();
     assert_eq!(open_empty(&machine).await, expected, "the removal is refused, so the directory stays");
+}
 
+#[tokio::test]
+async fn a_parent_directory_with_a_foreign_file_is_not_recreated() {
     let machine = TestMachine::new();
     open_empty(&machine).await;
-    // The foreign file is in the parent, so only the store's directory is recreated. The log also lists
-    // failed operations, so it still shows the attempts to remove and to create the parent.
     machine.put(&parent_directory().join("readme"), b"mine");
+    // Only the store's directory is recreated. The attempts to remove and to create the parent fail, but the
+    // log includes failed operations.
     let expected = [LOCK_AND_LIST, REMOVE_BOTH, CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat();
-    assert_eq!(open_empty(&machine).await, expected, "the store's own directory holds nothing");
+    assert_eq!(open_empty(&machine).await, expected);
     assert_eq!(machine.file_names(&parent_directory()), ["readme"]);
 }
 

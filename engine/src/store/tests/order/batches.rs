@@ -1,0 +1,117 @@
+//! The order of a batch's disk operations, and the repairs that follow a failed one.
+//!
+//! `write_batch` makes a batch durable. `finish_batch` then creates the markers of new records and unlinks
+//! the removed records, which the next directory flush makes durable.
+//!
+//! In the log, `a` is the record with key "a", `a.2.tmp` is its temporary file in batch 2, and `a.p` is its
+//! marker. `root` is the store's directory, `data` is its parent, and a rename shows its destination.
+//!
+//! `store_with_a_and_b` has written "one" to `a` and "two" to `b` in batch 1. `write_and_finish` takes a
+//! batch number, the records to write and the records to remove. `machine.fail(operation, text, error)`
+//! fails the next such operation on a path that contains `text`.
+//!
+//! To *renew* a marker is to create it under a temporary name and rename it into place, so that the next
+//! directory flush is certain to write it.
+
+use super::{ANY_PATH, store_with_a_and_b, take_log_by_key, write_and_finish};
+use crate::bugs::Bugs;
+use crate::host::disk::DiskErrorKind;
+use crate::host::observe::BatchNumber;
+use crate::store::name::{marker_path, record_name};
+use crate::store::tests::{put, removal, root};
+
+#[tokio::test]
+async fn a_batch_flushes_temporaries_then_renames_then_flushes_the_directory() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    let puts = [put("a", b"three"), put("c", b"four")];
+    store.write_batch(BatchNumber(2), &puts, &[removal("b"), removal("never there")]).await.expect("durable");
+    assert_eq!(
+        take_log_by_key(&machine, &["a", "b", "c"]),
+        [
+            "create a.2.tmp",
+            "write a.2.tmp",
+            "flush a.2.tmp",
+            "create c.2.tmp",
+            "write c.2.tmp",
+            "flush c.2.tmp",
+            "remove b.p",
+            "rename a",
+            "rename c",
+            "flush directory root",
+        ]
+    );
+    store.finish_batch().await;
+    assert_eq!(take_log_by_key(&machine, &["a", "b", "c"]), ["create c.p", "remove b"]);
+    write_and_finish(&mut store, BatchNumber(3), &[], &[removal("never there")]).await;
+    assert_eq!(machine.take_disk_log(), Vec::<String>::new(), "nothing to write, nothing to flush");
+}
+
+#[tokio::test]
+async fn after_a_failed_directory_flush_new_markers_are_rewritten() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+    let failed = store.write_batch(BatchNumber(2), &[put("a", b"three")], &[]).await.expect_err("it fails");
+    assert!(failed.landed, "the record was already renamed into place");
+    machine.take_disk_log();
+
+    // The failed flush was the first since the markers of batch 1 were created, so the next batch renews
+    // them.
+    store.write_batch(BatchNumber(3), &[put("a", b"four")], &[]).await.expect("durable");
+    let repair_log = take_log_by_key(&machine, &["a", "b"]);
+    let index_of = |line: &str| repair_log.iter().position(|logged| logged == line).expect("it was logged");
+    for key in ["a", "b"] {
+        assert!(index_of(&format!("create {key}.p.tmp")) < index_of(&format!("rename {key}.p")));
+        assert!(index_of(&format!("rename {key}.p")) < index_of("flush directory root"));
+    }
+    assert!(
+        !repair_log.iter().any(|line| line.starts_with("remove")),
+        "a record is never without its marker"
+    );
+    write_and_finish(&mut store, BatchNumber(4), &[put("a", b"five")], &[]).await;
+    assert!(
+        !take_log_by_key(&machine, &["a", "b"]).iter().any(|line| line.contains(".p")),
+        "they are renewed only once"
+    );
+}
+
+#[tokio::test]
+async fn a_marker_in_an_unknown_state_is_durably_removed_before_its_record() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    // Batch 2 makes the markers of batch 1 durable, so that the failure below affects only the removal.
+    write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
+    machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+    store.write_batch(BatchNumber(3), &[], &[removal("b")]).await.expect_err("it fails");
+    machine.take_disk_log();
+    // The failed batch removed the marker, but the store cannot know whether that reached the disk. Batch 4
+    // therefore creates and removes the marker, so that its flush has a change to write. The second
+    // "remove b.p" is the usual first step of removing a record, which here finds the marker already gone.
+    write_and_finish(&mut store, BatchNumber(4), &[], &[removal("b")]).await;
+    assert_eq!(
+        take_log_by_key(&machine, &["a", "b"]),
+        ["create b.p", "remove b.p", "remove b.p", "flush directory root", "remove b"]
+    );
+}
+
+#[tokio::test]
+async fn a_failed_marker_creation_is_repaired_by_the_next_batch() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    machine.fail("create", ".p", DiskErrorKind::NoSpace);
+    write_and_finish(&mut store, BatchNumber(2), &[put("c", b"three")], &[]).await;
+    assert!(machine.content(&marker_path(&root(), record_name("c"))).is_none());
+    write_and_finish(&mut store, BatchNumber(3), &[put("a", b"four")], &[]).await;
+    assert!(machine.content(&marker_path(&root(), record_name("c"))).is_some());
+}
+
+#[tokio::test]
+async fn a_failed_flush_gets_a_fresh_temporary() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    machine.fail("flush", "tmp", DiskErrorKind::Io);
+    let failed = store.write_batch(BatchNumber(2), &[put("a", b"three")], &[]).await.expect_err("it fails");
+    assert!(!failed.landed, "no file was renamed into place");
+    assert_eq!(
+        take_log_by_key(&machine, &["a"]),
+        ["create a.2.tmp", "write a.2.tmp", "flush a.2.tmp", "remove a.2.tmp"]
+    );
+    write_and_finish(&mut store, BatchNumber(3), &[put("a", b"three")], &[]).await;
+    assert_eq!(take_log_by_key(&machine, &["a"])[..3], ["create a.3.tmp", "write a.3.tmp", "flush a.3.tmp"]);
+}

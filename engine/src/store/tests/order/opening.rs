@@ -1,0 +1,130 @@
+//! The order of the disk operations that open a store, and the effect of an error in one of them.
+//!
+//! In the log, `a` is the record with key "a", `a.2.tmp` is its temporary file in batch 2, and `a.p` is its
+//! marker. `root` is the store's directory, `data` is its parent, and a rename shows its destination.
+//!
+//! `store_with_a_and_b` has written "one" to `a` and "two" to `b` in batch 1. `write_and_finish` takes a
+//! batch number, the records to write and the records to remove. `machine.fail(operation, text, error)`
+//! fails the next such operation on a path that contains `text`.
+//!
+//! To *renew* a marker is to create it under a temporary name and rename it into place, so that the next
+//! directory flush is certain to write it.
+
+use super::{ANY_PATH, open, store_with_a_and_b, take_log_by_key, write_and_finish};
+use crate::bugs::Bugs;
+use crate::host::disk::DiskErrorKind;
+use crate::host::observe::BatchNumber;
+use crate::store::name::{marker_path, record_name};
+use crate::store::tests::{bad_reasons, put, removal, restored_values, root, value_map};
+use crate::store::{BadReason, FileStore, OpenError, StoreConfig};
+use std::collections::BTreeMap;
+
+#[tokio::test]
+async fn an_open_flushes_first_and_reads_each_record_once() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
+    // After this batch, `b` is from batch 1, `a` from batch 2 and `c` from batch 3. The header of each record
+    // names the last batch that was durable when it was written, so `c` proves that batch 2 is durable.
+    write_and_finish(&mut store, BatchNumber(3), &[put("c", b"four")], &[]).await;
+    store.close();
+    // Leave the open something to repair: a missing marker and a stale temporary file.
+    machine.delete(&marker_path(&root(), record_name("b")));
+    machine.put(&root().join(&format!("{}.9.tmp", record_name("c"))), b"stale");
+    machine.take_disk_log();
+    let (mut store, scan) = open(&machine, Bugs::NONE).await;
+    assert_eq!(restored_values(&scan), value_map(&[("a", b"three"), ("b", b"two"), ("c", b"four")]));
+    let mut log_of_open = take_log_by_key(&machine, &["a", "b", "c"]);
+    let reads =
+        log_of_open.extract_if(.., |line| line.starts_with("open ") || line.starts_with("read ")).count();
+    assert_eq!(reads, 6, "one open and one read for each of the three records");
+    let mut expected = vec![
+        "lock directory root",
+        "list root",
+        "flush directory root",
+        "flush directory data",
+        "flush directory .",
+        "remove c.9.tmp",
+        // No header proves that batch 3 is durable. Its directory flush might have failed, so the open
+        // rewrites its record, `c`.
+        "create c.4.tmp",
+        "write c.4.tmp",
+        "flush c.4.tmp",
+        "rename c",
+        "flush directory root",
+    ];
+    // A marker is created after its batch's flush, so even the markers of batch 2 may not be durable. The
+    // open renews those of `a` and `c`, in the order of their hashed names, and then creates the missing one.
+    if record_name("a") < record_name("c") {
+        expected.extend(["create a.p.tmp", "rename a.p", "create c.p.tmp", "rename c.p"]);
+    } else {
+        expected.extend(["create c.p.tmp", "rename c.p", "create a.p.tmp", "rename a.p"]);
+    }
+    expected.extend(["create b.p", "flush directory root"]);
+    assert_eq!(log_of_open, expected);
+
+    // After the open, the store never reads again.
+    write_and_finish(&mut store, BatchNumber(4), &[put("a", b"five")], &[removal("b")]).await;
+    let log = machine.take_disk_log();
+    assert!(log.iter().all(|line| !line.starts_with("read") && !line.starts_with("list")), "{log:?}");
+}
+
+#[tokio::test]
+async fn an_open_after_failed_flushes_rewrites_the_uncertain_records() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
+    // Batch 2 is the last durable one. Batches 3 and 4 rename their records into place, and then fail.
+    for (batch, key) in [(BatchNumber(3), "a"), (BatchNumber(4), "c")] {
+        machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+        store.write_batch(batch, &[put(key, b"failed")], &[]).await.expect_err("it fails");
+    }
+    store.close();
+    machine.take_disk_log();
+    let (store, scan) = open(&machine, Bugs::NONE).await;
+    assert_eq!(restored_values(&scan), value_map(&[("a", b"failed"), ("b", b"two"), ("c", b"failed")]));
+    assert_eq!(store.next_batch(), BatchNumber(5));
+    // The open must rewrite `a` and `c`, the records of the failed batches. Each rewrite ends with a rename.
+    let log = take_log_by_key(&machine, &["a", "b", "c"]);
+    let is_record_rename = |line: &&String| line.starts_with("rename") && !line.ends_with(".p");
+    let rewritten: Vec<_> = log.iter().filter(is_record_rename).collect();
+    assert_eq!(rewritten.len(), 2, "batches 3 and 4: {log:?}");
+}
+
+#[tokio::test]
+async fn an_open_fails_and_releases_the_lock_after_a_directory_error() {
+    let (machine, store) = store_with_a_and_b(Bugs::NONE).await;
+    store.close();
+    for operation in ["list", "flush directory", "lock directory"] {
+        machine.fail(operation, "data", DiskErrorKind::Io);
+        let config = StoreConfig::default();
+        let failed = FileStore::open(&machine.host(), root(), config).await.expect_err("it fails");
+        assert!(matches!(failed, OpenError::Disk(error) if error.kind == DiskErrorKind::Io), "{operation}");
+    }
+    let (_, scan) = open(&machine, Bugs::NONE).await;
+    assert_eq!(restored_values(&scan), value_map(&[("a", b"one"), ("b", b"two")]));
+}
+
+#[tokio::test]
+async fn an_unreadable_record_is_reported_as_bad() {
+    let (machine, store) = store_with_a_and_b(Bugs::NONE).await;
+    store.close();
+    machine.fail("read", &record_name("a").to_string(), DiskErrorKind::Io);
+    let (_, scan) = open(&machine, Bugs::NONE).await;
+    assert_eq!(restored_values(&scan), value_map(&[("b", b"two")]));
+    let reason = BadReason::Unreadable(DiskErrorKind::Io);
+    assert_eq!(bad_reasons(&scan), BTreeMap::from([(record_name("a"), reason)]));
+}
+
+#[tokio::test]
+async fn a_lack_of_resources_fails_the_open_and_leaves_the_records_intact() {
+    let (machine, store) = store_with_a_and_b(Bugs::NONE).await;
+    store.close();
+    for operation in ["open", "read"] {
+        // `BadHandle` is also the error for a lack of resources, such as file descriptors.
+        machine.fail(operation, &record_name("a").to_string(), DiskErrorKind::BadHandle);
+        let failed =
+            FileStore::open(&machine.host(), root(), StoreConfig::default()).await.expect_err("it fails");
+        assert!(failed.to_string().contains("too many open files"), "{operation}: {failed}");
+    }
+    let (_, scan) = open(&machine, Bugs::NONE).await;
+    assert_eq!(restored_values(&scan), value_map(&[("a", b"one"), ("b", b"two")]));
+}
