@@ -10,6 +10,7 @@ use super::ramp::{RampOptions, load_failure};
 use crate::support::{Result, target};
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
 use groundhog_reports::{Exit, Failure, Sizing, count};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use serde::Serialize;
 
@@ -101,18 +102,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             |point: &Point| (point.slots, point.streams_taken, point.streams_taken_by_the_formula);
         (format!("{} rotations", points[0].rotations), points.iter().map(coordinates).collect())
     };
-    let cells = |point: &Point| {
-        let values = [
-            point.slots,
-            point.rotations,
-            point.streams_taken,
-            point.streams_taken_by_the_formula,
-            point.most_streams,
-            point.honest_refused_below_floor,
-            point.honest_refused_above_floor,
-        ];
-        values.into_iter().map(count).collect()
-    };
     let sizing = Sizing {
         title: "Does the slot floor withstand a flood?",
         answer: &answer,
@@ -120,7 +109,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         curves: points.chunk_by(|point, next| point.rotations == next.rotations).map(curve).collect(),
         limit: Some(("the table's limit", table_limit)),
         head: HEADINGS.to_vec(),
-        rows: points.iter().map(cells).collect(),
+        rows: points.iter().map(table_row).collect(),
     };
     let note = format!(
         "Taken: streams opened by the flooder. Formula: the floors of all slots it used, plus the pool. \
@@ -134,6 +123,20 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         "pool": pool, "limit": table_limit, "points": points,
     });
     options.print_and_write(&sizing, &note, &json, failures)
+}
+
+/// The cells under [`HEADINGS`].
+fn table_row(point: &Point) -> Vec<String> {
+    let values = [
+        point.slots,
+        point.rotations,
+        point.streams_taken,
+        point.streams_taken_by_the_formula,
+        point.most_streams,
+        point.honest_refused_below_floor,
+        point.honest_refused_above_floor,
+    ];
+    values.into_iter().map(count).collect()
 }
 
 /// The number of slots charged to the flooder by the end. Honest connections keep their slots, and each
@@ -163,8 +166,8 @@ fn min_streams_taken(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
     (slots_used(limits, slots, rotations) * floor + pooled).min(room_in_table)
 }
 
-/// Simulates a flooder that holds `flooder_slots` of the node's slots at a time.
-fn run_point(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64) -> Result<Point> {
+/// The plan in which a flooder tries to open more streams than its slots allow.
+fn flood_plan(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64) -> Result<Plan> {
     let SlotLimits { slots: total_slots, floor, pool, inbox, self_share, .. } = limits;
     let attempts_per_slot = u64::from(*floor) + u64::from(*pool).div_ceil(flooder_slots) + EXCESS_ATTEMPTS;
     let capacity = (limits.max_streams() + SPARE_CAPACITY).min(MAX_STREAMS);
@@ -180,7 +183,12 @@ fn run_point(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64)
          adversaries.flood_waves={waves} adversaries.flood_wave_ms={wave_ms}"
     );
     let settings = settings.split(' ').map(target::parse_setting).collect::<Result<Vec<_>, _>>()?;
-    let plan = target::find("origin-flood", &settings)?[0].plan(seed, &[]);
+    Ok(target::find("origin-flood", &settings)?[0].plan(seed, &[]))
+}
+
+/// Simulates a flooder that holds `flooder_slots` of the node's slots at a time.
+fn run_point(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64) -> Result<Point> {
+    let plan = flood_plan(seed, limits, flooder_slots, rotations)?;
     let outcome = run(&plan, RunOptions::default())?;
     // The metric `attackers` is a table, whose columns are read by name.
     let attack_count = |column| outcome.counted("attackers", column);

@@ -100,52 +100,57 @@ impl KillChecker {
 
     /// Checks the next line from the current worker.
     pub fn check_line(&mut self, line: Line) {
-        let incarnation = self.incarnation;
         match line {
             Line::Begun => self.is_writing = true,
             Line::Durable => self.is_writing = false,
             Line::Exposed { digest, stream, sequence, payload } => {
-                let name = format!("{stream}#{sequence}");
-                let earlier_digest = self.digests.insert((stream.clone(), sequence), digest);
-                if earlier_digest.is_some_and(|earlier| earlier != digest) {
-                    let description = format!("{name} was signed with a second digest in boot {incarnation}");
-                    self.record_violation(OneDigest::ID, description);
-                }
-                self.check_skipped(stream, sequence);
-                self.indices.insert(digest, self.exposed.len());
-                self.exposed.push(ExposedTransaction {
-                    payload,
-                    name,
-                    exposed_in: incarnation,
-                    admitted_in: None,
-                });
+                self.check_exposure(digest, stream, sequence, payload)
             }
-            Line::Admitted(digest) => {
-                let exposed = &mut self.exposed[self.indices[&digest]];
-                match exposed.admitted_in.replace(incarnation) {
-                    Some(first_boot) => {
-                        let description = format!(
-                            "{} was admitted twice (boots {first_boot} and {incarnation})",
-                            exposed.name
-                        );
-                        self.record_violation(AtMostOnce::ID, description);
-                    }
-                    None if exposed.exposed_in == incarnation => self.admitted += 1,
-                    None => self.admitted_later += 1,
-                }
+            Line::Admitted(digest) => self.check_admission(digest),
+            Line::Refused(digest, reason) => self.check_refusal(digest, reason),
+        }
+    }
+
+    /// Checks the sequence number of a new transaction, and remembers the transaction.
+    fn check_exposure(&mut self, digest: Digest, stream: String, sequence: u64, payload: Vec<u8>) {
+        let incarnation = self.incarnation;
+        let name = format!("{stream}#{sequence}");
+        let earlier_digest = self.digests.insert((stream.clone(), sequence), digest);
+        if earlier_digest.is_some_and(|earlier| earlier != digest) {
+            let description = format!("{name} was signed with a second digest in boot {incarnation}");
+            self.record_violation(OneDigest::ID, description);
+        }
+        self.check_skipped(stream, sequence);
+        self.indices.insert(digest, self.exposed.len());
+        self.exposed.push(ExposedTransaction { payload, name, exposed_in: incarnation, admitted_in: None });
+    }
+
+    /// Checks that the transaction was not admitted before.
+    fn check_admission(&mut self, digest: Digest) {
+        let incarnation = self.incarnation;
+        let exposed = &mut self.exposed[self.indices[&digest]];
+        match exposed.admitted_in.replace(incarnation) {
+            Some(first_boot) => {
+                let description =
+                    format!("{} was admitted twice (boots {first_boot} and {incarnation})", exposed.name);
+                self.record_violation(AtMostOnce::ID, description);
             }
-            Line::Refused(digest, reason) => {
-                let ExposedTransaction { name, exposed_in, .. } = &self.exposed[self.indices[&digest]];
-                // A transaction from an earlier incarnation may already have been admitted there.
-                if *exposed_in < incarnation {
-                    *self.refused.entry(reason).or_default() += 1;
-                } else {
-                    self.record_violation(
-                        Honest::ID,
-                        format!("{name} was refused on its first submission: {reason}"),
-                    );
-                }
-            }
+            None if exposed.exposed_in == incarnation => self.admitted += 1,
+            None => self.admitted_later += 1,
+        }
+    }
+
+    /// Checks that the refused transaction is a resubmission.
+    fn check_refusal(&mut self, digest: Digest, reason: String) {
+        let ExposedTransaction { name, exposed_in, .. } = &self.exposed[self.indices[&digest]];
+        // A transaction from an earlier incarnation may already have been admitted there.
+        if *exposed_in < self.incarnation {
+            *self.refused.entry(reason).or_default() += 1;
+        } else {
+            self.record_violation(
+                Honest::ID,
+                format!("{name} was refused on its first submission: {reason}"),
+            );
         }
     }
 
@@ -215,32 +220,48 @@ mod tests {
         checker.violated.keys().copied().collect()
     }
 
+    fn refused_as_replay(digest: Digest) -> Line {
+        Line::Refused(digest, "replay".to_owned())
+    }
+
     #[test]
-    fn a_replay_after_a_kill_is_counted_if_refused_and_a_violation_if_admitted() {
-        let refusal = || Line::Refused(A, "replay".to_owned());
-        let replay_refused = check(vec![vec![signed_at(0, A), Line::Admitted(A)], vec![refusal()]]);
+    fn a_refused_replay_is_counted() {
+        let replay_refused =
+            check(vec![vec![signed_at(0, A), Line::Admitted(A)], vec![refused_as_replay(A)]]);
         assert!(violated_ids(&replay_refused).is_empty());
         assert_eq!(replay_refused.refused["replay"], 1);
+    }
 
+    #[test]
+    fn an_admitted_replay_is_a_violation() {
         let replay_admitted = check(vec![vec![signed_at(0, A), Line::Admitted(A)], vec![Line::Admitted(A)]]);
         assert_eq!(violated_ids(&replay_admitted), [AtMostOnce::ID]);
+    }
 
-        let original_refused = check(vec![vec![signed_at(0, A), refusal()]]);
+    #[test]
+    fn a_refused_first_submission_is_a_violation() {
+        let original_refused = check(vec![vec![signed_at(0, A), refused_as_replay(A)]]);
         assert_eq!(violated_ids(&original_refused), [Honest::ID]);
     }
 
     #[test]
-    fn a_sequence_has_one_digest_and_a_kill_skips_a_lease_at_most() {
+    fn a_kill_skips_at_most_one_lease() {
         // A lease has 64 sequences, so after sequence 1 a restart may continue at 66, but not after 0.
         let skips_64 = check(vec![vec![signed_at(0, A), signed_at(1, B)], vec![signed_at(66, C)]]);
         assert!(violated_ids(&skips_64).is_empty());
         assert_eq!(skips_64.most_skipped, 64);
         let skips_65 = check(vec![vec![signed_at(0, A)], vec![signed_at(66, C)]]);
         assert_eq!(violated_ids(&skips_65), [Lease::ID]);
+    }
 
+    #[test]
+    fn skipping_a_sequence_without_a_kill_is_a_violation() {
         let skips_without_kill = check(vec![vec![signed_at(0, A), signed_at(2, B)]]);
         assert_eq!(violated_ids(&skips_without_kill), [Lease::ID]);
+    }
 
+    #[test]
+    fn a_second_digest_for_a_sequence_is_a_violation() {
         let reuses_sequence = check(vec![vec![signed_at(0, A)], vec![signed_at(0, B)]]);
         assert_eq!(violated_ids(&reuses_sequence), [OneDigest::ID]);
     }

@@ -15,7 +15,7 @@ use crate::runner::scratch_directory::describe_location;
 use crate::support::Result;
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
-use checker::{KillChecker, Line};
+use checker::{ExposedTransaction, KillChecker, Line};
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::streams::SEQUENCE_LEASE;
 use groundhog_reports::{Failure, count, labelled};
@@ -26,7 +26,7 @@ use serde_json::json;
 use std::io::{BufRead, BufReader, BufWriter, Error, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
@@ -127,29 +127,54 @@ fn run_worker(
     // A worker that will be killed signs new transactions without end.
     let new_per_stream = if kill.is_some() { u64::MAX } else { NEW_AT_THE_END };
     let resubmitted = if kill.is_some() { RESUBMITTED.min(signed) } else { signed };
+    let mut worker = spawn_worker(directory, bugs, checker.incarnation, new_per_stream)?;
+    resubmit(&mut worker, &checker.exposed[signed - resubmitted..])?;
+    // The pipe stays open until the worker has exited, because a worker exits by itself if it cannot write.
+    let mut output = worker.stdout.take().expect("its output is piped");
+    check_output(checker, &mut worker, &mut output, kill)?;
+    let status = worker.wait()?;
+    let exited_as_expected = if kill.is_some() { status.signal() == Some(SIGKILL) } else { status.success() };
+    if !exited_as_expected {
+        let message = format!("the worker exited unexpectedly in boot {} ({status})", checker.incarnation);
+        return Err(Error::other(message).into());
+    }
+    Ok(())
+}
+
+fn spawn_worker(directory: &Path, bugs: &[Bug], incarnation: u32, new_per_stream: u64) -> Result<Child> {
     let mut command = Command::new(crate::runner::campaign::executable::path()?);
     command.args([
         "bench-worker",
         "--life",
-        &checker.incarnation.to_string(),
+        &incarnation.to_string(),
         "--new",
         &new_per_stream.to_string(),
         "--dir",
     ]);
     command.arg(directory).args(bugs.iter().flat_map(|bug| ["--bug", bug.id()]));
     // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
-    let mut worker = command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    Ok(command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?)
+}
 
-    // Resubmit the most recent transactions.
+/// Writes the transactions to the worker's standard input, and closes it.
+fn resubmit(worker: &mut Child, transactions: &[ExposedTransaction]) -> Result<()> {
     let mut input = BufWriter::new(worker.stdin.take().expect("its input is piped"));
-    for exposed in &checker.exposed[signed - resubmitted..] {
+    for exposed in transactions {
         serde_json::to_writer(&mut input, &exposed.payload)?;
         input.write_all(b"\n")?;
     }
-    drop(input);
+    Ok(())
+}
 
-    // Keep reading after the kill, because the pipe may still hold lines.
-    let mut lines = BufReader::new(worker.stdout.take().expect("its output is piped")).lines();
+/// Checks every line of the worker's `output`, and kills the worker at the kill point. Reading continues
+/// after the kill, because the pipe may still hold lines.
+fn check_output(
+    checker: &mut KillChecker,
+    worker: &mut Child,
+    output: &mut ChildStdout,
+    kill: Option<KillPoint>,
+) -> Result<()> {
+    let mut lines = BufReader::new(output).lines();
     for lines_read in 0.. {
         if let Some(KillPoint { after_lines, delay }) = kill
             && after_lines == lines_read
@@ -162,12 +187,6 @@ fn run_worker(
         let line = lines.next().transpose()?.and_then(|line| serde_json::from_str::<Line>(&line).ok());
         let Some(line) = line else { break };
         checker.check_line(line);
-    }
-    let status = worker.wait()?;
-    let exited_as_expected = if kill.is_some() { status.signal() == Some(SIGKILL) } else { status.success() };
-    if !exited_as_expected {
-        let message = format!("the worker exited unexpectedly in boot {} ({status})", checker.incarnation);
-        return Err(Error::other(message).into());
     }
     Ok(())
 }
