@@ -144,12 +144,7 @@ fn update(arguments: &Update) -> Result<Exit> {
     // The folder may be new or empty. Then only the built-in baselines are loaded.
     let has_files = folder.read_dir().is_ok_and(|mut files| files.next().is_some());
     let baselines = Baselines::load(has_files.then_some(&*folder))?;
-    let seeds_of = |target: &Target| match baselines.for_target(target) {
-        // Fingerprints are keyed by seed.
-        Some(baseline) => baseline.fingerprints.keys().copied().collect(),
-        // `seeds_per_thousand` is the fraction of the seeds that this scenario runs.
-        None => FIRST_SEEDS.runs(vec![target.seeds_per_thousand()]).map(|(seed, _target)| seed).collect(),
-    };
+    let seeds_of = |target: &Target| seeds_to_save(target, &baselines);
     // Each entry is the index of a target and its seeds.
     let seeds_by_target: Vec<FixedSeeds> = targets.iter().map(seeds_of).enumerate().collect();
     let measurements = measure(&targets, &seeds_by_target, arguments.jobs)?;
@@ -158,6 +153,16 @@ fn update(arguments: &Update) -> Result<Exit> {
         return Ok(print_failures(&measurements.failures, /* json */ false));
     }
     save(&folder, &measurements.finished, arguments)
+}
+
+/// The seeds of the target's baseline, or its first seeds if it has no baseline yet.
+fn seeds_to_save(target: &Target, baselines: &Baselines) -> Vec<u64> {
+    match baselines.for_target(target) {
+        // Fingerprints are keyed by seed.
+        Some(baseline) => baseline.fingerprints.keys().copied().collect(),
+        // `seeds_per_thousand` is the fraction of the seeds that this scenario runs.
+        None => FIRST_SEEDS.runs(vec![target.seeds_per_thousand()]).map(|(seed, _target)| seed).collect(),
+    }
 }
 
 /// Prints how the new results (`after`) differ from the baselines in `folder`, and writes those that changed.

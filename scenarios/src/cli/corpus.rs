@@ -157,23 +157,28 @@ fn add(arguments: &Add) -> Result<Exit> {
     } else {
         "be violated with its injected bugs and hold without them"
     };
-    // `REGISTERED` is set if the command runs a third party's protections or an external program.
-    let is_third_party_command = REGISTERED.get().is_some() && !external::is_active();
-    let how_it_runs = if repository_folder.is_some_and(|folder| path.starts_with(folder)) {
-        "automatically after the next build, or now with"
-    } else if is_third_party_command {
-        "automatically once `Own.corpus` lists it, or now with"
-    } else {
-        "with"
-    };
+    let is_in_repository = repository_folder.is_some_and(|folder| path.starts_with(folder));
     let run_command =
         with_program(command(["corpus", "run", &name, "--corpus", &folder.display().to_string()]));
     let line = |label, value: String| labelled(label, &value, LABEL_WIDTH, text::width());
     let expects =
         line("expects", format!("{invariant} must {expectation}, under {SCHEDULE_SEEDS} schedule seeds"));
-    let runs = line("runs", how_it_runs.to_owned());
+    let runs = line("runs", how_it_runs(is_in_repository).to_owned());
     // Commands are not wrapped, so that they can be pasted.
     print_answer(&format!("added     {}\n{expects}{runs}          {run_command}\n", path.display()))
+}
+
+/// The words that introduce the command which runs a new case.
+fn how_it_runs(is_in_repository: bool) -> &'static str {
+    // `REGISTERED` is set if the command runs a third party's protections or an external program.
+    let is_third_party_command = REGISTERED.get().is_some() && !external::is_active();
+    if is_in_repository {
+        "automatically after the next build, or now with"
+    } else if is_third_party_command {
+        "automatically once `Own.corpus` lists it, or now with"
+    } else {
+        "with"
+    }
 }
 
 /// The invariant of a new case: the one given with `--invariant`, else the one that the plan was shrunk for,

@@ -170,7 +170,12 @@ pub fn main() -> ExitCode {
         text::err(format_args!("error: {error}\n"));
         return Exit::Wrong.code().into();
     }
-    let result = std::panic::catch_unwind(|| match command {
+    let result = std::panic::catch_unwind(|| run_command(command));
+    verdict(result).code().into()
+}
+
+fn run_command(command: Option<Command>) -> Result<Exit> {
+    match command {
         Some(Command::Run(arguments)) => run::main(&arguments),
         Some(Command::Exec(arguments)) => exec::main(&arguments),
         Some(Command::Replay(arguments)) => replay::main(&arguments),
@@ -199,13 +204,13 @@ pub fn main() -> ExitCode {
         #[cfg(feature = "builtin")]
         Some(Command::BenchWorker(arguments)) => admissions::kill::worker::main(&arguments),
         Some(Command::SayCheckpoints(arguments)) => check::main(&arguments),
-        None => {
-            let introduction = INTRODUCTION.replace("groundhog ", &format!("{} ", invocation::program()));
-            let example = CATALOGUE.first().map_or("scenario.toml", |example| example.name);
-            print_answer(&introduction.replace("SCENARIO", example))
-        }
-    });
-    let exit = match result {
+        None => print_introduction(),
+    }
+}
+
+/// The verdict of a command that returned, failed or panicked. Prints the error if there is one.
+fn verdict(result: std::thread::Result<Result<Exit>>) -> Exit {
+    match result {
         // A failure to write to standard output makes the verdict at least incomplete.
         Ok(Ok(exit)) => text::final_exit(exit),
         // A run that had to be aborted is reported as a failure, not as an error in the input.
@@ -219,8 +224,13 @@ pub fn main() -> ExitCode {
         }
         // The panic hook has already printed the message.
         Err(_) => Exit::Incomplete,
-    };
-    exit.code().into()
+    }
+}
+
+fn print_introduction() -> Result<Exit> {
+    let introduction = INTRODUCTION.replace("groundhog ", &format!("{} ", invocation::program()));
+    let example = CATALOGUE.first().map_or("scenario.toml", |example| example.name);
+    print_answer(&introduction.replace("SCENARIO", example))
 }
 
 fn print_completions(shell: Shell) -> Result<Exit> {

@@ -15,7 +15,7 @@ use crate::runner::campaign::Campaign;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::campaign::series::Seeds;
 use crate::runner::campaign::tally::Tally;
-use crate::runner::corpus;
+use crate::runner::corpus::{self, Corpus};
 use crate::runner::exit::claim_folder;
 use crate::runner::options::{Jobs, PlanOptions, Polls, check_seed_range};
 use crate::runner::results::{Results, SummaryOptions, causes, failures};
@@ -138,6 +138,34 @@ impl Arguments {
         check_seed_range(self.from.unwrap_or(0), self.seeds.unwrap_or(1))
     }
 
+    /// The regression cases to run before the seeds. Only `run all` has any.
+    fn regression_cases(&self) -> Result<Option<Corpus>> {
+        if self.target != "all" {
+            return Ok(None);
+        }
+        let corpus = corpus::all(&self.folders.corpus)?;
+        Ok(if corpus.is_empty() { None } else { Some(corpus) })
+    }
+
+    fn campaign(&self, targets: Vec<Target>) -> Campaign {
+        let Arguments { invariants, plant, .. } = *self;
+        let max_polls = self.polls.max_polls;
+        Campaign {
+            targets,
+            bugs: self.plan_options.bug.clone(),
+            jobs: self.jobs.threads(),
+            run_settings: RunSettings { invariants, max_polls, plant, ..RunSettings::default() },
+            // `--check` checks the determinism of every seed.
+            check_every: self.check.then_some(1),
+        }
+    }
+
+    /// Whether to shrink failures. A run with injected nondeterminism (`--plant`) is not shrunk, nor is a
+    /// case that is already minimal.
+    fn should_shrink(&self, targets: &[Target]) -> bool {
+        !self.no_shrink && self.plant.is_none() && !targets.iter().any(is_minimal_case)
+    }
+
     /// The command that repeats one seed of one target, with every option that affects the result.
     pub fn repeat_command(&self, target: &Target, seed: u64) -> String {
         // A minimal case is repeated with `replay`, unless `--bug` has changed it.
@@ -161,25 +189,18 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let out =
         arguments.out.as_ref().map(|folder| claim_folder(folder, /* resume_file */ None)).transpose()?;
     targets.iter().try_for_each(|target| arguments.plan_options.check(target, seeds.first))?;
-    let corpus = if arguments.target == "all" { Some(corpus::all(&arguments.folders.corpus)?) } else { None };
-    let corpus = corpus.filter(|corpus| !corpus.is_empty());
+    let corpus = arguments.regression_cases()?;
     let monitor = Monitor::listen(arguments.limits)?;
 
-    let Arguments { invariants, plant, .. } = *arguments;
-    let max_polls = arguments.polls.max_polls;
-    let campaign = Campaign {
-        targets,
-        bugs: arguments.plan_options.bug.clone(),
-        jobs: arguments.jobs.threads(),
-        run_settings: RunSettings { invariants, max_polls, plant, ..RunSettings::default() },
-        // `--check` checks the determinism of every seed.
-        check_every: arguments.check.then_some(1),
-    };
+    let campaign = arguments.campaign(targets);
     let repeat = |target: usize, seed| arguments.repeat_command(&campaign.targets[target], seed);
     let has_seed_range = arguments.seeds.is_some() || arguments.for_time.is_some();
     let is_single_run = !has_seed_range && campaign.targets.len() == 1;
-    let summary_options =
-        SummaryOptions { invariants, is_checked: arguments.check, ..arguments.summary_options };
+    let summary_options = SummaryOptions {
+        invariants: arguments.invariants,
+        is_checked: arguments.check,
+        ..arguments.summary_options
+    };
     let results = Results {
         out,
         summary_options,
@@ -187,12 +208,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     // Write an interim summary now. It is updated as runs finish.
     results.write_so_far();
-    let progress = if is_single_run {
-        let end_us = campaign.targets[0].plan(seeds.first, &campaign.bugs).end_us;
-        Progress::for_single_run(Arc::clone(&campaign.run_settings.reached_us), end_us)
-    } else {
-        Progress::new(seeds.run_count(&campaign.shares()), "runs")
-    };
+    let progress = start_progress(&campaign, seeds, is_single_run);
     let on_forced_exit = || {
         progress.finish();
         results.finish_early(&monitor)
@@ -226,11 +242,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     results.stop_clock();
 
     let met_requirements = results.check_requirements(&arguments.require);
-    // Do not shrink a run with injected nondeterminism (`--plant`), or a case that is already minimal.
-    let can_shrink = arguments.plant.is_none() && !campaign.targets.iter().any(is_minimal_case);
-    if stop_reason.is_none() && can_shrink && !arguments.no_shrink {
+    if stop_reason.is_none() && arguments.should_shrink(&campaign.targets) {
         // The shrinker handles interrupts itself.
-        let budget = Budget { max_polls, ..arguments.jobs.budget() };
+        let budget = Budget { max_polls: arguments.polls.max_polls, ..arguments.jobs.budget() };
         results.shrink_causes(/* deadline */ None, &budget, &on_forced_exit);
     }
     // Rerun failing seeds to write their reports. The campaign's flag is already set if `--for` has expired,
@@ -245,6 +259,16 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         text::out(&detection_hints(&campaign));
     }
     Ok(exit)
+}
+
+/// Shows the simulated time that a single run has reached, or else the number of finished runs.
+fn start_progress(campaign: &Campaign, seeds: Seeds, is_single_run: bool) -> Progress {
+    if is_single_run {
+        let end_us = campaign.targets[0].plan(seeds.first, &campaign.bugs).end_us;
+        Progress::for_single_run(Arc::clone(&campaign.run_settings.reached_us), end_us)
+    } else {
+        Progress::new(seeds.run_count(&campaign.shares()), "runs")
+    }
 }
 
 /// The failures of one run of a fixed plan. `describe` adds details to each violation.

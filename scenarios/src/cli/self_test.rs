@@ -85,7 +85,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // Runs if the process has to exit before the tests have stopped.
     let on_forced_exit = || print_failures(&[interrupted("before completion")], json);
     let jobs = arguments.jobs.threads();
-    let folder = arguments.out.as_deref().map(|out| claim_folder(out, /* kept file */ None)).transpose()?;
+    let folder = arguments.out.as_deref().map(|out| claim_folder(out, /* resume_file */ None)).transpose()?;
     let out = folder.as_ref().map(|folder| folder.path());
     let config = SelfTestConfig {
         seeds,
@@ -104,9 +104,23 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             text::out(&describe_case(case, width));
         }
     })?;
+    let failures = command_failures(bugs, &cases);
+    let exit = exit(&failures);
+    if json {
+        text::json(&serde_json::json!({
+            "verdict": exit, "exit_code": exit.code(), "injected_bugs": cases,
+        }));
+    } else {
+        print_totals(exit, &cases, bugs.len(), began.elapsed(), seeds);
+    }
+    Ok(print_failures(&failures, json))
+}
+
+/// The failures of the whole command. `cases` has the results of those `bugs` that were tested.
+fn command_failures(bugs: &[Bug], cases: &[Case]) -> Vec<Failure> {
     // Each failure shows a command that repeats it, with these options as the user passed them.
     let options = passed_options(&["seeds", "from", "starts", "quick", "no-shrink", "swarm"]);
-    let mut failures = failures(&cases, &|case| command(["self-test", case.bug]) + &options);
+    let mut failures = failures(cases, &|case| command(["self-test", case.bug]) + &options);
     if cases.len() < bugs.len() {
         failures.push(interrupted(format!("{} injected bugs were not tested", bugs.len() - cases.len())));
     }
@@ -114,23 +128,19 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         let message = "no registered protection declares an injected bug";
         failures.push(Failure::new(Exit::NothingChecked, "injected bugs", message));
     }
-    let exit = exit(&failures);
-    if json {
-        text::json(&serde_json::json!({
-            "verdict": exit, "exit_code": exit.code(), "injected_bugs": cases,
-        }));
-    } else {
-        let qualifier = if cases.len() == bugs.len() { "" } else { " tested" };
-        text::out(&format!(
-            "{}   {} of {}{qualifier} injected bugs detected by their expected invariants, {:.0} s\n{}",
-            exit.coloured(text::colour()),
-            cases.iter().filter(|case| case.is_passed()).count(),
-            cases.len(),
-            began.elapsed().as_secs_f64(),
-            summary(&cases, seeds),
-        ));
-    }
-    Ok(print_failures(&failures, json))
+    failures
+}
+
+fn print_totals(exit: Exit, cases: &[Case], bug_count: usize, elapsed: Duration, allowed_seeds: u64) {
+    let qualifier = if cases.len() == bug_count { "" } else { " tested" };
+    text::out(&format!(
+        "{}   {} of {}{qualifier} injected bugs detected by their expected invariants, {:.0} s\n{}",
+        exit.coloured(text::colour()),
+        cases.iter().filter(|case| case.is_passed()).count(),
+        cases.len(),
+        elapsed.as_secs_f64(),
+        summary(cases, allowed_seeds),
+    ));
 }
 
 /// Tests bugs in parallel and passes each result to `on_result` in order. Returns fewer cases if interrupted.

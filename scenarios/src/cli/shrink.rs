@@ -60,9 +60,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::read_plan(path)?;
     let file = output_file(arguments)?;
     // Check the output path before spending time on shrinking.
-    let folder = folder_of(&file);
-    let probe_file = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
-    probe_file.map_err(|why| format!("cannot write {}: {why}", file.display()))?;
+    check_writable(&file)?;
     signals::listen()?;
     let report_stopped_run = |cut: &Cut| {
         let message = format!("the run was stopped early ({cut:?}), so its violations are unknown");
@@ -100,10 +98,27 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             return Ok(print_failures(&[failure], *json));
         }
     };
+    Ok(write_and_report(arguments, &minimal_case, invariant, &file))
+}
 
+/// Creates the folder of `file`, and checks that a file can be created in it.
+fn check_writable(file: &Path) -> Result<(), String> {
+    let folder = folder_of(file);
+    let probe_file = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
+    probe_file.map(drop).map_err(|why| format!("cannot write {}: {why}", file.display()))
+}
+
+/// Writes the minimal case to `file`, and reports its violation of `invariant` as a failure.
+fn write_and_report(
+    arguments: &Arguments,
+    minimal_case: &ShrunkPlan,
+    invariant: &'static str,
+    file: &Path,
+) -> Exit {
+    let Arguments { plan: path, json, .. } = arguments;
     let mut write_errors = WriteErrors::default();
     let explanation = minimal_case.explain();
-    let write_result = minimal_case.write(&file, explanation.as_ref());
+    let write_result = minimal_case.write(file, explanation.as_ref());
     let written_path = write_errors.record(write_result).map(|()| file.display().to_string());
     let repeat = with_program(command(["replay", written_path.as_deref().unwrap_or(path)]));
     let mut failure = violation_failure(&minimal_case.shrunk.violation, repeat);
@@ -113,20 +128,20 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         &minimal_case.shrunk.plan,
         invariant,
         known_diagnosis,
-        Some(folder),
+        Some(folder_of(file)),
     ));
     if let Some(explanation) = &explanation {
         failure = explanation.add_to(failure);
     }
     let mut failures = vec![failure];
     write_errors.append_to(&mut failures);
-    Ok(print_with_statistics(&failures, *json, || {
+    print_with_statistics(&failures, *json, || {
         if *json {
-            print_json(&minimal_case, explanation.as_ref(), &file, written_path.is_some());
+            print_json(minimal_case, explanation.as_ref(), file, written_path.is_some());
         } else {
-            print_result(&minimal_case, written_path.as_deref().unwrap_or("not written"));
+            print_result(minimal_case, written_path.as_deref().unwrap_or("not written"));
         }
-    }))
+    })
 }
 
 /// Chooses an output path that overwrites neither a plan nor a timeline.

@@ -16,8 +16,9 @@ use crate::runner::campaign::monitor::Monitor;
 use crate::runner::corpus::{self, Corpus};
 use crate::runner::results::Results;
 use crate::runner::seed_list::NightlySpec;
-use crate::runner::self_test::SelfTestConfig;
+use crate::runner::self_test::{Case, SelfTestConfig};
 use crate::runner::slowdowns::{self, FixedSeeds};
+use crate::support::Result;
 use crate::support::durations::YEAR;
 use crate::support::invocation::command;
 use crate::support::print::progress::Progress;
@@ -128,21 +129,12 @@ impl Worker<'_> {
             return;
         }
 
-        // Order the scenarios, and leave out the long ones that cannot finish in time.
-        let item = |(target, _): &FixedSeeds| Item {
-            target: *target,
-            name: targets[*target].scenario_name().to_owned(),
-            events: self
-                .baselines
-                .for_target(&targets[*target])
-                .and_then(|baseline| baseline.number("events")),
-        };
-        let mut items: Vec<Item> = seeds_by_target.iter().map(item).collect();
-        costs::order(&mut items, &self.backlog, slowdowns::PART);
+        let items = self.ordered_baseline_items(&seeds_by_target);
         let deadline = self.deadline(BASELINES_END);
         let time_left = deadline.saturating_duration_since(Instant::now());
         let seeds_of =
             |item: &Item| seeds_by_target.iter().find(|(target, _)| *target == item.target).cloned();
+        // Leave out the long scenarios that cannot finish in time.
         let seeds_to_run: Vec<_> =
             items.iter().filter(|item| pace.allows(item, time_left)).filter_map(seeds_of).collect();
 
@@ -162,17 +154,28 @@ impl Worker<'_> {
         self.results.add_part(part, failures);
     }
 
+    /// One item for each scenario that has a baseline, in the order in which they should run.
+    fn ordered_baseline_items(&self, seeds_by_target: &[FixedSeeds]) -> Vec<Item> {
+        let item = |(index, _seeds): &FixedSeeds| {
+            let target = &self.results.targets[*index];
+            let events = self.baselines.for_target(target).and_then(|baseline| baseline.number("events"));
+            Item { target: *index, name: target.scenario_name().to_owned(), events }
+        };
+        let mut items: Vec<Item> = seeds_by_target.iter().map(item).collect();
+        costs::order(&mut items, &self.backlog, slowdowns::PART);
+        items
+    }
+
     /// Searches once for each injected bug, without shrinking.
     fn run_self_test(&self, mut bugs: Vec<Bug>) {
         if bugs.is_empty() || self.results.has_part(SELF_TEST_PART) {
             return;
         }
         self.backlog.prioritise(SELF_TEST, &mut bugs, |bug| bug.id().to_owned());
-        let from = self.spec.first_seed;
         let on_forced_exit = || self.results.finish_early(self.monitor);
         let config = SelfTestConfig {
             seeds: SELF_TEST_SEEDS,
-            from,
+            from: self.spec.first_seed,
             searches: 1,
             swarm: false,
             shrinks: false,
@@ -183,10 +186,16 @@ impl Worker<'_> {
         };
         let check = || self_test::check_all(&bugs, &config, |_| {});
         let checked = self.run_until(self.deadline(SELF_TEST_END), &config.stop, check);
+        self.report_self_test(&bugs, checked);
+    }
+
+    /// Adds the self-test's row to the report. `checked` has a result for each of `bugs` that there was time
+    /// for.
+    fn report_self_test(&self, bugs: &[Bug], checked: Result<Vec<Case>>) {
         let error = checked.as_ref().err().map(ToString::to_string);
         let bug_results = checked.unwrap_or_default();
 
-        let from = from.to_string();
+        let from = self.spec.first_seed.to_string();
         let seeds = SELF_TEST_SEEDS.to_string();
         let mut failures = self_test::failures(&bug_results, &|result| {
             command(["self-test", result.bug, "--quick", "--from", &from, "--seeds", &seeds])
@@ -197,7 +206,6 @@ impl Worker<'_> {
             Some(error) => Some(Failure::new(Exit::Incomplete, SELF_TEST, error)),
             None => self.record_skipped(SELF_TEST, "injected bugs", skipped, bugs.len()),
         });
-        // Record how many seeds it took to detect each bug.
         for result in &bug_results {
             if let Some(seeds_needed) = result.outcome.seeds.iter().copied().flatten().max() {
                 self.results.add_detection(result.bug, seeds_needed);

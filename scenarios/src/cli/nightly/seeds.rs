@@ -15,6 +15,7 @@ use super::costs::{self, Item, Pace};
 use super::phases::Worker;
 use crate::cli::random_settings::NightlyPhase;
 use crate::runner::campaign::Campaign;
+use crate::runner::shrinking::Budget;
 use crate::support::print::progress::Progress;
 use crate::support::simulate::RunSettings;
 use crate::support::target::Target;
@@ -148,60 +149,73 @@ impl Worker<'_> {
     /// first.
     pub fn run_new_seeds(&self, deadline: Instant, pace: Pace) {
         let progress = Progress::new(/* total */ None, "runs");
-        let results = self.results;
         let shrink_budget = self.arguments.jobs.budget();
         let first_seed = self.spec.first_seed;
-        let time_left = deadline.saturating_duration_since(Instant::now());
-        let mut first_seed_items = self.first_seed_items();
-        // Leave out long scenarios that will probably not finish, unless there are only long ones.
-        if first_seed_items.iter().any(|item| !item.is_long()) {
-            first_seed_items.retain(|item| pace.allows(item, time_left));
-        }
+        let first_seed_items = self.first_seed_items_that_fit(deadline, pace);
         let first_runs = first_seed_items.iter().map(|item| (first_seed, item.target));
         let later_runs = self.spec.runs(self.arguments.shard).filter(|(seed, _)| *seed != first_seed);
         let mut runs = first_runs.chain(later_runs).filter(|run| self.is_pending(run)).peekable();
-        let shrink_failures = || {
-            if !self.monitor.is_stopped() {
-                let on_forced_exit = || results.finish_early(self.monitor);
-                results.shrink_causes(Some(deadline), &shrink_budget, &on_forced_exit);
-            }
-        };
         // If no seed is left to run, the loop below never starts, but failures may still need shrinking. This
         // happens if the first seeds were the only ones, or if the resumed run was interrupted while it was
         // shrinking.
         if runs.peek().is_none() {
-            shrink_failures();
+            self.shrink_failures(deadline, &shrink_budget);
         }
         let mut next_round = Instant::now();
-        // No more seeds start once a run of an external program has been aborted, because a program that
-        // hangs would cost one timeout per seed.
-        while runs.peek().is_some()
-            && Instant::now() < deadline
-            && !results.tally().has_aborted_program()
-            && !self.monitor.is_stopped()
-        {
-            // Each round starts with random settings, for a fifth of its time.
+        while runs.peek().is_some() && self.may_start_seeds(deadline) {
             if self.requested_random_run_count().is_none() && Instant::now() >= next_round {
-                let now = Instant::now();
-                let round = deadline.saturating_duration_since(now).min(ROUND);
-                next_round = now + round;
-                self.run_random_settings_until(now + round / 5);
+                next_round = self.start_round(deadline);
             }
-            let time_left = deadline.saturating_duration_since(Instant::now());
-            // Leave time to shrink early failures. With `--seeds`, run all seeds first, so that the choice of
-            // what to shrink does not depend on speed.
-            let batch_time = if self.has_seed_count() {
-                time_left
-            } else {
-                (time_left / 4).clamp(MIN_BATCH_TIME.min(time_left), MAX_BATCH_TIME)
-            };
+            let batch_time = self.batch_time(deadline);
             let batch_end = Instant::now() + batch_time;
             // The batch takes runs until its time is over, and leaves the others in `runs`.
             let batch = std::iter::from_fn(|| runs.next_if(|_| Instant::now() < batch_end));
             self.run_seeds(batch, deadline, &progress);
-            shrink_failures();
+            self.shrink_failures(deadline, &shrink_budget);
         }
         progress.finish();
         self.record_scenarios_without_seed();
+    }
+
+    /// Leaves out the long scenarios that will probably not finish by `deadline`, unless all are long.
+    fn first_seed_items_that_fit(&self, deadline: Instant, pace: Pace) -> Vec<Item> {
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        let mut items = self.first_seed_items();
+        if !items.iter().all(Item::is_long) {
+            items.retain(|item| pace.allows(item, time_left));
+        }
+        items
+    }
+
+    fn may_start_seeds(&self, deadline: Instant) -> bool {
+        // No more seeds start once a run of an external program has been aborted, because a program that
+        // hangs would cost one timeout per seed.
+        Instant::now() < deadline && !self.results.tally().has_aborted_program() && !self.monitor.is_stopped()
+    }
+
+    /// Runs random settings for the first fifth of a new round, and returns the end of the round.
+    fn start_round(&self, deadline: Instant) -> Instant {
+        let now = Instant::now();
+        let round = deadline.saturating_duration_since(now).min(ROUND);
+        self.run_random_settings_until(now + round / 5);
+        now + round
+    }
+
+    /// How long the next batch may run before its failures are shrunk.
+    fn batch_time(&self, deadline: Instant) -> Duration {
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        if self.has_seed_count() {
+            // Run all seeds first, so that the choice of what to shrink does not depend on speed.
+            return time_left;
+        }
+        // Leave time to shrink early failures.
+        (time_left / 4).clamp(MIN_BATCH_TIME.min(time_left), MAX_BATCH_TIME)
+    }
+
+    fn shrink_failures(&self, deadline: Instant, budget: &Budget) {
+        if !self.monitor.is_stopped() {
+            let on_forced_exit = || self.results.finish_early(self.monitor);
+            self.results.shrink_causes(Some(deadline), budget, &on_forced_exit);
+        }
     }
 }

@@ -5,8 +5,10 @@
 //! arguments are parsed, [`add_program_options`] extends the parser, and [`install`] configures the program
 //! from the parsed options.
 
+mod options;
+mod scenarios;
+
 use super::run;
-use crate::support::durations::parse_real_time;
 use crate::support::print::text;
 use crate::support::registration::Own;
 use crate::support::{Result, external};
@@ -15,9 +17,10 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use groundhog_reports::Exit;
 use groundhog_sim::external::{ExternalProgram, NOT_TESTED_WITHOUT_TRACE, SetupError, protection};
+use options::ProgramOptions;
+use scenarios::{SERVER_SCENARIOS, TRACED_SCENARIOS, UNTRACED_SCENARIOS, default_name};
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::path::Path;
 
 /// The commands other than `exec` that accept `-- COMMAND`.
 const ACCEPTING_COMMANDS: &[&str] = &[
@@ -36,30 +39,6 @@ const ACCEPTING_COMMANDS: &[&str] = &[
     // The hidden child process of `run --check`.
     "say-checkpoints",
 ];
-
-/// Built-in scenarios, each as its name and its TOML text. The first is the default.
-type Scenarios = &'static [(&'static str, &'static str)];
-
-/// The scenarios for a program whose system calls are traced.
-const TRACED_SCENARIOS: Scenarios = &[
-    ("exec", include_str!("../../exec/exec.toml")),
-    ("exec-sweep", include_str!("../../exec/exec-sweep.toml")),
-    ("steady-exec", include_str!("../../exec/steady-exec.toml")),
-];
-
-/// The scenarios for `--no-trace`.
-const UNTRACED_SCENARIOS: Scenarios =
-    &[("exec-process-crashes", include_str!("../../exec/exec-process-crashes.toml"))];
-
-/// The scenarios for `--server`. Only the default differs from [`TRACED_SCENARIOS`].
-const SERVER_SCENARIOS: Scenarios =
-    &[("exec-server", include_str!("../../exec/exec-server.toml")), TRACED_SCENARIOS[1], TRACED_SCENARIOS[2]];
-
-/// The name of the default scenario of a list.
-const fn default_name(scenarios: Scenarios) -> &'static str {
-    let (name, _toml) = scenarios[0];
-    name
-}
 
 /// The runs of an external program are short, so one seed proves little.
 const DEFAULT_SEEDS: &str = "20";
@@ -96,58 +75,6 @@ pub struct Arguments {
     // Declared only for the parser. `install` reads these options, as it does for the other commands.
     #[command(flatten)]
     _program: ProgramOptions,
-}
-
-#[derive(Args)]
-#[command(next_help_heading = "External program")]
-struct ProgramOptions {
-    /// Let the program write to this path outside its working directory, such as a log; repeatable
-    #[arg(long, value_name = "PATH")]
-    allow: Vec<PathBuf>,
-    /// Real time that the program may take for one answer [default: 10s]
-    #[arg(long, value_name = "TIME", value_parser = parse_real_time)]
-    answer_timeout: Option<Duration>,
-    /// Run without strace. This tests only process crashes between requests
-    #[arg(long)]
-    no_trace: bool,
-    /// Let the program see the machine's clocks instead of its node's simulated ones
-    #[arg(long)]
-    real_clock: bool,
-    /// Run this server on one more node. It listens on {port}, and the program reaches it at its own {port}
-    #[arg(long, value_name = "COMMAND", conflicts_with = "no_trace")]
-    server: Option<String>,
-    /// Start the server's disk, or else each node's, with the files in this directory
-    #[arg(long, value_name = "DIR")]
-    image: Option<PathBuf>,
-    /// Run the server, or else the program, as this user. Needs root
-    #[arg(long, value_name = "NAME")]
-    user: Option<String>,
-    /// The program and its arguments. It answers JSON lines and keeps its state in its working directory
-    #[arg(last = true, required = true, value_name = "COMMAND")]
-    program: Vec<OsString>,
-}
-
-impl ProgramOptions {
-    /// Turns the options back into command-line arguments, for repeat commands and child processes.
-    fn to_arguments(&self) -> Vec<OsString> {
-        let mut words: Vec<OsString> =
-            self.allow.iter().flat_map(|path| ["--allow".into(), path.into()]).collect();
-        if let Some(timeout) = self.answer_timeout {
-            words.push(format!("--answer-timeout={}ms", timeout.as_millis().max(1)).into());
-        }
-        if self.no_trace {
-            words.push("--no-trace".into());
-        }
-        if self.real_clock {
-            words.push("--real-clock".into());
-        }
-        words.extend(self.server.iter().flat_map(|command| ["--server".into(), command.into()]));
-        words.extend(self.image.iter().flat_map(|directory| ["--image".into(), directory.into()]));
-        words.extend(self.user.iter().flat_map(|name| ["--user".into(), name.into()]));
-        words.push("--".into());
-        words.extend_from_slice(&self.program);
-        words
-    }
 }
 
 /// Whether the command line names an external program. The parser needs to know, because it validates
@@ -234,28 +161,9 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     let options = ProgramOptions::from_arg_matches(matches)?;
     // Store the options for repeat commands and child processes.
     external::record(options.to_arguments());
-    let mut program = ExternalProgram::new(&options.program[0], &options.program[1..])?;
-    program.allowed = options.allow;
-    program.answer_timeout = options.answer_timeout.unwrap_or(program.answer_timeout);
-    program.is_traced = !options.no_trace;
-    program.uses_real_clock = options.real_clock;
-    if let Some(command) = &options.server {
-        if has_default_seeds {
-            // Each seed starts a server and its replicas, which is slow. Once one has failed, shrink it
-            // instead of waiting for the others.
-            external::stop_at_first_violation();
-        }
-        let words =
-            shlex::split(command).ok_or("--server: the command ends inside quotes or after a backslash")?;
-        program.set_server(&words.into_iter().map(OsString::from).collect::<Vec<_>>())?;
-    }
-    if let Some(directory) = &options.image {
-        program.set_image(directory)?;
-    }
-    if let Some(name) = &options.user {
-        program.set_user(name)?;
-    }
-    if options.no_trace {
+    let is_traced = !options.no_trace;
+    let program = options.into_program(has_default_seeds)?;
+    if !is_traced {
         text::err(format_args!("note: {NOT_TESTED_WITHOUT_TRACE}\n"));
     }
     program.install().map_err(|error| match error {

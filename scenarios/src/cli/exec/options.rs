@@ -1,0 +1,88 @@
+//! The options that describe an external program: `-- COMMAND`, `--server` and the others.
+
+use crate::support::durations::parse_real_time;
+use crate::support::{Result, external};
+use clap::Args;
+use groundhog_sim::external::ExternalProgram;
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+#[derive(Args)]
+#[command(next_help_heading = "External program")]
+pub struct ProgramOptions {
+    /// Let the program write to this path outside its working directory, such as a log; repeatable
+    #[arg(long, value_name = "PATH")]
+    allow: Vec<PathBuf>,
+    /// Real time that the program may take for one answer [default: 10s]
+    #[arg(long, value_name = "TIME", value_parser = parse_real_time)]
+    answer_timeout: Option<Duration>,
+    /// Run without strace. This tests only process crashes between requests
+    #[arg(long)]
+    pub no_trace: bool,
+    /// Let the program see the machine's clocks instead of its node's simulated ones
+    #[arg(long)]
+    real_clock: bool,
+    /// Run this server on one more node. It listens on {port}, and the program reaches it at its own {port}
+    #[arg(long, value_name = "COMMAND", conflicts_with = "no_trace")]
+    server: Option<String>,
+    /// Start the server's disk, or else each node's, with the files in this directory
+    #[arg(long, value_name = "DIR")]
+    image: Option<PathBuf>,
+    /// Run the server, or else the program, as this user. Needs root
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// The program and its arguments. It answers JSON lines and keeps its state in its working directory
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    program: Vec<OsString>,
+}
+
+impl ProgramOptions {
+    /// Turns the options back into command-line arguments, for repeat commands and child processes.
+    pub fn to_arguments(&self) -> Vec<OsString> {
+        let mut words: Vec<OsString> =
+            self.allow.iter().flat_map(|path| ["--allow".into(), path.into()]).collect();
+        if let Some(timeout) = self.answer_timeout {
+            words.push(format!("--answer-timeout={}ms", timeout.as_millis().max(1)).into());
+        }
+        if self.no_trace {
+            words.push("--no-trace".into());
+        }
+        if self.real_clock {
+            words.push("--real-clock".into());
+        }
+        words.extend(self.server.iter().flat_map(|command| ["--server".into(), command.into()]));
+        words.extend(self.image.iter().flat_map(|directory| ["--image".into(), directory.into()]));
+        words.extend(self.user.iter().flat_map(|name| ["--user".into(), name.into()]));
+        words.push("--".into());
+        words.extend_from_slice(&self.program);
+        words
+    }
+
+    /// Builds the program that the options describe. `has_default_seeds` is true for `exec` if the number of
+    /// seeds is its default.
+    pub fn into_program(self, has_default_seeds: bool) -> Result<ExternalProgram> {
+        let mut program = ExternalProgram::new(&self.program[0], &self.program[1..])?;
+        program.allowed = self.allow;
+        program.answer_timeout = self.answer_timeout.unwrap_or(program.answer_timeout);
+        program.is_traced = !self.no_trace;
+        program.uses_real_clock = self.real_clock;
+        if let Some(command) = &self.server {
+            if has_default_seeds {
+                // Each seed starts a server and its replicas, which is slow. Once one has failed, shrink it
+                // instead of waiting for the others.
+                external::stop_at_first_violation();
+            }
+            let words = shlex::split(command)
+                .ok_or("--server: the command ends inside quotes or after a backslash")?;
+            program.set_server(&words.into_iter().map(OsString::from).collect::<Vec<_>>())?;
+        }
+        if let Some(directory) = &self.image {
+            program.set_image(directory)?;
+        }
+        if let Some(name) = &self.user {
+            program.set_user(name)?;
+        }
+        Ok(program)
+    }
+}
