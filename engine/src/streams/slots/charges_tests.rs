@@ -173,8 +173,10 @@ fn a_slotless_sender_has_no_floor_but_a_fair_claim_on_the_pool() {
     let mut charges = Charges::new(production_limits());
     assert_eq!(fill(&mut charges, Introducer::Slotless), (POOL, CapacityLimit::Pool { pool: POOL }));
     assert_eq!(streams_that_fit(&mut charges, slot(0)), FLOOR, "a slot still gets its floor");
+}
 
-    // Slotless senders count as one slot above its floor, which halves the claim of slot 0.
+#[test]
+fn slotless_senders_count_as_one_slot_above_its_floor() {
     let mut charges = Charges::new(production_limits());
     add_streams(&mut charges, slot(0), FLOOR + 2_000);
     add_streams(&mut charges, Introducer::Slotless, 1_000);
@@ -186,7 +188,10 @@ fn a_slotless_sender_has_no_floor_but_a_fair_claim_on_the_pool() {
 fn without_a_pool_the_floor_is_the_limit() {
     let mut charges = Charges::new(SlotLimits { pool: 0, ..production_limits() });
     assert_eq!(fill(&mut charges, slot(0)), (FLOOR, CapacityLimit::Floor { floor: FLOOR }));
-    // Conversely, without a floor the pool is the limit.
+}
+
+#[test]
+fn without_a_floor_the_pool_is_the_limit() {
     let mut charges = Charges::new(SlotLimits { floor: 0, pool: 3, ..production_limits() });
     assert_eq!(fill(&mut charges, slot(0)), (3, CapacityLimit::Pool { pool: 3 }));
 }
@@ -226,15 +231,39 @@ fn model_has_room(streams: &[Introducer], introducer: Introducer) -> bool {
     charged - floor < claim && pooled < SMALL.pool
 }
 
-// The actions of a random step. Action 2 adds a stream even without room, as a restart under lower limits
-// does.
-const REMOVE: usize = 0;
-const ADD_IF_ROOM: usize = 1;
+#[derive(Clone, Copy, Debug)]
+enum Action {
+    /// Removes one of the introducer's streams, if it has any.
+    Remove,
+    AddIfRoom,
+    /// Adds a stream even without room, as a restart under lower limits does.
+    AddAlways,
+}
+
+fn actions() -> impl Strategy<Value = Action> {
+    prop_oneof![Just(Action::Remove), Just(Action::AddIfRoom), Just(Action::AddAlways)]
+}
+
+/// Applies an action to `charges` and to `streams`, the model's list of each stream's introducer.
+fn apply(action: Action, introducer: Introducer, charges: &mut Charges, streams: &mut Vec<Introducer>) {
+    match action {
+        Action::Remove => {
+            if let Some(index) = streams.iter().position(|stream| *stream == introducer) {
+                charges.remove(streams.swap_remove(index));
+            }
+        }
+        Action::AddIfRoom if charges.room_for(introducer).is_err() => {}
+        Action::AddIfRoom | Action::AddAlways => {
+            charges.add(introducer);
+            streams.push(introducer);
+        }
+    }
+}
 
 proptest! {
     #[test]
     fn charges_match_a_recount_after_any_additions_and_removals(
-        steps in proptest::collection::vec((introducers(), 0usize..3), 1..120),
+        steps in proptest::collection::vec((introducers(), actions()), 1..120),
     ) {
         let mut charges = Charges::new(SMALL);
         let mut streams = Vec::new();
@@ -245,16 +274,7 @@ proptest! {
             let below_floor = matches!(introducer, Introducer::Slot(index) if index.get() < SMALL.slots)
                 && charges.of(introducer) < SMALL.floor;
             prop_assert!(!below_floor || room.is_ok(), "below its floor no slot is refused");
-            match action {
-                REMOVE => if let Some(index) = streams.iter().position(|stream| *stream == introducer) {
-                    charges.remove(streams.swap_remove(index));
-                },
-                ADD_IF_ROOM if room.is_err() => {}
-                _ => {
-                    charges.add(introducer);
-                    streams.push(introducer);
-                }
-            }
+            apply(action, introducer, &mut charges, &mut streams);
             let mut recounted = Charges::new(SMALL);
             streams.iter().for_each(|stream| recounted.add(*stream));
             prop_assert_eq!(&recounted, &charges, "the order of updates must not matter");

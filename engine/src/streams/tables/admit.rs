@@ -19,13 +19,21 @@
 //!
 //! Branches that test `bugs.has(..)` implement injected bugs, and never run in production.
 
-use super::*;
-use crate::streams::error::AdmitError;
+use super::state::Undo;
+use super::{ReceiverStream, RecordId, RecordKey, Tables, TransitionOutcome, error_outcome, refusal_outcome};
+use crate::bugs::Bug;
+use crate::commit::Staging;
+use crate::host::observe::RecordName;
+use crate::streams::custody::HeldDelivery;
+use crate::streams::error::{AdmitError, Refusal};
+use crate::streams::events::Decision;
+use crate::streams::key::{StreamKey, Table};
 use crate::streams::link_local::{Link, Treatment};
-use crate::streams::quota::QuotaError;
-use crate::streams::slots::CapacityLimit;
-use crate::streams::window::{Digest, Verdict};
-use crate::units::MonotonicNs;
+use crate::streams::quota::{QuotaCharge, QuotaError};
+use crate::streams::record::{CustodyEntry, Introducer};
+use crate::streams::slots::{CapacityLimit, Charges};
+use crate::streams::window::{Digest, Verdict, Window};
+use crate::units::{MonotonicNs, Sequence, WallMs};
 
 /// A transaction at admission.
 pub struct ArrivingTransaction<'a> {
@@ -47,6 +55,14 @@ pub struct ArrivingTransaction<'a> {
 }
 
 type AdmissionOutcome = TransitionOutcome<Verdict, AdmitError>;
+
+/// The result of charging a transaction to its origin's quota.
+struct QuotaCheck {
+    /// The attempt, for the admission's event. `None` if the node has no quota.
+    charge: Option<QuotaCharge>,
+    /// Whether the quota allows the transaction.
+    result: Result<(), QuotaError>,
+}
 
 impl ArrivingTransaction<'_> {
     /// The custody entry for this transaction.
@@ -108,14 +124,9 @@ impl Tables {
         let (verdict, undo) = receiver.window.observe(arriving.sequence, arriving.digest);
         // There is no undo if the window refused the transaction as a replay, a fork or stale.
         let Some(window_undo) = undo else {
-            staging.depend_on(key);
-            self.count_verdict(verdict, staging);
-            let bug_charges_refusals = self.config.bugs.has(Bug::RejectionChargesQuota);
-            let (charge, _result) =
-                if bug_charges_refusals { self.charge_quota(arriving, staging) } else { (None, Ok(())) };
-            return TransitionOutcome { charge, ..verdict_outcome(Some(key.name), arriving, verdict) };
+            return self.refuse_by_window(key, verdict, arriving, staging);
         };
-        let (charge, result) = self.charge_quota(arriving, staging);
+        let QuotaCheck { charge, result } = self.charge_quota(arriving, staging);
         let receiver = self.receivers.get_mut(arriving.stream).expect("the stream is in the table");
         if let Err(error) = result {
             // The quota refused what the window had accepted, and a refusal must leave the window unchanged.
@@ -143,6 +154,21 @@ impl Tables {
         }
     }
 
+    /// Counts and returns a verdict with which the window of the stream `key` refused the transaction.
+    fn refuse_by_window(
+        &mut self,
+        key: RecordKey,
+        verdict: Verdict,
+        arriving: &ArrivingTransaction<'_>,
+        staging: &mut Staging<'_, Self>,
+    ) -> AdmissionOutcome {
+        staging.depend_on(key);
+        self.count_verdict(verdict, staging);
+        let bug_charges_refusals = self.config.bugs.has(Bug::RejectionChargesQuota);
+        let charge = if bug_charges_refusals { self.charge_quota(arriving, staging).charge } else { None };
+        TransitionOutcome { charge, ..verdict_outcome(Some(key.name), arriving, verdict) }
+    }
+
     /// Admission that creates a stream.
     fn admit_to_new_stream(
         &mut self,
@@ -164,7 +190,7 @@ impl Tables {
         if let Err(refusal) = self.check_custody_room(arriving, staging) {
             return refusal_outcome(Some(key.name), refusal);
         }
-        let (charge, result) = self.charge_quota(arriving, staging);
+        let QuotaCheck { charge, result } = self.charge_quota(arriving, staging);
         if let Err(error) = result {
             return TransitionOutcome { charge, ..refusal_outcome(Some(key.name), error.into()) };
         }
@@ -197,7 +223,7 @@ impl Tables {
             self.count_verdict(verdict, staging);
             return verdict_outcome(None, arriving, verdict);
         };
-        let (charge, result) = self.charge_quota(arriving, staging);
+        let QuotaCheck { charge, result } = self.charge_quota(arriving, staging);
         if let Err(error) = result {
             window_undo.undo();
             return TransitionOutcome { charge, ..refusal_outcome(None, error.into()) };
@@ -207,14 +233,12 @@ impl Tables {
     }
 
     /// Charges the origin's quota. The charge is undone if the batch fails.
-    ///
-    /// Returns the attempt to report (`None` if the node has no quota), and whether the quota allowed it.
     fn charge_quota(
         &mut self,
         arriving: &ArrivingTransaction<'_>,
         staging: &mut Staging<'_, Self>,
-    ) -> (Option<QuotaCharge>, Result<(), QuotaError>) {
-        let Some(quota) = &mut self.quota else { return (None, Ok(())) };
+    ) -> QuotaCheck {
+        let Some(quota) = &mut self.quota else { return QuotaCheck { charge: None, result: Ok(()) } };
         let ArrivingTransaction { stream, data_bytes, monotonic_now, .. } = *arriving;
         let limit = arriving.treatment.limit;
         // An origin has one quota per class at this node, whichever destination it signs for.
@@ -230,7 +254,8 @@ impl Tables {
             staging.stage_unwritten(Undo::Quota(undo));
         }
         let refused = result.err().map(|error| error.id());
-        (Some(QuotaCharge { at: monotonic_now, data_bytes, limit, refused }), result)
+        let charge = Some(QuotaCharge { at: monotonic_now, data_bytes, limit, refused });
+        QuotaCheck { charge, result }
     }
 
     /// Checks a new stream against the table's capacity and its introducer's share.

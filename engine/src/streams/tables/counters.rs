@@ -4,9 +4,12 @@
 //! the batch gathering behind it get only that failure. Their counts are therefore undone, and one
 //! persistence failure is counted instead.
 
-use super::*;
+use super::Tables;
+use super::state::Undo;
+use crate::commit::Staging;
 use crate::streams::custody::CustodyCounters;
 use crate::streams::quota::QuotaCounters;
+use crate::streams::record::Introducer;
 use crate::streams::slots::CapacityLimit;
 use crate::streams::window::Verdict;
 use crate::units::count;

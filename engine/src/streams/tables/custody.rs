@@ -10,11 +10,19 @@
 //! `stage_unwritten` does that for a change to memory alone, and `depend_on` delays the result until a record
 //! is durable.
 
-use super::*;
-use crate::streams::custody::CustodyCounters;
-use crate::streams::error::TakeError;
-use crate::streams::record::CUSTODY_MAX_ENTRIES;
+use super::state::Undo;
+use super::{
+    ArrivingTransaction, ReceiverStream, RecordId, RecordKey, Tables, TransitionOutcome, error_outcome,
+};
+use crate::bugs::Bug;
+use crate::commit::Staging;
+use crate::streams::custody::{CustodyCounters, HeldDelivery};
+use crate::streams::error::{Refusal, TakeError};
+use crate::streams::events::Decision;
+use crate::streams::key::{StreamKey, Table};
+use crate::streams::record::{CUSTODY_MAX_ENTRIES, Introducer};
 use crate::streams::window::Digest;
+use crate::units::{Sequence, WallMs};
 
 /// Selects the counter to increment when an entry leaves custody.
 pub(super) type DepartureCounter = fn(&mut CustodyCounters) -> &mut u64;

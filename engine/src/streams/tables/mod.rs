@@ -25,9 +25,6 @@ pub use restore::{BadStream, Unrestorable};
 pub use state::StateDigest;
 pub use sweep::SWEPT_AT_A_TIME;
 
-use state::Undo;
-
-// The submodules all implement `Tables`, and share these imports through `use super::*`.
 use super::custody::{CustodyIndex, HeldDelivery};
 use super::error::Refusal;
 use super::key::{StreamKey, Table};
@@ -45,6 +42,7 @@ use crate::streams::events::Decision;
 use crate::units::{Sequence, WallMs};
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
+use state::Undo;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -128,8 +126,8 @@ pub(super) struct Tables {
     quota: Option<OriginQuota>,
     /// The bad records, each with its defect.
     unrestorable: BTreeMap<RecordName, Unrestorable>,
-    /// The newest stream of each table, indexed by [`Table`]. The table's size is durable once that stream's
-    /// record is.
+    /// The newest stream of each table, indexed by [`Table`]. A refusal for lack of room waits until that
+    /// stream's record is durable, because then all the streams that fill the table are.
     newest_streams: [Option<RecordKey>; 2],
     counters: Counters,
     /// Receiver streams added or removed since the last [`TableUse`] report. It starts at 1, so that the

@@ -9,10 +9,20 @@
 //! `stage_unwritten` does that for a change to memory alone, and `depend_on` delays the result until a record
 //! is durable.
 
-use super::*;
+use super::state::Undo;
+use super::{RecordId, RecordKey, SenderStream, Tables, TransitionOutcome, error_outcome, refusal_outcome};
+use crate::bugs::Bug;
+use crate::commit::Staging;
+use crate::host::observe::BatchNumber;
+use crate::reserve::{Counter, Reserved};
 use crate::streams::Reservation;
-use crate::streams::error::ReserveError;
+use crate::streams::error::{Refusal, ReserveError};
+use crate::streams::events::Decision;
+use crate::streams::key::{StreamKey, Table};
+use crate::units::Sequence;
 use std::num::NonZeroU64;
+
+type ReservationOutcome = TransitionOutcome<Reservation, ReserveError>;
 
 impl Tables {
     /// Reserves the next `count` sequences of a stream, and creates the stream if it is new.
@@ -21,7 +31,7 @@ impl Tables {
         stream: &StreamKey,
         count: NonZeroU64,
         staging: &mut Staging<'_, Self>,
-    ) -> TransitionOutcome<Reservation, ReserveError> {
+    ) -> ReservationOutcome {
         // This injected bug returns the result before the lease is durable.
         if self.config.bugs.has(Bug::LeaseWrittenAfterExposure) {
             staging.release_early();
@@ -30,61 +40,67 @@ impl Tables {
         if let Some((record, refusal)) = self.refuse_if_unavailable(Table::Sender, stream, staging) {
             return refusal_outcome(Some(record), refusal);
         }
-        let (key, reserved) = match self.senders.get_mut(stream) {
-            Some(sender) => {
-                let key = sender.record_id.key;
-                let counter_before = sender.counter;
-                // This fails if the sequences would overflow.
-                let Some(reserved) = sender.counter.reserve(count, self.tuning.lease_length) else {
-                    // The error rests on the stream's lease, so it too waits until the record is durable.
-                    staging.depend_on(key);
-                    self.increment_counter(|counters| &mut counters.sequence_exhausted, staging);
-                    let error = ReserveError::SequenceExhausted { stream: *stream, count: count.get() };
-                    return error_outcome(Some(key.name), error.id(), error);
-                };
-                let undo = Undo::Reserved { stream: *stream, counter_before };
-                // `writes` is true if the lease grew. Otherwise nothing is written, but the result still
-                // depends on the record, because the write of the current lease may be pending.
-                if reserved.writes {
-                    staging.stage(key, undo);
-                } else {
-                    staging.depend_on(key);
-                    staging.stage_unwritten(undo);
-                }
-                (key, reserved)
-            }
-            None => {
-                let record_id = RecordId::new(Table::Sender, stream);
-                let key = record_id.key;
-                if !self.has_room(Table::Sender) {
-                    self.increment_counter(
-                        |counters| &mut counters.stream_capacity_exceeded.sender_table,
-                        staging,
-                    );
-                    // A failed batch could remove the streams that fill the table, so the refusal waits until
-                    // they are durable.
-                    self.depend_on_stream_count(Table::Sender, staging);
-                    let refusal =
-                        Refusal::SenderTableFull { stream: *stream, capacity: self.config.capacity };
-                    return refusal_outcome(Some(key.name), refusal);
-                }
-                let mut counter = Counter::default();
-                // A first reservation ends at count - 1, so it always fits.
-                let reserved = counter
-                    .reserve(count, self.tuning.lease_length)
-                    .expect("a first reservation cannot overflow");
-                self.senders.insert(key.stream, SenderStream { record_id, counter });
-                self.stage_new_stream(key, staging);
-                (key, reserved)
-            }
+        let Some(sender) = self.senders.get_mut(stream) else {
+            return self.reserve_in_new_stream(stream, count, staging);
         };
-        let first = Sequence(reserved.first);
-        let last = Sequence(reserved.last);
-        // The caller gets `result`. The other values describe the transition in events.
-        let decision = Decision::Reserved { first, last, lease: Sequence(reserved.lease) };
-        let record = Some(key.name);
-        let staged = reserved.writes.then_some(staging.batch());
-        let result = Ok(Reservation { stream: *stream, first, last });
-        TransitionOutcome { record, decision, staged, charge: None, result }
+        let key = sender.record_id.key;
+        let counter_before = sender.counter;
+        let Some(reserved) = sender.counter.reserve(count, self.tuning.lease_length) else {
+            // The sequences would overflow. That follows from the stream's lease, so the error too waits
+            // until the record is durable.
+            staging.depend_on(key);
+            self.increment_counter(|counters| &mut counters.sequence_exhausted, staging);
+            let error = ReserveError::SequenceExhausted { stream: *stream, count: count.get() };
+            return error_outcome(Some(key.name), error.id(), error);
+        };
+        let undo = Undo::Reserved { stream: *stream, counter_before };
+        // `writes` is true if the lease grew. Otherwise nothing is written, but the result still depends on
+        // the record, because the write of the current lease may be pending.
+        if reserved.writes {
+            staging.stage(key, undo);
+        } else {
+            staging.depend_on(key);
+            staging.stage_unwritten(undo);
+        }
+        reserved_outcome(key, &reserved, staging.batch())
+    }
+
+    /// Creates a stream and reserves its first `count` sequences, unless the table is full.
+    fn reserve_in_new_stream(
+        &mut self,
+        stream: &StreamKey,
+        count: NonZeroU64,
+        staging: &mut Staging<'_, Self>,
+    ) -> ReservationOutcome {
+        let record_id = RecordId::new(Table::Sender, stream);
+        let key = record_id.key;
+        if !self.has_room(Table::Sender) {
+            self.increment_counter(|counters| &mut counters.stream_capacity_exceeded.sender_table, staging);
+            // A failed batch could remove the streams that fill the table, so the refusal waits until they
+            // are durable.
+            self.depend_on_stream_count(Table::Sender, staging);
+            let refusal = Refusal::SenderTableFull { stream: *stream, capacity: self.config.capacity };
+            return refusal_outcome(Some(key.name), refusal);
+        }
+        let mut counter = Counter::default();
+        // A first reservation ends at count - 1, so it always fits.
+        let reserved =
+            counter.reserve(count, self.tuning.lease_length).expect("a first reservation cannot overflow");
+        self.senders.insert(key.stream, SenderStream { record_id, counter });
+        self.stage_new_stream(key, staging);
+        reserved_outcome(key, &reserved, staging.batch())
+    }
+}
+
+/// The outcome of a successful reservation. If the lease grew, `batch` will write the record.
+fn reserved_outcome(key: RecordKey, reserved: &Reserved, batch: BatchNumber) -> ReservationOutcome {
+    let first = Sequence(reserved.first);
+    let last = Sequence(reserved.last);
+    TransitionOutcome {
+        record: Some(key.name),
+        decision: Decision::Reserved { first, last, lease: Sequence(reserved.lease) },
+        staged: reserved.writes.then_some(batch),
+        charge: None,
+        result: Ok(Reservation { stream: key.stream, first, last }),
     }
 }

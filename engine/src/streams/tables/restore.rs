@@ -5,9 +5,13 @@
 //! instead of starting again with an empty window. A record is *misfiled* if it decodes, but its file name or
 //! storage key is not that of the stream in its value.
 
-use super::*;
+use super::{ReceiverStream, RecordId, RecordKey, SenderStream, Tables};
+use crate::bugs::Bug;
+use crate::host::observe::{BatchNumber, RecordName};
+use crate::reserve::Counter;
 use crate::store::{BadReason, BadRecord, Record, Scan, StoredRecord};
-use crate::streams::record::{RecordError, Stored};
+use crate::streams::key::{StreamKey, Table};
+use crate::streams::record::{self, Introducer, RecordError, Stored};
 use crate::streams::slots::SlotIndex;
 
 crate::named! {

@@ -9,20 +9,26 @@
 
 use super::counters::CounterSelector;
 use super::custody::DepartureCounter;
-use super::*;
+use super::{ReceiverStream, RecordId, RecordKey, Tables};
+use crate::bugs::Bug;
 use crate::commit::State;
+use crate::host::observe::RecordName;
 use crate::identity::signing::sha256;
+use crate::reserve::Counter;
 use crate::store::Record;
+use crate::streams::custody::{CustodyIndex, HeldDelivery};
+use crate::streams::key::{StreamKey, Table};
 use crate::streams::link_local::LinkUndo;
-use crate::streams::quota::QuotaUndo;
+use crate::streams::quota::{OriginQuota, QuotaUndo};
+use crate::streams::slots::{Charges, SpentIndex};
 use crate::streams::window::WindowUndo;
+use crate::units::WallMs;
+use std::sync::Arc;
 
 /// Undoes one effect on the tables.
 pub enum Undo {
-    /// A stream was created. `newest_before` was its table's newest stream until then.
-    ///
-    /// A failed batch could remove the streams that filled a table. A refusal for lack of room therefore
-    /// waits until the record of the newest stream is durable, which is why the tables track that stream.
+    /// A stream was created. `newest_before` is the previous value of its table's entry in
+    /// `Tables::newest_streams`.
     Created { key: RecordKey, newest_before: Option<RecordKey> },
     /// Sequence numbers were reserved.
     Reserved { stream: StreamKey, counter_before: Counter },

@@ -7,8 +7,12 @@
 //! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
 //! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
 
-use super::*;
+use super::state::Undo;
+use super::{ArrivingTransaction, ReceiverStream, Tables};
+use crate::bugs::Bug;
+use crate::commit::Staging;
 use crate::streams::events::EngineEvent;
+use crate::streams::key::StreamKey;
 
 /// The maximum number of streams that one admission retires.
 pub const SWEPT_AT_A_TIME: usize = 64;

@@ -1,0 +1,157 @@
+//! Tests of the index of spent streams, and a comparison with a model that searches all streams.
+//!
+//! A stream can be retired after its *spent time*. The index lists it under its *indexed time*, which may be
+//! earlier, and asks a callback for the actual spent time when it needs it.
+
+use super::SpentIndex;
+use crate::identity::Did;
+use crate::streams::key::{Class, NetworkId, StreamKey};
+use crate::streams::record::Introducer;
+use crate::streams::slots::SlotIndex;
+use crate::units::WallMs;
+use proptest::prelude::*;
+use std::collections::BTreeMap;
+
+/// A distinct stream for each number, which is also every byte of its origin.
+fn stream(number: u8) -> StreamKey {
+    StreamKey {
+        network_id: NetworkId(1),
+        origin: Did([number; 20]),
+        destination: Did([0; 20]),
+        class: Class::Control,
+    }
+}
+
+/// The inverse of [`stream`].
+fn stream_number(stream: &StreamKey) -> u8 {
+    stream.origin.0[0]
+}
+
+fn introducer(number: u8) -> Introducer {
+    match number {
+        0 => Introducer::Inbox,
+        1 => Introducer::Own,
+        slot => Introducer::Slot(SlotIndex::new(slot.into())),
+    }
+}
+
+#[test]
+fn a_stream_is_spent_only_after_its_spent_time() {
+    let mut index = SpentIndex::default();
+    let spent_at_10 = |_: &StreamKey| WallMs(10);
+    let spent_at_20 = |_: &StreamKey| WallMs(20);
+    index.insert(introducer(0), WallMs(10), stream(1));
+    assert_eq!(index.first_spent(None, WallMs(10), spent_at_10), None);
+    assert_eq!(index.first_spent(None, WallMs(11), spent_at_10), Some(stream(1)));
+    assert_eq!(index.first_spent(Some(introducer(1)), WallMs(11), spent_at_10), None);
+
+    // The spent time is extended to 20 while the indexed time is still 10. A search moves the stream.
+    assert_eq!(index.count_spent(WallMs(11), spent_at_20).map(|(_, spent)| spent).sum::<usize>(), 0);
+    assert_eq!(
+        index.first_spent(None, WallMs(11), spent_at_20),
+        None,
+        "its spent time is after its indexed time"
+    );
+    index.remove(introducer(0), WallMs(20), stream(1));
+    assert_eq!(index, SpentIndex::default(), "nothing is left behind");
+}
+
+#[derive(Clone, Copy)]
+struct ModelStream {
+    introducer: Introducer,
+    spent: WallMs,
+    indexed: WallMs,
+}
+
+/// The streams by their number.
+type Model = BTreeMap<u8, ModelStream>;
+
+/// A change to one stream, which is followed by queries at the time `now`.
+#[derive(Clone, Copy, Debug)]
+struct Step {
+    stream_number: u8,
+    /// The stream's introducer if it is new. One query is restricted to this introducer.
+    introducer: Introducer,
+    /// The stream's new spent time.
+    spent: WallMs,
+    /// Whether to remove the stream instead, if it exists.
+    removes: bool,
+    now: WallMs,
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let fields = (0u8..12, 0u8..4, 0u64..20, proptest::bool::weighted(1.0 / 6.0), 0u64..=20);
+    fields.prop_map(|(stream_number, introducer_number, spent, removes, now)| Step {
+        stream_number,
+        introducer: introducer(introducer_number),
+        spent: WallMs(spent),
+        removes,
+        now: WallMs(now),
+    })
+}
+
+/// Applies a step's change to both the index and the model.
+fn apply(step: Step, index: &mut SpentIndex, model: &mut Model) {
+    let Step { stream_number: number, introducer, spent, .. } = step;
+    match model.get(&number).copied() {
+        None => {
+            index.insert(introducer, spent, stream(number));
+            model.insert(number, ModelStream { introducer, spent, indexed: spent });
+        }
+        Some(entry) if step.removes => {
+            index.remove(entry.introducer, entry.indexed, stream(number));
+            model.remove(&number);
+        }
+        // A spent time that moves back, as in an undo, must be indexed at once.
+        Some(entry) if spent < entry.indexed => {
+            index.move_stream(entry.introducer, entry.indexed, spent, stream(number));
+            model.insert(number, ModelStream { spent, indexed: spent, ..entry });
+        }
+        // Any other change leaves the index out of date.
+        Some(entry) => {
+            model.insert(number, ModelStream { spent, ..entry });
+        }
+    }
+}
+
+/// What `first_spent` must return. Ties are broken by the introducer, and then by the stream.
+fn expected_first_spent(
+    model: &Model,
+    now: WallMs,
+    only_introducer: Option<Introducer>,
+) -> Option<StreamKey> {
+    model
+        .iter()
+        .filter(|(_, entry)| now > entry.spent)
+        .filter(|(_, entry)| only_introducer.is_none_or(|wanted| wanted == entry.introducer))
+        .map(|(number, entry)| (entry.spent, entry.introducer, stream(*number)))
+        .min()
+        .map(|(_, _, stream)| stream)
+}
+
+proptest! {
+    #[test]
+    fn the_index_matches_a_model_despite_lazy_updates(steps in proptest::collection::vec(step(), 1..120)) {
+        let mut index = SpentIndex::default();
+        let mut model = Model::new();
+        for step in steps {
+            apply(step, &mut index, &mut model);
+            let now = step.now;
+
+            let spent_time_of = |stream: &StreamKey| model[&stream_number(stream)].spent;
+            let counted: usize = index.count_spent(now, spent_time_of).map(|(_, count)| count).sum();
+            prop_assert_eq!(counted, model.values().filter(|entry| now > entry.spent).count());
+
+            for only_introducer in [None, Some(step.introducer)] {
+                let expected = expected_first_spent(&model, now, only_introducer);
+                let reindex = |stream: &StreamKey| {
+                    let entry = model.get_mut(&stream_number(stream)).expect("the stream is in the model");
+                    entry.indexed = entry.spent;
+                    entry.spent
+                };
+                let actual = index.first_spent(only_introducer, now, reindex);
+                prop_assert_eq!(actual, expected);
+            }
+        }
+    }
+}
