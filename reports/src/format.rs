@@ -175,10 +175,14 @@ mod tests {
     }
 
     #[test]
-    fn numbers_durations_and_shares_have_the_expected_format() {
+    fn counts_have_thousands_separators() {
         for (number, text) in [(0, "0"), (999, "999"), (1_000, "1,000"), (1_234_567, "1,234,567")] {
             assert_eq!(count(number), text);
         }
+    }
+
+    #[test]
+    fn durations_have_three_significant_digits() {
         let durations = [
             (0, "0 ns"),
             (999, "999 ns"),
@@ -192,6 +196,10 @@ mod tests {
         for (ns, text) in durations {
             assert_eq!(duration(ns), text);
         }
+    }
+
+    #[test]
+    fn simulated_times_have_one_decimal() {
         let long = [
             (0, "0.0 seconds"),
             (2_400_000, "40.0 minutes"),
@@ -201,6 +209,10 @@ mod tests {
         for (ms, text) in long {
             assert_eq!(simulated(ms), text);
         }
+    }
+
+    #[test]
+    fn round_durations_have_no_trailing_zeros() {
         let round = [
             (1, "1 ns"),
             (5_000, "5 us"),
@@ -211,6 +223,10 @@ mod tests {
         for (ns, text) in round {
             assert_eq!(round_duration(ns), text);
         }
+    }
+
+    #[test]
+    fn percentages_never_round_to_none_or_all() {
         assert_eq!(percentage(1, 1_000_000), "0.1 %");
         assert_eq!(percentage(0, 10), "0.0 %");
         assert_eq!(percentage(3, 4), "75.0 %");
@@ -220,10 +236,18 @@ mod tests {
             ["99.9 %", "100.0 %", "114.3 %"]
         );
         assert_eq!(percentage(5, 0), "0.0 %");
+    }
+
+    #[test]
+    fn decimals_have_four_significant_digits_and_every_integer_digit() {
         assert_eq!(
             [0.0, 0.0125, -5.55, 455.26, 90_050.0].map(decimal),
             ["0", "0.0125", "-5.55", "455.3", "90,050"]
         );
+    }
+
+    #[test]
+    fn each_byte_has_two_hex_digits() {
         assert_eq!(hex(&[0, 255]), "00ff");
     }
 }

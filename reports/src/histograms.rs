@@ -6,6 +6,7 @@
 use crate::format::{file_stem, reserve_unique_name};
 use crate::report::Report;
 use groundhog_sim::figures::Shape;
+use groundhog_sim::latency::Latency;
 use hdrhistogram::Histogram;
 use hdrhistogram::serialization::V2DeflateSerializer;
 use hdrhistogram::serialization::interval_log::{IntervalLogWriterBuilder, Tag};
@@ -23,24 +24,12 @@ pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
         let prefix = if report.run.is_some() { String::new() } else { format!("{stem}-") };
         for (id, total) in &scenario.totals.figures {
             let Shape::Latency(latencies) = &total.figure.shape else { continue };
-            let mut series = Vec::new();
-            for (class, latency) in latencies {
-                series.push(NamedHistogram { name: (*class).to_owned(), histogram: &latency.from_intended });
-                series.push(NamedHistogram {
-                    name: format!("{class}-uncorrected"),
-                    histogram: &latency.from_sent,
-                });
-            }
-            series.retain(|named| !named.histogram.is_empty());
+            let series = non_empty_series(latencies.iter().map(|(class, latency)| (*class, latency)));
             for NamedHistogram { name, histogram } in &series {
                 files.push((format!("{prefix}{id}-{name}.hgrm"), percentile_distribution(histogram)));
             }
             if let Some(first) = series.first() {
-                let mut all_classes =
-                    Histogram::new(first.histogram.sigfig()).expect("a histogram has this precision");
-                for latency in latencies.values() {
-                    all_classes.add(&latency.from_intended).expect("the histogram resizes itself");
-                }
+                let all_classes = merge_corrected(latencies.values(), first.histogram.sigfig());
                 let log = interval_log(&all_classes, &series, scenario.totals.covered_ns);
                 files.push((format!("{prefix}{id}.hlog"), log));
             }
@@ -52,6 +41,29 @@ pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
 struct NamedHistogram<'t> {
     name: String,
     histogram: &'t Histogram<u64>,
+}
+
+/// The corrected and the uncorrected histogram of each message class, except for empty ones.
+fn non_empty_series<'t>(classes: impl Iterator<Item = (&'t str, &'t Latency)>) -> Vec<NamedHistogram<'t>> {
+    let mut series = Vec::new();
+    for (class, latency) in classes {
+        series.push(NamedHistogram { name: class.to_owned(), histogram: &latency.from_intended });
+        series.push(NamedHistogram { name: format!("{class}-uncorrected"), histogram: &latency.from_sent });
+    }
+    series.retain(|named| !named.histogram.is_empty());
+    series
+}
+
+/// Adds up the corrected latencies of several message classes.
+fn merge_corrected<'t>(
+    latencies: impl Iterator<Item = &'t Latency>,
+    significant_digits: u8,
+) -> Histogram<u64> {
+    let mut merged = Histogram::new(significant_digits).expect("a histogram has this precision");
+    for latency in latencies {
+        merged.add(&latency.from_intended).expect("the histogram resizes itself");
+    }
+    merged
 }
 
 /// Formats a log with one interval that spans all runs. It has a tagged line for each of `series`, and an
@@ -67,19 +79,26 @@ fn interval_log(all_classes: &Histogram<u64>, series: &[NamedHistogram<'_>], sim
     let tag = |name: &str| name.replace(|letter: char| letter == ',' || letter.is_whitespace(), "-");
     let tagged = series.iter().map(|named| (Some(tag(&named.name)), named.histogram));
     for (tag, histogram) in tagged.chain([(None, all_classes)]) {
-        // The encoding includes the capacity, which depends on insertion order, so normalise it. The upper
-        // bound must be at least twice the lower bound of 1.
-        let upper_bound = histogram.max().max(2);
-        let mut normalised =
-            Histogram::new_with_bounds(1, upper_bound, histogram.sigfig()).expect("the bounds are valid");
-        normalised.add(histogram).expect("the bounds cover the maximum");
+        let normalised = with_minimal_capacity(histogram);
         log.write_histogram(&normalised, Duration::ZERO, interval_length, tag.as_deref().and_then(Tag::new))
             .expect("the histogram can be serialized");
     }
     String::from_utf8(text).expect("the log is UTF-8")
 }
 
-/// The number of rows for each halving of the distance to 100 %. This is HdrHistogram's default.
+/// Copies a histogram into one that just fits its values. The log encodes a histogram's capacity, which would
+/// otherwise depend on the order in which the values were recorded.
+fn with_minimal_capacity(histogram: &Histogram<u64>) -> Histogram<u64> {
+    const LOWER_BOUND: u64 = 1;
+    // HdrHistogram requires an upper bound of at least twice the lower bound.
+    let upper_bound = histogram.max().max(2 * LOWER_BOUND);
+    let mut copy = Histogram::new_with_bounds(LOWER_BOUND, upper_bound, histogram.sigfig())
+        .expect("the bounds are valid");
+    copy.add(histogram).expect("the bounds cover the maximum");
+    copy
+}
+
+/// The number of rows from 0 % to 50 %, from 50 % to 75 %, and so on. This is HdrHistogram's default.
 const TICKS_PER_HALF_DISTANCE: u32 = 5;
 
 const NS_PER_MS: f64 = 1_000_000.0;
@@ -102,6 +121,12 @@ fn percentile_distribution(nanoseconds: &Histogram<u64>) -> String {
         text.push('\n');
     }
     debug_assert_eq!(total, nanoseconds.len(), "every sample is in one row");
+    append_statistics(&mut text, nanoseconds, digits);
+    text
+}
+
+/// Appends the three comment lines that end a `.hgrm` file. Values have `digits` decimals.
+fn append_statistics(text: &mut String, nanoseconds: &Histogram<u64>, digits: usize) {
     let mean = nanoseconds.mean() / NS_PER_MS;
     let deviation = nanoseconds.stdev() / NS_PER_MS;
     text.push_str(&format!("#[Mean    = {mean:12.digits$}, StdDeviation   = {deviation:12.digits$}]\n"));
@@ -112,7 +137,6 @@ fn percentile_distribution(nanoseconds: &Histogram<u64>) -> String {
     let sub_buckets = (2 * 10_u64.pow(nanoseconds.sigfig().into())).next_power_of_two();
     let buckets = nanoseconds.buckets();
     text.push_str(&format!("#[Buckets = {buckets:12}, SubBuckets     = {sub_buckets:12}]\n"));
-    text
 }
 
 #[expect(clippy::cast_precision_loss, reason = "only displayed, to a thousandth")]

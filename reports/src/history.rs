@@ -11,7 +11,7 @@ use crate::compat::history_text::latency_key;
 use crate::failure::{Exit, Failure};
 use crate::report::ScenarioFacts;
 use groundhog_sim::figures::{LimitUse, Shape};
-use groundhog_sim::latency::{LADDER, percentile};
+use groundhog_sim::latency::{LADDER, Latency, percentile};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -74,14 +74,7 @@ impl NightlyRun {
 
     /// Returns this entry with its verdict, scenario results, coverage and failures filled in.
     pub fn of(self, scenarios: &[ScenarioFacts], failures: &[Failure], exit: Exit) -> Self {
-        let mut coverage = BTreeMap::new();
-        for point in scenarios.iter().flat_map(ScenarioFacts::point_rates) {
-            // A target is the minimum rate, per 1,000 seeds, at which the scenario must reach the point.
-            let has_target = point.due_per_thousand.is_some();
-            if has_target {
-                *coverage.entry(point.id.to_owned()).or_default() += point.reached;
-            }
-        }
+        let coverage = count_targeted_points(scenarios);
         let scenarios = scenarios
             .iter()
             .filter(|scenario| scenario.totals.seeds > 0)
@@ -115,20 +108,36 @@ impl NightlyRun {
     }
 }
 
+/// How often each coverage point was reached, summed over the scenarios that have a target for it.
+fn count_targeted_points(scenarios: &[ScenarioFacts]) -> BTreeMap<String, u64> {
+    let mut times_reached = BTreeMap::new();
+    for point in scenarios.iter().flat_map(ScenarioFacts::point_rates) {
+        let has_target = point.due_per_thousand.is_some();
+        if has_target {
+            *times_reached.entry(point.id.to_owned()).or_default() += point.reached;
+        }
+    }
+    times_reached
+}
+
+/// The labels and values of p50 and p99, in nanoseconds from the intended send time. A percentile with too
+/// few samples is left out.
+fn recorded_percentiles(latency: &Latency) -> impl Iterator<Item = (&'static str, u64)> {
+    // `LADDER` lists all the percentiles that reports show.
+    let steps = LADDER.iter().filter(|step| matches!(step.label, "p50" | "p99"));
+    steps.filter_map(move |step| Some((step.label, percentile(&latency.from_intended, *step)?)))
+}
+
 impl ScenarioResults {
     fn new(scenario: &ScenarioFacts) -> Self {
         let totals = &scenario.totals;
         let mut figures = BTreeMap::new();
         for (id, total) in &totals.figures {
             match &total.figure.shape {
-                // Keep p50 and p99 of each class, if there are enough samples. `LADDER` lists the reported
-                // percentiles, and `from_intended` measures from the time at which a message was due.
                 Shape::Latency(latencies) => {
                     for (class, latency) in latencies {
-                        for step in LADDER.iter().filter(|step| matches!(step.label, "p50" | "p99")) {
-                            if let Some(ns) = percentile(&latency.from_intended, *step) {
-                                figures.insert(latency_key(id, class, step.label), ns);
-                            }
+                        for (label, ns) in recorded_percentiles(latency) {
+                            figures.insert(latency_key(id, class, label), ns);
                         }
                     }
                 }
@@ -188,9 +197,8 @@ mod tests {
         NightlyRun { commit, failures: failures.iter().map(record).collect(), ..NightlyRun::default() }
     }
 
-    #[test]
-    fn the_first_bad_commit_is_the_one_after_the_last_good_one() {
-        let nights = [
+    fn nights() -> [NightlyRun; 7] {
+        [
             night("a", &["x"]),
             night("b", &[]),
             night("c", &[]),
@@ -198,19 +206,29 @@ mod tests {
             night("d", &["x"]),
             night("d", &[]),
             night("e", &[]),
-        ];
-        // The commits of the last failing run, the first failing run and the last good run.
-        let commits = |what: &str| {
-            let period = FailurePeriod::find(&nights, what)?;
-            let commit = |night: &NightlyRun| night.commit.clone().unwrap_or_default();
-            Some((commit(period.last), commit(period.since), period.without.map(commit)))
-        };
-        let owned = |text: &str| text.to_owned();
-        // Commit c is bad although its first run passed, so b is the last good commit. The failure of a
-        // belongs to an earlier period.
-        assert_eq!(commits("x"), Some((owned("d"), owned("c"), Some(owned("b")))));
-        assert_eq!(commits("y"), Some((owned("c"), owned("c"), Some(owned("b")))));
-        assert_eq!(commits("z"), None);
+        ]
+    }
+
+    #[test]
+    fn the_first_bad_commit_is_the_one_after_the_last_good_one() {
+        let nights = nights();
+        for (failure, last_bad_commit) in [("x", "d"), ("y", "c")] {
+            let period = FailurePeriod::find(&nights, failure).unwrap();
+            assert_eq!(period.last.commit_words(), last_bad_commit);
+            // Commit c is bad although its first run passed, so b is the last good commit. The failure of
+            // commit a belongs to an earlier period.
+            assert_eq!(period.since.commit_words(), "c");
+            assert_eq!(period.without.map(NightlyRun::commit_words), Some("b"));
+        }
+    }
+
+    #[test]
+    fn a_failure_that_never_occurred_has_no_period() {
+        assert!(FailurePeriod::find(&nights(), "z").is_none());
+    }
+
+    #[test]
+    fn a_failure_that_always_occurred_has_no_good_commit() {
         let always = [night("a", &["x"]), night("b", &["x"])];
         assert!(FailurePeriod::find(&always, "x").is_some_and(|period| period.without.is_none()));
     }

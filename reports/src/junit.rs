@@ -27,27 +27,13 @@ struct PassedCase {
 /// Renders `junit.xml`, with a test case for each scenario and each other group of checks that passed, and
 /// one for each cause of failure.
 pub(crate) fn junit(report: &Report<'_>) -> String {
-    // A report that is written while the command still runs has a verdict that its failures do not explain.
-    // It gets an extra case, so that the file does not look like a pass if the command is killed.
-    let is_interim = exit(report.failures) != report.exit;
-    let description = "the command was still running when this file was written";
-    let unfinished = is_interim.then(|| Failure::new(report.exit, "the command", description));
-
+    let unfinished = unfinished_command(report);
     let mut taken_names = BTreeSet::new();
-    let mut unique_name = |name: &str| reserve_unique_name(&mut taken_names, name.to_owned());
-    let mut passed = Vec::new();
-    for part in report.parts.iter().filter(|part| part.verdict == Exit::Passed) {
-        passed.push(PassedCase { class: "groundhog", name: unique_name(part.what), estimated_ms: 0 });
+    let passed = passed_cases(report, &mut taken_names);
+    let mut causes = Vec::new();
+    for failure in report.failures.iter().chain(&unfinished) {
+        causes.push((reserve_unique_name(&mut taken_names, failure.what.clone()), failure));
     }
-    for scenario in report.scenarios.iter().filter(|scenario| scenario.exit() == Exit::Passed) {
-        passed.push(PassedCase {
-            class: "groundhog.scenario",
-            name: unique_name(scenario.totals.scenario.as_str()),
-            estimated_ms: estimated_ms(report, scenario),
-        });
-    }
-    let causes = report.failures.iter().chain(&unfinished);
-    let causes: Vec<_> = causes.map(|failure| (unique_name(failure.what.as_str()), failure)).collect();
 
     // The verdict `FAILED` is a JUnit failure. An inconclusive verdict is a JUnit error.
     let is_failed = |failure: &Failure| failure.exit.is_failed();
@@ -81,6 +67,32 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
     };
     let xml = replace_invalid_xml_characters(&xml.into_string());
     format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{xml}\n")
+}
+
+/// An extra cause for a report that is written while the command still runs. Without it, the file would look
+/// like a pass if the command were killed.
+fn unfinished_command(report: &Report<'_>) -> Option<Failure> {
+    // Only an interim report has a verdict that its failures do not explain.
+    let is_interim = exit(report.failures) != report.exit;
+    let description = "the command was still running when this file was written";
+    is_interim.then(|| Failure::new(report.exit, "the command", description))
+}
+
+/// A case for each group of checks and each scenario that passed. Adds their names to `taken_names`.
+fn passed_cases(report: &Report<'_>, taken_names: &mut BTreeSet<String>) -> Vec<PassedCase> {
+    let mut unique_name = |name: &str| reserve_unique_name(taken_names, name.to_owned());
+    let mut passed = Vec::new();
+    for part in report.parts.iter().filter(|part| part.verdict == Exit::Passed) {
+        passed.push(PassedCase { class: "groundhog", name: unique_name(part.what), estimated_ms: 0 });
+    }
+    for scenario in report.scenarios.iter().filter(|scenario| scenario.exit() == Exit::Passed) {
+        passed.push(PassedCase {
+            class: "groundhog.scenario",
+            name: unique_name(scenario.totals.scenario.as_str()),
+            estimated_ms: estimated_ms(report, scenario),
+        });
+    }
+    passed
 }
 
 /// Scenarios run interleaved on all cores, so the elapsed time is divided among them by their number of

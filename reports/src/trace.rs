@@ -61,6 +61,12 @@ impl Track {
     }
 }
 
+/// A boot or a batch that has not ended yet. Its slice is written when its duration is known.
+struct OpenSlice {
+    start: SimTime,
+    name: String,
+}
+
 /// Converts the events of a run to the Trace Event Format, for Perfetto.
 #[derive(Default)]
 pub struct Trace {
@@ -70,8 +76,8 @@ pub struct Trace {
     text: String,
     thread_names: BTreeMap<Track, String>,
     nodes: BTreeSet<NodeId>,
-    /// The start and the name of the boot or batch that is in progress on each track.
-    open_slices: BTreeMap<Track, (SimTime, String)>,
+    /// The boot or batch that is in progress on each track.
+    open_slices: BTreeMap<Track, OpenSlice>,
     /// The earliest timestamp for the next event.
     next_ns: u64,
     /// When and where each frame was sent, by frame number.
@@ -105,16 +111,19 @@ impl Trace {
         let at = SimTime(line.at.0.max(self.next_ns));
         self.next_ns = at.0.saturating_add(SPACING_NS);
         let track = self.register_track(line);
-        let kind = line.event.word();
-        let description = line.description();
-        // Open or close the slice of a boot or a batch.
-        match *line.event {
+        self.update_open_slices(line.event, at, track);
+        self.write_line(line, at, track);
+    }
+
+    /// Opens or closes a slice if the event starts or ends a boot or a batch.
+    fn update_open_slices(&mut self, event: &Event<'_>, at: SimTime, track: Track) {
+        match *event {
             Event::Booted { life, .. } => {
-                self.open_slices.insert(track, (at, format!("boot {}", life.0)));
+                self.open_slices.insert(track, OpenSlice { start: at, name: format!("boot {}", life.0) });
             }
             Event::Commit { event: CommitEvent::BatchClosed { batch, .. }, .. } => {
                 // A batch's slice starts when the batch stops gathering changes.
-                self.open_slices.insert(track, (at, format!("batch {}", batch.0)));
+                self.open_slices.insert(track, OpenSlice { start: at, name: format!("batch {}", batch.0) });
             }
             Event::Commit {
                 event: CommitEvent::BatchDurable { .. } | CommitEvent::BatchFailed { .. },
@@ -129,7 +138,13 @@ impl Trace {
             }
             _ => {}
         }
-        // Write the event itself. `dur` is in microseconds, so this slice lasts 1 ns.
+    }
+
+    /// Writes the send or delivery of a frame as a slice, and any other event as an instant.
+    fn write_line(&mut self, line: &Line<'_>, at: SimTime, track: Track) {
+        let kind = line.event.word();
+        let description = line.description();
+        // `dur` is in microseconds, so this slice lasts 1 ns.
         let slice = json!({ "dur": 0.001, "args": { "what": description } });
         match *line.event {
             Event::FrameSent { frame, .. } => {
@@ -140,19 +155,16 @@ impl Trace {
                 self.write_event(phase::SLICE, at, track, kind, slice);
                 self.write_flow(frame.0, at, track);
             }
-            // The scope `t` draws the instant on its own thread only.
-            _ => self.write_event(
-                phase::INSTANT,
-                at,
-                track,
-                kind,
-                json!({ "s": "t", "args": { "what": description } }),
-            ),
+            _ => {
+                // The scope `t` draws the instant on its own thread only.
+                let instant = json!({ "s": "t", "args": { "what": description } });
+                self.write_event(phase::INSTANT, at, track, kind, instant);
+            }
         }
     }
 
-    /// Connects a delivery to its send. A flow has one end, so each delivery of a duplicated frame gets its
-    /// own.
+    /// Connects a delivery to its send. A flow cannot branch, so each delivery of a duplicated frame gets its
+    /// own flow, whose id is the number of events so far.
     fn write_flow(&mut self, frame: u64, at: SimTime, track: Track) {
         let Some(&(sent_at, sender)) = self.sends.get(&frame) else { return };
         // The binding point `e` attaches each end to the slice that encloses it.
@@ -166,37 +178,44 @@ impl Trace {
         if self.events > Self::MOST_EVENTS {
             return None;
         }
-        // Boots and batches that are still in progress end with the run.
+        // `covered` is the simulated time at which the run ended.
+        let end = SimTime(outcome.covered.0.max(self.next_ns));
         for track in self.open_slices.keys().copied().collect::<Vec<_>>() {
-            // `covered` is the simulated time at which the run ended.
-            self.close_slice(SimTime(outcome.covered.0.max(self.next_ns)), track);
+            self.close_slice(end, track);
         }
-        // Each fault is an interval in the world process. `id2` pairs its beginning with its end.
-        for (id, span) in outcome.fault_spans.iter().enumerate() {
-            for (phase, at) in [(phase::ASYNC_BEGIN, span.from), (phase::ASYNC_END, span.until)] {
-                let identity = json!({ "cat": "fault", "id2": { "local": format!("{id:#x}") } });
-                self.write_event(phase, at, Track::WORLD, &span.label, identity);
-            }
-        }
-        // Name the processes and threads.
-        let nodes = self.nodes.iter().map(|node| (process_id(*node), node.to_string()));
-        for (process, name) in nodes.chain([(WORLD_PROCESS, "world".to_owned())]).collect::<Vec<_>>() {
-            self.write_metadata(Track::new(process, 0), "process_name", json!({ "name": name }));
-            self.write_metadata(
-                Track::new(process, 0),
-                "process_sort_index",
-                json!({ "sort_index": process }),
-            );
-        }
-        for (track, name) in std::mem::take(&mut self.thread_names) {
-            self.write_metadata(track, "thread_name", json!({ "name": name }));
-        }
+        self.write_faults(outcome);
+        self.write_track_names();
         let fingerprint = crate::hex(&outcome.fingerprint);
         let run_details = json!({ "scenario": plan.scenario, "seed": plan.seed, "fingerprint": fingerprint });
         let events = self.text.trim_end_matches(",\n");
         Some(format!(
             "{{\"displayTimeUnit\":\"ns\",\"otherData\":{run_details},\"traceEvents\":[\n{events}\n]}}\n"
         ))
+    }
+
+    /// Writes each fault as an asynchronous interval in the world process.
+    fn write_faults(&mut self, outcome: &Outcome) {
+        for (id, span) in outcome.fault_spans.iter().enumerate() {
+            for (phase, at) in [(phase::ASYNC_BEGIN, span.from), (phase::ASYNC_END, span.until)] {
+                // `id2` pairs the beginning with the end.
+                let identity = json!({ "cat": "fault", "id2": { "local": format!("{id:#x}") } });
+                self.write_event(phase, at, Track::WORLD, &span.label, identity);
+            }
+        }
+    }
+
+    /// Writes the name and position of each process, and the name of each thread.
+    fn write_track_names(&mut self) {
+        let nodes = self.nodes.iter().map(|node| (process_id(*node), node.to_string()));
+        let processes: Vec<_> = nodes.chain([(WORLD_PROCESS, "world".to_owned())]).collect();
+        for (process, name) in processes {
+            let track = Track::new(process, 0);
+            self.write_metadata(track, "process_name", json!({ "name": name }));
+            self.write_metadata(track, "process_sort_index", json!({ "sort_index": process }));
+        }
+        for (track, name) in std::mem::take(&mut self.thread_names) {
+            self.write_metadata(track, "thread_name", json!({ "name": name }));
+        }
     }
 
     /// Chooses the track of an event, and records its node and thread for the metadata.
@@ -220,16 +239,11 @@ impl Trace {
         track
     }
 
-    fn close_slice(&mut self, at: SimTime, track: Track) {
-        if let Some((from, description)) = self.open_slices.remove(&track) {
-            self.write_event(
-                phase::SLICE,
-                from,
-                track,
-                &description,
-                json!({ "dur": micros(SimTime(at.0 - from.0)) }),
-            );
-        }
+    /// Writes the track's open slice, if it has one.
+    fn close_slice(&mut self, end: SimTime, track: Track) {
+        let Some(OpenSlice { start, name }) = self.open_slices.remove(&track) else { return };
+        let duration = micros(SimTime(end.0 - start.0));
+        self.write_event(phase::SLICE, start, track, &name, json!({ "dur": duration }));
     }
 
     fn write_metadata(&mut self, track: Track, name: &str, arguments: Value) {

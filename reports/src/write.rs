@@ -51,6 +51,20 @@ pub fn write_with_timelines(
     if !histograms.is_empty() {
         write_files(&folder.join("histograms"), &histograms)?;
     }
+    let attachments = machine_readable_files(report);
+    let mut charts = Charts::default();
+    // Rendering the HTML also adds each of its charts to `charts`.
+    let mut files = vec![(HTML_REPORT.to_owned(), report_page(report, timelines, &attachments, &mut charts))];
+    if !is_interim {
+        write_charts(folder, &charts)?;
+    }
+    files.extend(attachments.into_iter().map(|file| (file.name.to_owned(), file.content)));
+    write_files(folder, &files)?;
+    Ok(folder.join(HTML_REPORT))
+}
+
+/// The files that accompany the HTML report, each with the description that the report gives for it.
+fn machine_readable_files(report: &Report<'_>) -> Vec<Attachment> {
     let plan = report.run.map(|(plan, _)| plan.to_json());
     let to_hex_lines =
         |checkpoints: &[[u8; 8]]| checkpoints.iter().map(|digest| hex(digest) + "\n").collect();
@@ -71,15 +85,7 @@ pub fn write_with_timelines(
             attachments.push(Attachment { name, description, content });
         }
     }
-    let mut charts = Charts::default();
-    // Rendering the HTML also adds each of its charts to `charts`.
-    let mut files = vec![(HTML_REPORT.to_owned(), report_page(report, timelines, &attachments, &mut charts))];
-    if !is_interim {
-        write_charts(folder, &charts)?;
-    }
-    files.extend(attachments.into_iter().map(|file| (file.name.to_owned(), file.content)));
-    write_files(folder, &files)?;
-    Ok(folder.join(HTML_REPORT))
+    attachments
 }
 
 impl SearchReport {

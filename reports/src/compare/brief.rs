@@ -26,30 +26,35 @@ impl Comparison<'_> {
         for line in intro_lines {
             text += &format!("{}\n", wrapped(&line, width, HEADING_INDENT));
         }
-        let mut changes = Vec::new();
-        for scenario in &differing {
-            changes.extend(scenario.differences().map(|pair| (*scenario, pair)));
-        }
-        changes.sort_by_cached_key(|(scenario, pair)| Reverse(scenario.rank(pair)));
-        let mut rows = Vec::new();
-        for (scenario, pair) in changes.iter().take(MAX_CHANGES) {
-            let mut row = pair.row();
-            if differing.len() > 1 {
-                // The first cell is the metric's label, which is ambiguous among several scenarios.
-                row[0] = format!("{} {}", scenario.scenario, row[0]);
-            }
-            rows.push(row);
-        }
-        if rows.is_empty() {
-            return text + "  All metrics are identical.\n";
-        }
-        text += &table(&["", "before", "after", "change"], &rows, width);
-        if changes.len() > rows.len() {
-            let more = counted((changes.len() - rows.len()) as u64, "other difference");
-            text += &format!("  -v lists {more}.\n");
-        }
-        text
+        text + &largest_changes(&differing, width)
     }
+}
+
+/// A table of the most important changes in the `differing` scenarios, and the number of other changes.
+fn largest_changes(differing: &[&ScenarioPair<'_>], width: usize) -> String {
+    let mut changes = Vec::new();
+    for scenario in differing {
+        changes.extend(scenario.differences().map(|pair| (*scenario, pair)));
+    }
+    if changes.is_empty() {
+        return "  All metrics are identical.\n".to_owned();
+    }
+    changes.sort_by_cached_key(|(scenario, pair)| Reverse(scenario.rank(pair)));
+    let mut rows = Vec::new();
+    for (scenario, pair) in changes.iter().take(MAX_CHANGES) {
+        let mut row = pair.row();
+        if differing.len() > 1 {
+            // The first cell is the metric's label, which is ambiguous among several scenarios.
+            row[0] = format!("{} {}", scenario.scenario, row[0]);
+        }
+        rows.push(row);
+    }
+    let mut text = table(&["", "before", "after", "change"], &rows, width);
+    if changes.len() > rows.len() {
+        let more = counted((changes.len() - rows.len()) as u64, "other difference");
+        text += &format!("  -v lists {more}.\n");
+    }
+    text
 }
 
 /// How important a changed metric is. The fields are compared in order, and a greater rank is listed first.

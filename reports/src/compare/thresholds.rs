@@ -81,22 +81,27 @@ impl Measured {
     }
 }
 
+/// The permitted rise by threshold name: the defaults, overridden by the scenario file of `after`.
+fn applicable_thresholds<'a>(before: &Measured, after: &'a Measured) -> BTreeMap<&'a str, u64> {
+    let mut thresholds: BTreeMap<&str, u64> = BTreeMap::new();
+    // Skip the defaults if `before` has no costs. It is then from a release that had no defaults, and
+    // that generated different crashes from the same seeds.
+    if COSTS.iter().any(|cost| before.figures.contains_key(&cost.key())) {
+        thresholds.extend(DEFAULT_LATENCY_PERCENT);
+        thresholds.extend(COSTS.iter().map(|cost| (cost.threshold, DEFAULT_COST_PERCENT)));
+        thresholds.insert(UNDELIVERED, DEFAULT_UNDELIVERED_POINTS);
+    }
+    thresholds.extend(after.may_rise_percent.iter().map(|(name, percent)| (name.as_str(), *percent)));
+    thresholds
+}
+
 impl ScenarioPair<'_> {
     /// Every metric that exceeds its threshold. Nothing is compared if the sides ran different seeds.
     pub(super) fn find_slowdowns(&self, before: &Measured, after: &Measured) -> Vec<Slowdown> {
         if !self.has_same_seeds {
             return Vec::new();
         }
-        let mut thresholds = BTreeMap::new();
-        // Skip the defaults if `before` has no costs. It is then from a release that had no defaults, and
-        // that generated different crashes from the same seeds.
-        if COSTS.iter().any(|cost| before.figures.contains_key(&cost.key())) {
-            thresholds.extend(DEFAULT_LATENCY_PERCENT);
-            thresholds.extend(COSTS.iter().map(|cost| (cost.threshold, DEFAULT_COST_PERCENT)));
-            thresholds.insert(UNDELIVERED, DEFAULT_UNDELIVERED_POINTS);
-        }
-        thresholds.extend(after.may_rise_percent.iter().map(|(name, percent)| (name.as_str(), *percent)));
-
+        let thresholds = applicable_thresholds(before, after);
         let mut slowdowns = Vec::new();
         for label in latency_labels() {
             let Some(percent) = thresholds.get(label) else { continue };
@@ -145,24 +150,29 @@ impl ScenarioPair<'_> {
         Slowdown { severity, failure }
     }
 
-    /// The scenario's own latency thresholds that cannot be checked. A single run is allowed to have too few
-    /// samples.
+    /// A failure for each latency threshold in the scenario file that cannot be checked. A single run has
+    /// none, because it is allowed to have too few samples.
     pub(super) fn unchecked_thresholds(&self, after: &Measured) -> Vec<Failure> {
         // Only the results of a single run include its plan.
         let is_single_run = after.plan.is_some();
-        let mut failures = Vec::new();
-        for label in latency_labels().filter(|label| after.may_rise_percent.contains_key(*label)) {
-            if !is_single_run && self.latencies(label).next().is_none() {
-                let description = if self.has_same_seeds {
-                    format!("too few messages arrived for a {label} on both sides; run more seeds")
-                } else {
-                    DIFFERENT_SEEDS_MESSAGE.to_owned()
-                };
-                let name = format!("{} {label}", self.scenario);
-                failures.push(Failure::new(Exit::NothingChecked, name, description));
-            }
+        if is_single_run {
+            return Vec::new();
         }
-        failures
+        latency_labels()
+            .filter(|label| after.may_rise_percent.contains_key(*label))
+            .filter(|label| self.latencies(label).next().is_none())
+            .map(|label| self.unchecked_percentile(label))
+            .collect()
+    }
+
+    /// Explains why no message class has this percentile on both sides.
+    fn unchecked_percentile(&self, label: &str) -> Failure {
+        let description = if self.has_same_seeds {
+            format!("too few messages arrived for a {label} on both sides; run more seeds")
+        } else {
+            DIFFERENT_SEEDS_MESSAGE.to_owned()
+        };
+        Failure::new(Exit::NothingChecked, format!("{} {label}", self.scenario), description)
     }
 }
 

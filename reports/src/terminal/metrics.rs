@@ -1,0 +1,95 @@
+//! The metrics of one scenario in the terminal summary: first a labelled line for each main result, then the
+//! tables. They come from `Totals`, which holds the scenario's results, added up over its seeds.
+
+use super::writer::SummaryWriter;
+use crate::format::{count, counted, duration};
+use crate::overview;
+use crate::sections::adjusted::adjustment_lines;
+use crate::sections::{Section, cases, sections};
+use crate::totals::Totals;
+use groundhog_sim::metrics::STEADY_LATENCY;
+use groundhog_sim::plan::Crypto;
+use std::collections::BTreeMap;
+
+impl SummaryWriter {
+    /// The description, overview and tables of one scenario. `size_suffix` is appended to the `simulated`
+    /// line.
+    pub(super) fn scenario_metrics(
+        &mut self,
+        totals: &Totals,
+        descriptions: &BTreeMap<&str, &str>,
+        size_suffix: &str,
+    ) {
+        if let Some(description) = descriptions.get(totals.scenario.as_str())
+            && !description.is_empty()
+        {
+            self.item("about", description);
+        }
+        if !totals.bugs.is_empty() {
+            let bugs: Vec<&str> = totals.bugs.iter().map(String::as_str).collect();
+            self.item("injected bugs", &bugs.join(", "));
+        }
+        for (label, text) in overview::period_lines(totals) {
+            self.item(&label, &text);
+        }
+        self.item("simulated", &format!("{}{size_suffix}", describe_size(totals)));
+        self.counts("faults", &totals.faults);
+        self.item("messages", &describe_messages(totals));
+        for (label, text) in overview::load_lines(totals) {
+            self.item(label, &text);
+        }
+        for line in adjustment_lines(&totals.adjustments()) {
+            self.item("adjusted", &line);
+        }
+        if let Some(cases) = cases::summary(totals) {
+            self.item("cases", &cases);
+        }
+        if self.options.verbose && totals.signatures == Crypto::KeyedHash {
+            self.item("signatures", "replaced by a keyed hash");
+        }
+        self.metric_sections(totals);
+    }
+
+    /// The sections that are small enough for one labelled line, and then those that need a table.
+    fn metric_sections(&mut self, totals: &Totals) {
+        let (inline, mut tables): (Vec<_>, Vec<_>) =
+            sections(totals).into_iter().partition(Section::is_inline);
+        // The steady latency comes first, and verbose-only tables come last. The tables that are specific to
+        // a scenario come before the latency that every scenario has.
+        tables.sort_by_key(|table| {
+            let is_steady_latency = table.id == STEADY_LATENCY;
+            let is_verbose_only = !table.is_shown_by_default;
+            let is_common_latency = table.id == "latency";
+            (!is_steady_latency, is_verbose_only, is_common_latency)
+        });
+        for section in inline.iter().chain(&tables) {
+            if self.options.verbose || (section.is_shown_by_default && !section.rows.is_empty()) {
+                self.section(section);
+            }
+        }
+    }
+}
+
+/// Describes the simulated time and the numbers of nodes and events.
+pub(crate) fn describe_size(totals: &Totals) -> String {
+    let simulated = duration(u64::try_from(totals.covered_ns).unwrap_or(u64::MAX));
+    let up_to = if totals.seeds > 1 { "up to " } else { "" };
+    format!("{simulated} of {up_to}{}, {}", counted(totals.nodes, "node"), counted(totals.events, "event"))
+}
+
+/// Describes how many messages were sent, delivered and lost.
+pub(crate) fn describe_messages(totals: &Totals) -> String {
+    let sent = count(totals.intended);
+    let delivered = count(totals.dispatched);
+    let mut text = format!("{sent} sent, {delivered} delivered");
+    if totals.lost > 0 {
+        text.push_str(&format!(", {} not delivered, each for a known cause", count(totals.lost)));
+    }
+    if totals.unexplained > 0 {
+        // `cuts` counts the runs that a limit stopped early.
+        let ran_to_end = totals.cuts.is_empty();
+        let why = if ran_to_end { "not delivered, cause unknown" } else { "in flight at the end" };
+        text.push_str(&format!(", {} {why}", count(totals.unexplained)));
+    }
+    text
+}

@@ -1,0 +1,147 @@
+//! The terminal summary of a single run, or of a *campaign* of several seeds or scenarios. Lines fit any
+//! width from [`MIN_WIDTH`] up, except for the fingerprint, which scripts parse.
+//!
+//! `Totals` holds the results of one scenario, added up over its seeds. An `Exit` is a verdict. A setting is
+//! *adjusted* if the plan had to use another value than the scenario requested.
+
+mod metrics;
+mod nightly;
+mod writer;
+
+pub(crate) use metrics::{describe_messages, describe_size};
+pub use nightly::terminal_nightly;
+
+use crate::failure::Exit;
+use crate::format::{count, counted, describe_swarm, hex, real};
+use crate::overview;
+use crate::report::{Report, Run};
+use crate::sections::{scenario_coverage_table, swarm_table};
+use crate::totals::{Totals, cut_id};
+use std::collections::BTreeMap;
+use writer::SummaryWriter;
+
+/// The minimum line width. A narrower terminal still gets lines of this width.
+pub const MIN_WIDTH: u16 = 40;
+
+/// Options for the terminal summary.
+#[derive(Clone, Copy, Debug)]
+pub struct TerminalOptions {
+    /// The line width in columns.
+    pub width: u16,
+    /// Whether to use ANSI colours.
+    pub colour: bool,
+    /// Whether to include all metrics.
+    pub verbose: bool,
+}
+
+/// Renders the terminal summary. Use [`block`](crate::block) for the failures.
+pub fn terminal(report: &Report<'_>, options: TerminalOptions) -> String {
+    terminal_about(report, options, &BTreeMap::new())
+}
+
+/// Like [`terminal`], but prints each scenario's description before its metrics. `about` maps scenario names
+/// to descriptions.
+pub fn terminal_about(report: &Report<'_>, options: TerminalOptions, about: &BTreeMap<&str, &str>) -> String {
+    match report.run {
+        Some(run) => single_run_summary(report, run, options, about),
+        None => campaign_summary(report, options, about),
+    }
+}
+
+fn real_time_suffix(report: &Report<'_>) -> String {
+    format!(", in {} of real time", real(report.real))
+}
+
+/// The verdict, metrics and fingerprint of a single run.
+fn single_run_summary(
+    report: &Report<'_>,
+    (plan, outcome): Run<'_>,
+    options: TerminalOptions,
+    descriptions: &BTreeMap<&str, &str>,
+) -> String {
+    let mut writer = SummaryWriter::new(options);
+    let verdict = report.exit.coloured(options.colour);
+    writer.text = format!("{verdict}   {}   seed {}\n", plan.scenario, plan.seed);
+    if let Some(cut) = &outcome.cut {
+        writer.item("ended early", &format!("{}: the rest of the plan was not checked", cut_id(cut)));
+    }
+    if !plan.swarm.is_empty() {
+        writer.item("swarm", &describe_swarm(&plan.swarm));
+    }
+    let totals = &report.scenarios[0].totals;
+    writer.scenario_metrics(totals, descriptions, &real_time_suffix(report));
+    if options.verbose {
+        writer.text.push('\n');
+        writer.counts("coverage", &totals.coverage);
+    }
+    writer.text + &format!("fingerprint {}\n", hex(&outcome.fingerprint))
+}
+
+/// A verdict for each of several checks and scenarios, and the overall verdict. Metrics are included if there
+/// is only one scenario, or with `--verbose`.
+fn campaign_summary(
+    report: &Report<'_>,
+    options: TerminalOptions,
+    descriptions: &BTreeMap<&str, &str>,
+) -> String {
+    let mut writer = SummaryWriter::new(options);
+    let shows_metrics = options.verbose || report.scenarios.len() == 1;
+    writer.part_rows(report);
+    for scenario in report.scenarios {
+        let totals = &scenario.totals;
+        writer.verdict_row(&totals.scenario, scenario.exit(), &describe_scenario_seeds(totals));
+        if totals.seeds > 0 && shows_metrics {
+            writer.scenario_metrics(totals, descriptions, "");
+            if options.verbose {
+                writer.section(&scenario_coverage_table(scenario));
+            }
+            if options.verbose && !totals.swarm.is_empty() {
+                writer.section(&swarm_table(totals));
+            }
+            writer.text.push('\n');
+        }
+    }
+    if let Some(excused) = overview::excused_across_scenarios(report.scenarios) {
+        writer.item("excused", &excused);
+    }
+    let adjusted =
+        report.scenarios.iter().filter(|scenario| !scenario.totals.adjustments().is_empty()).count();
+    if adjusted > 0 && !shows_metrics {
+        writer.paragraph(&format!(
+            "Settings were adjusted in {}; -v lists them.",
+            counted(adjusted as u64, "scenario")
+        ));
+    }
+    writer.finish(report.exit, &(describe_campaign_seeds(report) + &real_time_suffix(report)))
+}
+
+/// Describes how many seeds of one scenario passed, and how many delivered no message.
+fn describe_scenario_seeds(totals: &Totals) -> String {
+    let suffix = if totals.passed < totals.seeds { " passed" } else { "" };
+    let mut text = format!("{} of {}{suffix}", count(totals.passed), counted(totals.seeds, "seed"));
+    let without_delivery = totals.seeds_without_delivery();
+    if without_delivery > 0 {
+        text += &format!(", but {} delivered nothing", count(without_delivery));
+    }
+    text
+}
+
+/// The number of scenarios in which at least one seed completed.
+fn scenarios_with_seeds(report: &Report<'_>) -> usize {
+    report.scenarios.iter().filter(|scenario| scenario.totals.seeds > 0).count()
+}
+
+/// Describes how many seeds of how many scenarios passed.
+fn describe_campaign_seeds(report: &Report<'_>) -> String {
+    let (seeds, passed) = report.seeds_and_passed();
+    if seeds == 0 {
+        return "no seed completed".to_owned();
+    }
+    let scenarios = counted(scenarios_with_seeds(report) as u64, "scenario");
+    let total = format!("{} of {scenarios}", counted(seeds, "seed"));
+    if report.exit == Exit::Slow && passed == seeds {
+        return format!("a requirement or threshold was missed over {total}");
+    }
+    let suffix = if passed < seeds { " passed" } else { "" };
+    format!("{} of {total}{suffix}", count(passed))
+}

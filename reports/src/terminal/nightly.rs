@@ -1,0 +1,56 @@
+//! The terminal summary of a nightly run. Unlike that of other campaigns, it has no metrics, and names only
+//! the scenarios that did not pass.
+
+use super::writer::SummaryWriter;
+use super::{TerminalOptions, real_time_suffix, scenarios_with_seeds};
+use crate::failure::Exit;
+use crate::format::{count, counted};
+use crate::report::Report;
+
+/// The summary of a nightly run, which fits on one screen if it passed: a row for each phase and for each
+/// scenario that did not pass.
+pub fn terminal_nightly(report: &Report<'_>, options: TerminalOptions) -> String {
+    let mut writer = SummaryWriter::new(options);
+    writer.part_rows(report);
+    let verdicts = report.scenarios.iter().map(|scenario| match scenario.totals.seeds {
+        0 => Exit::Incomplete,
+        _ => scenario.exit(),
+    });
+    if let Some(worst) = verdicts.max() {
+        writer.verdict_row("new seeds", worst, &describe_nightly_seeds(report));
+    }
+    for scenario in report.scenarios {
+        let totals = &scenario.totals;
+        if totals.seeds > 0 && scenario.exit() != Exit::Passed {
+            let indented_name = format!("  {}", totals.scenario);
+            writer.verdict_row(
+                &indented_name,
+                scenario.exit(),
+                &describe_passed(totals.passed, totals.seeds),
+            );
+        }
+    }
+    writer.finish(report.exit, &format!("nightly run{}; -v prints each scenario", real_time_suffix(report)))
+}
+
+/// Describes the new seeds of a nightly run, and how many scenarios it did not get to.
+fn describe_nightly_seeds(report: &Report<'_>) -> String {
+    let (seeds, passed) = report.seeds_and_passed();
+    let scenarios_run = scenarios_with_seeds(report);
+    let scenarios_skipped = report.scenarios.len() - scenarios_run;
+    if seeds == 0 {
+        "no seed completed".to_owned()
+    } else if scenarios_skipped > 0 {
+        let skipped = counted(scenarios_skipped as u64, "scenario");
+        format!("no seed of {skipped}; elsewhere {}", describe_passed(passed, seeds))
+    } else if passed < seeds {
+        describe_passed(passed, seeds)
+    } else {
+        let scenarios = counted(scenarios_run as u64, "scenario");
+        format!("{} of {}, {scenarios}", count(passed), counted(seeds, "seed"))
+    }
+}
+
+fn describe_passed(passed: u64, seeds: u64) -> String {
+    format!("{} of {} passed", count(passed), counted(seeds, "seed"))
+}
