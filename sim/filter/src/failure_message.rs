@@ -39,17 +39,20 @@ pub(crate) fn failure_message(promise: &Promise, failure: &Failure, failing_runs
     if failing_runs < RELIABILITY_RUNS {
         text += &format!("\nThis fails in {failing_runs} of {RELIABILITY_RUNS} runs.\n");
     }
-    // A filter that refuses the first or last number on its own probably has a smaller range than the
-    // promise.
-    match failure.steps[..] {
-        [ExecutedStep {
-            step: Step::Offer { item: Item { number, .. }, .. },
-            expected: Expected::Accepted,
-        }] if [promise.first, promise.last].contains(&number) => {
-            text + &format!("\nIf no sender uses {number}, set the valid range with .numbers(FIRST..=LAST)\n")
-        }
-        _ => text,
+    if let Some(number) = refused_end_of_range(promise, failure) {
+        text += &format!("\nIf no sender uses {number}, set the valid range with .numbers(FIRST..=LAST)\n");
     }
+    text
+}
+
+/// The first or last valid number, if a fresh filter fails to accept it as its only item. Such a filter
+/// probably has a smaller range than the promise.
+fn refused_end_of_range(promise: &Promise, failure: &Failure) -> Option<u64> {
+    let number = match failure.steps[..] {
+        [ExecutedStep { step: Step::Offer { item, .. }, expected: Expected::Accepted }] => item.number,
+        _ => return None,
+    };
+    [promise.first, promise.last].contains(&number).then_some(number)
 }
 
 /// One step, or a run of items that differ only in their consecutive numbers.

@@ -27,6 +27,7 @@ mod run;
 mod sequences;
 mod shared;
 mod shrink;
+mod soundness;
 mod untested;
 mod verdict;
 

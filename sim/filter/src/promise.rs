@@ -1,8 +1,7 @@
 //! [`Promise`], the specification that a filter is tested against.
 //!
-//! The public methods build a promise. The private ones derive from it which items a sender may offer, and
-//! reject a promise that makes no sense. They work with *positions*: sequence numbers that keep growing where
-//! the number on the wire wraps around.
+//! The public methods build a promise. The private ones derive from it which items a sender may offer. They
+//! work with *positions*: sequence numbers that keep growing where the number on the wire wraps around.
 
 use crate::Item;
 use std::ops::RangeInclusive;
@@ -271,51 +270,6 @@ impl Promise {
             self.number_count() / 4
         } else {
             u64::MAX
-        }
-    }
-
-    /// # Panics
-    /// If the promise is contradictory, or if a filter that refuses everything would satisfy it.
-    #[track_caller]
-    pub(crate) fn assert_sound(&self) {
-        let vacuous = "so a filter that refuses everything would pass";
-        let (Memory::Window(size) | Memory::Capacity(size, _)) = self.memory;
-        let Self { first, last, .. } = *self;
-        assert!(size > 0, "the size is 0, {vacuous}");
-        assert!(first < last, "numbers({first}..={last}) holds fewer than two numbers");
-        assert!(self.ahead > 0, "ahead(0) allows no item after the first, {vacuous}");
-        if self.wraps {
-            assert!(last < 1 << 56, "numbers up to {last} never wrap in practice: remove wraps()");
-            let is_window = matches!(self.memory, Memory::Window(_));
-            assert!(is_window, "a log cannot distinguish wrapped numbers from duplicates");
-            let max_size = self.max_lag();
-            assert!(
-                size <= max_size,
-                "a window of {size} is too large for numbers that wrap: the maximum is a quarter of the range, {max_size}"
-            );
-        }
-        if let Some(Lifetime { ms, unit_ms }) = self.lifetime {
-            let is_multiple = unit_ms > 0 && ms % unit_ms == 0;
-            assert!(is_multiple, "lifetime({ms}, {unit_ms}): {ms} is not a multiple of {unit_ms}");
-            let future_ms = self.future_ms;
-            assert!(
-                future_ms % unit_ms == 0,
-                "future_timestamps({future_ms}) is not a multiple of {unit_ms}"
-            );
-            assert!(ms > 0, "a lifetime of 0 ms requires nothing, {vacuous}");
-        }
-        let has_lifetime = self.lifetime.is_some();
-        assert!(has_lifetime || !self.refuses_expired, "refuses_expired() needs a lifetime(ms, unit_ms)");
-        assert!(has_lifetime || !self.renews, "renews() needs a lifetime(ms, unit_ms)");
-        assert!(has_lifetime || self.future_ms == 0, "future_timestamps() needs a lifetime(ms, unit_ms)");
-        assert!((1..=4_096).contains(&self.senders), "senders({}) must be from 1 to 4,096", self.senders);
-        if let Some(k) = self.may_refuse_one_in {
-            assert!(k > 4, "may_refuse_one_in({k}) fails only above four in {k}, {vacuous}");
-            assert!(k <= 100_000, "may_refuse_one_in({k}) takes too long to measure: the maximum is 100,000");
-        }
-        if let Some(Kept::Highest { skips }) = self.restart_keeps {
-            let jump = self.longest_jump();
-            assert!(skips < jump, "a restart skips {skips} numbers, but jumps are limited to {jump}");
         }
     }
 }

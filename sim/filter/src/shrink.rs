@@ -98,13 +98,10 @@ impl Shrinker<'_, '_, '_> {
 
     /// Lowers positions, epochs, times and senders without reordering them. Returns whether any changed.
     fn lower_values(&mut self) -> bool {
-        let start_ms = self.promise.start_ms();
-        let unit_ms = self.promise.lifetime.map_or(1, |lifetime| lifetime.unit_ms);
-        // Each field has a minimum, and a unit in which it changes.
-        let lowered_positions = self.lower_field(Field::Position, self.promise.first, 1);
-        let lowered_epochs = self.lower_field(Field::Epoch, 0, 1);
-        let lowered_times = self.lower_field(Field::Time, start_ms, unit_ms);
-        let lowered_senders = self.lower_field(Field::Sender, 0, 1);
+        let lowered_positions = self.lower_field(Field::Position);
+        let lowered_epochs = self.lower_field(Field::Epoch);
+        let lowered_times = self.lower_field(Field::Time);
+        let lowered_senders = self.lower_field(Field::Sender);
         lowered_senders || lowered_positions || lowered_epochs || lowered_times || self.renumber()
     }
 
@@ -123,9 +120,11 @@ impl Shrinker<'_, '_, '_> {
         steps != steps_of(&self.best) && self.try_adopt(&steps)
     }
 
-    /// Moves each value towards the next lower one in multiples of `unit`, alone or together with all higher
-    /// values. The lowest value moves towards `minimum`. Returns whether any changed.
-    fn lower_field(&mut self, field: Field, minimum: u64, unit: u64) -> bool {
+    /// Moves each value of `field` towards the next lower one, alone or together with all higher values. The
+    /// lowest value moves towards the field's minimum. Returns whether any changed.
+    fn lower_field(&mut self, field: Field) -> bool {
+        let minimum = field.minimum(self.promise);
+        let unit = field.unit(self.promise);
         let mut values = self.values(field);
         let mut index = 0;
         let mut changed = false;
@@ -210,4 +209,22 @@ enum Field {
     Position,
     Epoch,
     Time,
+}
+
+impl Field {
+    fn minimum(self, promise: &Promise) -> u64 {
+        match self {
+            Self::Position => promise.first,
+            Self::Time => promise.start_ms(),
+            Self::Sender | Self::Epoch => 0,
+        }
+    }
+
+    /// The field changes in multiples of this. For a time, it is the resolution of the filter's clock.
+    fn unit(self, promise: &Promise) -> u64 {
+        match (self, promise.lifetime) {
+            (Self::Time, Some(lifetime)) => lifetime.unit_ms,
+            _ => 1,
+        }
+    }
 }

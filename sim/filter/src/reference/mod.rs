@@ -11,9 +11,13 @@
 //! A sender starts a new *epoch* whenever it restarts its numbering. An item's *position* is its sequence
 //! number within the epoch, without wrapping. An item is *authentic* if its signature is valid.
 
-use crate::item::hash64;
+mod fenwick_tree;
+mod item_table;
+
 use crate::promise::{Full, Kept, Lifetime, Memory, Promise};
 use crate::Item;
+use fenwick_tree::FenwickTree;
+use item_table::{ItemHistory, ItemTable};
 use std::collections::VecDeque;
 
 /// What the next answer must be.
@@ -37,8 +41,7 @@ pub(crate) struct Reference<'a> {
     promise: &'a Promise,
     items: ItemTable,
     /// One count for each offer: 1 if it is the latest offer of its item, and otherwise 0. The sum over a
-    /// range of offers therefore counts distinct items.
-    /// Only maintained for a log that evicts.
+    /// range of offers therefore counts distinct items. It is maintained only for a log that forgets.
     latest_offers: FenwickTree,
     /// The number of authentic offers so far. They are numbered from 1.
     offer_count: usize,
@@ -71,32 +74,12 @@ struct AcceptedPositions {
     highest: u64,
 }
 
-/// What an item has in common with its duplicates.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-struct ItemKey {
-    sender: u32,
-    epoch: u32,
-    position: u64,
-}
-
-/// The history of one item and its duplicates.
-#[derive(Clone, Copy, Default)]
-struct ItemHistory {
-    key: ItemKey,
-    /// The number of its latest offer, or 0 if it was never offered.
-    last_offer: usize,
-    /// The number of its latest accepted offer, or 0 if it was never accepted.
-    accepted_offer: usize,
-    /// With renewal, duplicates must be refused before this time.
-    renewed_until_ms: u64,
-}
-
 impl<'a> Reference<'a> {
     pub(crate) fn new(promise: &'a Promise, max_offers: usize) -> Self {
         Self {
             promise,
             items: ItemTable::new(max_offers),
-            latest_offers: FenwickTree { partial_sums: vec![0; max_offers + 1] },
+            latest_offers: FenwickTree::new(max_offers),
             offer_count: 0,
             log: VecDeque::new(),
             senders: vec![SenderState::default(); promise.senders as usize],
@@ -144,21 +127,23 @@ impl<'a> Reference<'a> {
             }
         }
         let was_accepted = accepted_offer > 0;
-        if was_accepted {
-            return match self.promise.memory {
-                // Enough other items have been offered for the log to have evicted this one.
-                Memory::Capacity(capacity, Full::Forgets)
-                    if self.other_items_since(accepted_offer, last_offer) >= capacity =>
-                {
-                    Expected::Either
-                }
-                _ => Expected::Refused(Reason::Duplicate),
-            };
+        if !was_accepted {
+            return if self.may_refuse_new(sender, item) { Expected::Either } else { Expected::Accepted };
         }
-        if self.may_refuse_new(sender, item) {
-            Expected::Either
-        } else {
-            Expected::Accepted
+        if self.may_have_evicted(accepted_offer, last_offer) {
+            return Expected::Either;
+        }
+        Expected::Refused(Reason::Duplicate)
+    }
+
+    /// Whether the filter is a log that forgets, and enough other items have followed an accepted item to
+    /// evict it.
+    fn may_have_evicted(&self, accepted_offer: usize, last_offer: usize) -> bool {
+        match self.promise.memory {
+            Memory::Capacity(capacity, Full::Forgets) => {
+                self.other_items_since(accepted_offer, last_offer) >= capacity
+            }
+            _ => false,
         }
     }
 
@@ -185,17 +170,7 @@ impl<'a> Reference<'a> {
             // A new epoch starts a new window, so only a full log can justify a refusal.
             return !has_room;
         }
-        let is_below_window = match (self.promise.memory, state.accepted) {
-            (Memory::Window(size), Some(AcceptedPositions { first, highest })) => {
-                // Unless the window starts empty, it may treat everything below the first item as seen.
-                let is_before_start = !self.promise.starts_empty && item.position < first;
-                is_before_start || highest.saturating_sub(item.position) >= size
-            }
-            _ => false,
-        };
-        let was_skipped =
-            matches!(state.skipped_through, Some(last_skipped) if item.position <= last_skipped);
-        !has_room || is_below_window || was_skipped
+        !has_room || state.is_below_window(self.promise, item.position) || state.was_skipped(item.position)
     }
 
     /// Drops the entries that every correct filter has dropped by `now_ms`, and returns whether a new item
@@ -231,19 +206,16 @@ impl<'a> Reference<'a> {
         }
         let previous_offer = std::mem::replace(&mut history.last_offer, offer);
         let mut occupies_log = is_accepted;
-        match self.promise.lifetime {
-            Some(lifetime) if self.promise.renews => {
-                if is_accepted || item.now_ms < history.renewed_until_ms {
-                    history.renewed_until_ms = item.now_ms + lifetime.ms;
-                }
-                // A duplicate moves its entry to the end of the log. That includes an expired entry, because
-                // the filter may not have dropped it yet.
-                if let Ok(index) = self.log.binary_search_by_key(&previous_offer, |entry| entry.offer) {
-                    self.log.remove(index);
-                    occupies_log = true;
-                }
+        if let (true, Some(lifetime)) = (self.promise.renews, self.promise.lifetime) {
+            if is_accepted || item.now_ms < history.renewed_until_ms {
+                history.renewed_until_ms = item.now_ms + lifetime.ms;
             }
-            _ => {}
+            // A duplicate moves its entry to the end of the log. That includes an expired entry, because the
+            // filter may not have dropped it yet.
+            if let Ok(index) = self.log.binary_search_by_key(&previous_offer, |entry| entry.offer) {
+                self.log.remove(index);
+                occupies_log = true;
+            }
         }
         if occupies_log {
             self.log.push_back(LogEntry { offer, offered_ms: item.now_ms });
@@ -269,6 +241,23 @@ impl<'a> Reference<'a> {
 }
 
 impl SenderState {
+    /// Whether the filter has a window that need not cover `position`.
+    fn is_below_window(&self, promise: &Promise, position: u64) -> bool {
+        match (promise.memory, self.accepted) {
+            (Memory::Window(size), Some(AcceptedPositions { first, highest })) => {
+                // Unless the window starts empty, it may treat everything below the first item as seen.
+                let is_before_start = !promise.starts_empty && position < first;
+                is_before_start || highest.saturating_sub(position) >= size
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether a restart allows the filter to refuse `position`.
+    fn was_skipped(&self, position: u64) -> bool {
+        matches!(self.skipped_through, Some(last_skipped) if position <= last_skipped)
+    }
+
     fn record_accepted(&mut self, item: &Item) {
         if item.epoch > self.epoch {
             *self = Self { epoch: item.epoch, ..Self::default() };
@@ -280,60 +269,4 @@ impl SenderState {
             accepted.highest = accepted.highest.max(item.position);
         }
     }
-}
-
-/// A hash table with linear probing. The standard maps are much slower in unoptimized test builds.
-struct ItemTable {
-    /// The length is a power of two. A slot is free while its `last_offer` is 0.
-    slots: Vec<ItemHistory>,
-}
-
-impl ItemTable {
-    /// Creates a table that stays less than half full, so that it never has to grow.
-    fn new(max_items: usize) -> Self {
-        Self { slots: vec![ItemHistory::default(); (max_items * 2 + 1).next_power_of_two()] }
-    }
-
-    /// Finds or inserts the entry of an item.
-    fn entry(&mut self, sender: u32, item: &Item) -> &mut ItemHistory {
-        let index_mask = self.slots.len() - 1;
-        let key = ItemKey { sender, epoch: item.epoch, position: item.position };
-        // The shifts put the epoch and the sender above most positions.
-        let packed_key = item.position ^ (u64::from(item.epoch) << 48) ^ (u64::from(sender) << 36);
-        let mut index = hash64(packed_key) as usize & index_mask;
-        while self.slots[index].last_offer > 0 && self.slots[index].key != key {
-            index = (index + 1) & index_mask;
-        }
-        self.slots[index].key = key;
-        &mut self.slots[index]
-    }
-}
-
-/// An array of counts, indexed from 1, with updates and prefix sums in logarithmic time.
-struct FenwickTree {
-    /// Element `i` is the sum of the `lowest_set_bit(i)` counts that end at index `i`.
-    partial_sums: Vec<i32>,
-}
-
-impl FenwickTree {
-    fn add(&mut self, mut index: usize, delta: i32) {
-        while index < self.partial_sums.len() {
-            self.partial_sums[index] += delta;
-            index += lowest_set_bit(index);
-        }
-    }
-
-    /// The sum of the counts up to and including `index`.
-    fn prefix_sum(&self, mut index: usize) -> i32 {
-        let mut sum = 0;
-        while index > 0 {
-            sum += self.partial_sums[index];
-            index -= lowest_set_bit(index);
-        }
-        sum
-    }
-}
-
-const fn lowest_set_bit(value: usize) -> usize {
-    value & value.wrapping_neg()
 }
