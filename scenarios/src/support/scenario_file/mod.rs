@@ -1,9 +1,10 @@
 //! Parses a scenario file and the `--set` overrides into a [`Scenario`].
 //!
 //! [`reader`] collects the keys, and [`values`] converts their values. This file decides which keys exist,
-//! which depends on the scenario's protection, and checks the rules that span several keys. An error names
-//! the file, line and key, the expected value, and the nearest valid name.
+//! which depends on the scenario's protection. `combinations` checks the rules that span several keys. An
+//! error names the file, line and key, the expected value, and the nearest valid name.
 
+mod combinations;
 pub mod profile;
 pub mod question;
 mod reader;
@@ -11,13 +12,14 @@ mod reader;
 mod tests;
 mod values;
 
+pub use combinations::conflict;
 pub use reader::{ScenarioError, Setting, nearest};
 
 use super::quantity::Unit;
+use combinations::{check_combinations, replace_traffic_amount};
 use groundhog_reports::threshold_names;
 use groundhog_sim::plan::{Crypto, DiskProfile, Key, MAX_NODES, Scenario, series};
-use groundhog_sim::protection::Protected;
-use groundhog_sim::{protection, traffic};
+use groundhog_sim::protection::{self, Protected};
 use reader::{Reader, Value, ValueError};
 use std::ops::RangeInclusive;
 use values::{choice, distribution, integer_in, keyword, quantity, string};
@@ -80,18 +82,6 @@ pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
     ]
 }
 
-/// Keys that make a scenario send something. A *scene* is a stall or a long burst that comes with its own
-/// messages.
-const SENDING_KEYS: [&str; 7] = [
-    "mail.lost_per_day",
-    "load.bursts",
-    "load.after_quiesce_bursts",
-    "scenes.stalled_classes",
-    "scenes.stalled_channels",
-    "scenes.stalled_receivers",
-    "scenes.floods",
-];
-
 /// Parses the scenario in `text` and applies `settings`. `file` names it in errors.
 ///
 /// # Errors
@@ -108,39 +98,89 @@ pub fn read_among(
     settings: &[Setting],
 ) -> Result<Scenario, ScenarioError> {
     // The protection determines which keys exist, so a first pass reads only that.
-    let by_id: Vec<_> = available.iter().map(|protection| (protection.id(), *protection)).collect();
-    let read_protection = |reader: &Reader<'_>| reader.read("protection", |value| keyword(value, &by_id));
-    let protection = read_protection(&Reader::new(file, text, Vec::new())?)?.unwrap_or(available[0]);
+    let first_pass = Reader::new(file, text, Vec::new())?;
+    let protection = read_protection(&first_pass, available)?.unwrap_or(available[0]);
+    let keys = ProtectionKeys::new(protection);
 
-    // List the valid keys. A *ceiling* limits how often a tolerated deviation may occur in a run, and a
-    // *threshold* limits how much a metric may rise above its baseline.
-    let keys: Vec<_> = protection.vocabulary().keys().collect();
-    let deviations = &protection.vocabulary().deviations;
-    let ceiling_keys: Vec<String> =
-        deviations.iter().map(|deviation| format!("deviations.{}", deviation.id)).collect();
-    let threshold_keys: Vec<String> =
-        threshold_names().map(|label| format!("may_rise_percent.{label}")).collect();
-    let mut known: Vec<&str> = keys.iter().map(|key| key.path).collect();
-    known.extend(top_level_keys().map(|(name, ..)| name));
-    known.extend(ceiling_keys.iter().chain(&threshold_keys).map(String::as_str));
-    known.extend(question::KEYS);
-
-    let mut reader = Reader::new(file, text, known)?;
-    let format = reader.required("format", integer_in(i64::MIN..=i64::MAX))?;
-    if format != FORMAT {
-        let message = format!("expected {FORMAT}, the format that this build reads, found {format}");
-        return Err(reader.error_at("format", message).expect("the key was read"));
-    }
+    let mut reader = Reader::new(file, text, keys.all_valid_paths())?;
+    check_format(&reader)?;
     // Counts in the file are relative to the file's own number of nodes, even if a setting overrides it.
-    let counts_for = reader.read("nodes", integer_in(NODES))?;
+    let nodes_in_file = reader.read("nodes", integer_in(NODES))?;
     reader.apply_settings(settings);
     reader.reject_unknown_keys()?;
-    if read_protection(&reader)?.is_some_and(|selected| selected.id() != protection.id()) {
+    if read_protection(&reader, available)?.is_some_and(|selected| selected.id() != protection.id()) {
         let message = format!("this scenario is for {}; only its file can change that", protection.id());
         return Err(reader.error_at("protection", message).expect("the key was read"));
     }
     // Only `groundhog size` uses the question, but every command reports errors in it.
     question::Question::read(&reader)?;
+
+    let mut scenario = read_top_level(&reader, protection, nodes_in_file)?;
+    read_section_keys(&reader, &keys.section_keys, &mut scenario)?;
+    // A machine profile supplies further keys of `[machines]`.
+    profile::apply(&reader, file, settings, &mut scenario)?;
+    read_ceilings(&reader, &keys.ceilings, &mut scenario)?;
+    read_thresholds(&reader, &keys.thresholds, &mut scenario)?;
+
+    replace_traffic_amount(&mut scenario, settings);
+    // If the settings give the duration of a fault but not of the run, the run is lengthened to fit the
+    // fault.
+    series::fit_given_durations(&mut scenario, |key| settings.iter().any(|setting| setting.key == key));
+    check_combinations(&reader, file, &scenario, &keys.section_keys)?;
+    Ok(scenario)
+}
+
+/// The keys that a scenario for one protection can set, besides the top-level ones and the question.
+struct ProtectionKeys {
+    section_keys: Vec<&'static Key>,
+    /// `deviations.ID` for each tolerated deviation, in the protection's order. A *ceiling* limits how often
+    /// the deviation may occur in a run.
+    ceilings: Vec<String>,
+    /// `may_rise_percent.NAME` for each of `threshold_names()`. A *threshold* limits how much a metric may
+    /// rise above its baseline.
+    thresholds: Vec<String>,
+}
+
+impl ProtectionKeys {
+    fn new(protection: Protected) -> Self {
+        let vocabulary = protection.vocabulary();
+        let section_keys = vocabulary.keys().collect();
+        let ceilings =
+            vocabulary.deviations.iter().map(|deviation| format!("deviations.{}", deviation.id)).collect();
+        let thresholds = threshold_names().map(|label| format!("may_rise_percent.{label}")).collect();
+        Self { section_keys, ceilings, thresholds }
+    }
+
+    /// The paths of these keys, of the top-level keys and of the question.
+    fn all_valid_paths(&self) -> Vec<&str> {
+        let mut paths: Vec<&str> = self.section_keys.iter().map(|key| key.path).collect();
+        paths.extend(top_level_keys().map(|(name, ..)| name));
+        paths.extend(self.ceilings.iter().chain(&self.thresholds).map(String::as_str));
+        paths.extend(question::KEYS);
+        paths
+    }
+}
+
+fn read_protection(reader: &Reader<'_>, available: &[Protected]) -> Result<Option<Protected>, ScenarioError> {
+    let by_id: Vec<_> = available.iter().map(|protection| (protection.id(), *protection)).collect();
+    reader.read("protection", |value| keyword(value, &by_id))
+}
+
+fn check_format(reader: &Reader<'_>) -> Result<(), ScenarioError> {
+    let format = reader.required("format", integer_in(i64::MIN..=i64::MAX))?;
+    if format != FORMAT {
+        let message = format!("expected {FORMAT}, the format that this build reads, found {format}");
+        return Err(reader.error_at("format", message).expect("the key was read"));
+    }
+    Ok(())
+}
+
+/// Creates a scenario from the top-level keys alone.
+fn read_top_level(
+    reader: &Reader<'_>,
+    protection: Protected,
+    nodes_in_file: Option<i64>,
+) -> Result<Scenario, ScenarioError> {
     let nodes = reader.required("nodes", integer_in(NODES))?;
     let (_, default_crypto) = CRYPTO[0];
     let crypto = |value: &Value<'_>| choice(value, |value| keyword(value, &CRYPTO));
@@ -148,11 +188,11 @@ pub fn read_among(
     // safe on common file systems.
     let default_disk = if protection.is_external() { DiskProfile::Ordered } else { DiskProfile::Strict };
     let disk = |value: &Value<'_>| choice(value, |value| keyword(value, &DISK));
-    let mut scenario = Scenario {
+    Ok(Scenario {
         name: reader.required("name", string)?,
         about: reader.read("about", string)?.unwrap_or_default(),
         nodes: nodes as u32,
-        counts_for: counts_for.unwrap_or(nodes) as u32,
+        counts_for: nodes_in_file.unwrap_or(nodes) as u32,
         // `crypto` and `disk` are lists of choices, each with a weight.
         crypto: reader.read("crypto", crypto)?.unwrap_or_else(|| vec![(default_crypto, 1)]),
         disk: reader.read("disk", disk)?.unwrap_or_else(|| vec![(default_disk, 1)]),
@@ -163,90 +203,50 @@ pub fn read_among(
         draws: Default::default(),
         deviations: Default::default(),
         may_rise_percent: Default::default(),
-    };
-    // Fill in the three maps. `draws` holds the fixed value or the distribution of each key that is set.
-    for key in &keys {
+    })
+}
+
+/// Stores the fixed value or the distribution of each key that is set.
+fn read_section_keys(
+    reader: &Reader<'_>,
+    keys: &[&'static Key],
+    scenario: &mut Scenario,
+) -> Result<(), ScenarioError> {
+    for key in keys {
         if let Some(draw) = reader.read(key.path, |value| distribution(value, key))? {
             scenario.draws.insert(key.path, draw);
         }
     }
-    // A machine profile supplies further keys of `[machines]`.
-    profile::apply(&reader, file, settings, &mut scenario)?;
-    for (deviation, key) in deviations.iter().zip(&ceiling_keys) {
-        let expected = "expected how often the tolerated deviation may occur in one run, an integer from 0";
-        let read_ceiling = |value: &Value<'_>| {
-            integer_in(0..=i64::MAX)(value)
-                .map_err(|error| ValueError { message: expected.to_owned(), ..error })
-        };
-        if let Some(ceiling) = reader.read(key, read_ceiling)? {
-            scenario.deviations.insert(deviation.id.to_owned(), ceiling.cast_unsigned());
-        }
-    }
-    for (label, key) in threshold_names().zip(&threshold_keys) {
-        if let Some(percent) = reader.read(key, quantity(0..=1_000_000, Unit::PERCENT))? {
-            scenario.may_rise_percent.insert(label.to_owned(), percent.cast_unsigned());
-        }
-    }
-    replace_traffic_amount(&mut scenario, settings);
-    // If the settings give the duration of a fault but not of the run, the run is lengthened to fit the
-    // fault.
-    series::fit_given_durations(&mut scenario, |key| settings.iter().any(|setting| setting.key == key));
-    check_combinations(&reader, file, &scenario, &keys)?;
-    Ok(scenario)
+    Ok(())
 }
 
-/// Checks the rules that involve several keys.
-fn check_combinations(
+fn read_ceilings(
     reader: &Reader<'_>,
-    file: &str,
-    scenario: &Scenario,
-    keys: &[&Key],
+    paths: &[String],
+    scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
-    if let Some((key, message)) = conflict(scenario) {
-        // A key that has its default value has no line to point to.
-        let without_line = ScenarioError { location: format!("{file}: {key}"), message: message.clone() };
-        return Err(reader.error_at(key, message).unwrap_or(without_line));
-    }
-    // The largest value that a key can take, or 0 if the protection has no such key.
-    let max_value = |path: &str| {
-        let Some(key) = keys.iter().find(|key| key.path == path) else { return 0 };
-        let (_, max) = scenario.draw(key).bounds();
-        u64::try_from(max).unwrap_or(0)
+    let expected = "expected how often the tolerated deviation may occur in one run, an integer from 0";
+    let read_ceiling = |value: &Value<'_>| {
+        integer_in(0..=i64::MAX)(value).map_err(|error| ValueError { message: expected.to_owned(), ..error })
     };
-    // `error_at` returns `None` if neither the file nor a setting gives the key.
-    let reject_if_set = |key: &str, message: String| reader.error_at(key, message).map_or(Ok(()), Err);
-
-    // Only an explicit number of hubs can be an error. The default is capped at the number of nodes.
-    // `for_nodes` scales a count of the file to the actual number of nodes.
-    let hubs = scenario.for_nodes(max_value("links.hubs"));
-    if hubs > u64::from(scenario.nodes) {
-        let message = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
-        reject_if_set("links.hubs", format!("{message} {hubs} and {}", scenario.nodes))?;
-    }
-    if SENDING_KEYS.into_iter().chain(traffic::AMOUNT_KEYS).all(|key| max_value(key) == 0) {
-        let message = "the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene";
-        reject_if_set("load.bursts", message.to_owned())?;
+    let protection = scenario.protection;
+    for (deviation, path) in protection.vocabulary().deviations.iter().zip(paths) {
+        if let Some(ceiling) = reader.read(path, read_ceiling)? {
+            scenario.deviations.insert(deviation.id.to_owned(), ceiling.cast_unsigned());
+        }
     }
     Ok(())
 }
 
-/// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
-pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
-    traffic::conflict(scenario).or_else(|| scenario.protection.conflict(scenario))
-}
-
-/// The amount of traffic can be a total rate, a rate per sender, or a number in flight. If a setting gives it
-/// in any of these forms, removes the forms that only the file gave.
-fn replace_traffic_amount(scenario: &mut Scenario, settings: &[Setting]) {
-    let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
-    let can_be_positive = |key: &str| {
-        let Some(draw) = scenario.draws.get(key) else { return false };
-        let (_, max) = draw.bounds();
-        max > 0
-    };
-    if traffic::is_used(scenario)
-        && traffic::AMOUNT_KEYS.into_iter().any(|key| is_set(key) && can_be_positive(key))
-    {
-        scenario.draws.retain(|key, _| is_set(key) || !traffic::AMOUNT_KEYS.contains(key));
+fn read_thresholds(
+    reader: &Reader<'_>,
+    paths: &[String],
+    scenario: &mut Scenario,
+) -> Result<(), ScenarioError> {
+    for (label, path) in threshold_names().zip(paths) {
+        if let Some(percent) = reader.read(path, quantity(0..=1_000_000, Unit::PERCENT))? {
+            scenario.may_rise_percent.insert(label.to_owned(), percent.cast_unsigned());
+        }
     }
+    Ok(())
 }

@@ -70,26 +70,32 @@ impl<'a> Reader<'a> {
             ScenarioError { location: reader.file_and_line(offset), message: error.message().to_owned() }
         })?;
         for (name, value) in table.into_inner() {
-            let offset = name.span().start;
-            // Map the old name of a renamed section to its current name.
-            let name = compat::scenario_key(name.get_ref(), reader.sections());
-            let is_section = reader.sections().any(|section| section == name);
-            let from_file = |key, key_offset, value| Assignment { key, key_offset, value, is_setting: false };
-            // This is a top-level key, or an unknown name that `reject_unknown_keys` reports later.
-            if !is_section {
-                reader.assignments.push(from_file(name, offset, value));
-            } else if let DeValue::Table(section) = value.get_ref() {
-                for (key, value) in section.iter() {
-                    let path = format!("{name}.{}", key.get_ref());
-                    reader.assignments.push(from_file(path, key.span().start, value.clone()));
-                }
-            } else {
-                let message = format!("expected a table [{name}], found {}", value.get_ref().type_str());
-                return Err(reader.error(&from_file(name, offset, value), offset, message));
-            }
+            reader.add_top_level_entry(name.get_ref(), name.span().start, value)?;
         }
         reader.reject_repeated_keys()?;
         Ok(reader)
+    }
+
+    /// Adds one assignment for each key of a section, or a single one for any other entry of the file.
+    fn add_top_level_entry(&mut self, name: &str, offset: usize, value: Value<'a>) -> Result<()> {
+        // Map the old name of a renamed section to its current name.
+        let name = compat::scenario_key(name, self.sections());
+        let is_section = self.sections().any(|section| section == name);
+        let from_file = |key, key_offset, value| Assignment { key, key_offset, value, is_setting: false };
+        if !is_section {
+            // This is a top-level key, or an unknown name that `reject_unknown_keys` reports later.
+            self.assignments.push(from_file(name, offset, value));
+            return Ok(());
+        }
+        let DeValue::Table(section) = value.get_ref() else {
+            let message = format!("expected a table [{name}], found {}", value.get_ref().type_str());
+            return Err(self.error(&from_file(name, offset, value), offset, message));
+        };
+        for (key, value) in section.iter() {
+            let path = format!("{name}.{}", key.get_ref());
+            self.assignments.push(from_file(path, key.span().start, value.clone()));
+        }
+        Ok(())
     }
 
     /// TOML forbids repeating a key, but a file can set one under both the old and the new name of its

@@ -90,15 +90,7 @@ impl Selector {
             _ => "",
         };
         let is_total = unit == Unit::Number && matches!(metric, Metric::Count { .. });
-        let aggregate = match metric {
-            Metric::Count { .. } | Metric::Rate(_) => Aggregate::Mean,
-            // Other levels are maxima, but these are already averaged over the seeds.
-            Metric::Level(_) if name == "backlog" || name.ends_with(".mean") => Aggregate::Mean,
-            Metric::Time { .. } if samples.iter().any(|metrics| metrics.is_percentile(name)) => {
-                Aggregate::Percentile
-            }
-            _ => Aggregate::Peak,
-        };
+        let aggregate = Aggregate::for_metric(name, metric, samples);
         Ok(Column { label: format!("{name}{suffix}"), name: name.clone(), unit, is_total, aggregate })
     }
 }
@@ -107,14 +99,7 @@ impl Selector {
 /// *counter*, such as `losses`, holds one count per name, such as `losses.partition`.
 fn zero_counter_or_error(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
     let counters: BTreeSet<&str> = samples.iter().flat_map(|metrics| metrics.counters()).collect();
-    // Runs omit the names that a counter never counted, so take the possible ones from the glossary of
-    // `groundhog explain`.
-    let terms = names::all_terms();
-    let mut possible_names = Vec::new();
-    for counter in &counters {
-        let possible = terms.iter().filter(|term| glossary_categories(counter).contains(&term.category));
-        possible_names.extend(possible.map(|term| metric_name(&format!("{counter}.{}", term.name))));
-    }
+    let possible_names = possible_count_names(&counters);
     // A third-party protection does not declare what it counts, so any name is possible.
     let is_third_party = REGISTERED.get().is_some();
     let is_undeclared = is_third_party && name.split_once('.').is_some_and(|(id, _)| counters.contains(id));
@@ -128,6 +113,18 @@ fn zero_counter_or_error(name: &str, samples: &[&Metrics]) -> Result<Metric, Str
     let hint = nearest(name, known.into_iter()).map(|near| format!("the nearest is `{near}`; "));
     let hint = hint.unwrap_or_default();
     Err(format!("unknown metric `{name}`; {hint}`size SCENARIO --metrics` lists them"))
+}
+
+/// Every `COUNTER.NAME` that these counters can have. Runs omit the names that they never counted, so the
+/// names come from the glossary of `groundhog explain`.
+fn possible_count_names(counters: &BTreeSet<&str>) -> Vec<String> {
+    let terms = names::all_terms();
+    let mut possible_names = Vec::new();
+    for counter in counters {
+        let possible = terms.iter().filter(|term| glossary_categories(counter).contains(&term.category));
+        possible_names.extend(possible.map(|term| metric_name(&format!("{counter}.{}", term.name))));
+    }
+    possible_names
 }
 
 /// The glossary categories that list the names which a built-in counter can have.
@@ -154,6 +151,20 @@ pub enum Aggregate {
     Percentile,
     /// The highest value of any seed.
     Peak,
+}
+
+impl Aggregate {
+    fn for_metric(name: &str, metric: Metric, samples: &[&Metrics]) -> Self {
+        match metric {
+            Metric::Count { .. } | Metric::Rate(_) => Self::Mean,
+            // Other levels are maxima, but these are already averaged over the seeds.
+            Metric::Level(_) if name == "backlog" || name.ends_with(".mean") => Self::Mean,
+            Metric::Time { .. } if samples.iter().any(|metrics| metrics.is_percentile(name)) => {
+                Self::Percentile
+            }
+            _ => Self::Peak,
+        }
+    }
 }
 
 /// A metric that exists, in a unit that it supports.

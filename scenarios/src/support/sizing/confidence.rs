@@ -70,12 +70,15 @@ struct Estimate {
     threshold: f64,
     /// If the value is a percentage of messages: their number per seed.
     messages: Option<f64>,
+    /// Whether the requirement is a lower bound, such as `delivered>=99%`.
+    is_lower_bound: bool,
 }
 
 impl Estimate {
     /// `None` if there was nothing to measure.
     fn new(check: &Check, metrics: &Metrics) -> Option<Self> {
         let name = &check.column.name;
+        let is_lower_bound = check.requirement.side() == Some(Side::Lower);
         if check.column.aggregate == Aggregate::Percentile && !check.is_worst_case() {
             // A percentile has no simple confidence bound, but a share does. So `p99<100ms` is restated as:
             // at most 1 % of the messages take 100 ms or more.
@@ -84,6 +87,7 @@ impl Estimate {
                 value: late.percent,
                 threshold: late.allowed_percent,
                 messages: Some(late.messages),
+                is_lower_bound,
             });
         }
         let messages = match (check.column.unit, metrics.get(name)) {
@@ -91,7 +95,35 @@ impl Estimate {
             (Unit::Percent, None) => Some(metrics.messages),
             _ => None,
         };
-        Some(Self { value: check.column.value(metrics)?, threshold: check.requirement.threshold, messages })
+        Some(Self {
+            value: check.column.value(metrics)?,
+            threshold: check.requirement.threshold,
+            messages,
+            is_lower_bound,
+        })
+    }
+
+    /// A lower bound on a percentage, such as `delivered>=99%`, really limits the other 1 % of the messages.
+    /// For such a requirement this returns the complement of `value`, and for any other `value` itself.
+    fn limited_share(&self, value: f64) -> f64 {
+        if self.messages.is_some() && self.is_lower_bound { 100.0 - value } else { value }
+    }
+
+    /// Seeds can agree by luck if the counted events, such as lost messages, are rare. For a percentage of
+    /// messages, this raises the `half_width` of a confidence interval to the uncertainty of that count.
+    fn widen_for_rare_events(&self, mut half_width: f64, seeds: f64, noise: NoiseSources) -> f64 {
+        let Some(messages) = self.messages else { return half_width };
+        let percent = self.limited_share(self.value);
+        let percent_per_event = 100.0 / (messages * seeds);
+        if noise.per_message {
+            let observed_events = percent / percent_per_event;
+            half_width = half_width.max(poisson_margin(observed_events) * percent_per_event);
+        }
+        // Faults that cost any messages may cost a few more at a phase that no seed had.
+        if noise.per_fault && percent > 0.0 {
+            half_width = half_width.max(MAX_UNOBSERVED_EVENTS * percent_per_event);
+        }
+        half_width
     }
 }
 
@@ -131,24 +163,7 @@ impl Assessment {
             };
         }
         // Half the width of the confidence interval of the mean.
-        let mut half_width = seed_spread / seeds.sqrt();
-        // A lower bound on a percentage, such as `delivered>=99%`, really limits the other 1 % of the
-        // messages. Those are the rare events to count, so such a percentage is replaced by its complement.
-        let is_complement = estimate.messages.is_some() && check.requirement.side() == Some(Side::Lower);
-        let as_bounded_share = |value: f64| if is_complement { 100.0 - value } else { value };
-        // Seeds can agree by luck if events are rare, so widen the interval to what counting them allows.
-        if let Some(messages) = estimate.messages {
-            let percent = as_bounded_share(estimate.value);
-            let percent_per_event = 100.0 / (messages * seeds);
-            if noise.per_message {
-                let observed_events = percent / percent_per_event;
-                half_width = half_width.max(poisson_margin(observed_events) * percent_per_event);
-            }
-            // Faults that cost any messages may cost a few more at a phase that no seed had.
-            if noise.per_fault && percent > 0.0 {
-                half_width = half_width.max(MAX_UNOBSERVED_EVENTS * percent_per_event);
-            }
-        }
+        let half_width = estimate.widen_for_rare_events(seed_spread / seeds.sqrt(), seeds, noise);
         if half_width <= distance_to_threshold {
             return certain;
         }
@@ -156,7 +171,7 @@ impl Assessment {
         Self {
             holds: false,
             fails_clearly: false,
-            is_settled: half_width <= NEGLIGIBLE_WIDTH * as_bounded_share(estimate.threshold),
+            is_settled: half_width <= NEGLIGIBLE_WIDTH * estimate.limited_share(estimate.threshold),
         }
     }
 }

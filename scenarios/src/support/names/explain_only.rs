@@ -1,0 +1,100 @@
+//! The terms that `groundhog explain` knows besides the topics of `groundhog list`.
+//!
+//! [`REGISTERED`] is set in a third-party command, which has its own protections instead of the built-in
+//! ones. An invariant is declared by an [`About`].
+
+use super::topics::{self, invariant_details};
+use super::{Kind, Term};
+use crate::support::invocation::{command, subcommands};
+use crate::support::registration::{REGISTERED, documented_protections};
+use clap::ValueEnum;
+use groundhog_reports::count;
+use groundhog_sim::invariants::About;
+use groundhog_sim::latency::{LADDER, Percentile};
+use groundhog_sim::protection;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+/// Definitions by category and term. A term may be in several categories.
+static GLOSSARY: LazyLock<BTreeMap<String, BTreeMap<String, String>>> =
+    LazyLock::new(|| toml::from_str(include_str!("../glossary.toml")).expect("a test reads it"));
+
+/// Glossary categories that apply only to the built-in protections.
+const BUILT_IN_CATEGORIES: [&str; 8] = [
+    "replay protection",
+    "reason of a guard",
+    "event of a registry",
+    "column of a table",
+    "limit",
+    "mail",
+    "refusal",
+    "verdict",
+];
+
+/// Everything that `groundhog explain` knows.
+pub fn all_terms() -> Vec<Term> {
+    let listed = Kind::value_variants().iter().copied().flat_map(topics::all);
+    let reported_percentiles = LADDER.iter();
+    listed
+        .chain(unlisted_invariants())
+        .chain(glossary_terms())
+        .chain(third_party_protections())
+        .chain(reported_percentiles.map(percentile_term))
+        .chain(command_terms())
+        .collect()
+}
+
+fn glossary_terms() -> impl Iterator<Item = Term> {
+    let applies = |category: &str| REGISTERED.get().is_none() || !BUILT_IN_CATEGORIES.contains(&category);
+    GLOSSARY.iter().filter(move |(category, _)| applies(category)).flat_map(|(category, words)| {
+        words.iter().map(|(name, about)| Term { category, name, about: about.clone(), details: Vec::new() })
+    })
+}
+
+fn third_party_protections() -> impl Iterator<Item = Term> {
+    REGISTERED.get().into_iter().flat_map(|registered| &registered.protections).map(|protection| {
+        let ids: Vec<_> = protection.vocabulary().invariants.iter().map(|invariant| invariant.id).collect();
+        let about = "A third-party protection that is registered with this command.".to_owned();
+        let details = vec![("invariants", ids.join(", "))];
+        Term { category: "replay protection", name: protection.id(), about, details }
+    })
+}
+
+fn command_terms() -> impl Iterator<Item = Term> {
+    subcommands().map(|subcommand| {
+        let about = subcommand.get_about().expect("every command has a description").to_string();
+        let details = vec![("options", command([subcommand.get_name(), "--help"]))];
+        Term { category: "command", name: subcommand.get_name(), about, details }
+    })
+}
+
+/// The documented invariants that no registered protection has. These are the invariants of `exec`, unless
+/// this invocation has an external program.
+fn unlisted_invariants() -> Vec<Term> {
+    let listed = protection::invariants();
+    let documented =
+        documented_protections().iter().flat_map(|protection| protection.vocabulary().all_invariants());
+    let new_term = |about: About| Term {
+        category: Kind::Invariants.singular_noun(),
+        name: about.id,
+        about: about.states.to_owned(),
+        details: invariant_details(&about),
+    };
+    documented.filter(|about| !listed.contains(about)).map(new_term).collect()
+}
+
+/// Explains a percentile such as `p99` by its fraction without trailing zeros, such as 99 of 100.
+fn percentile_term(percentile: &Percentile) -> Term {
+    let mut numerator = percentile.per_100_000;
+    let mut denominator = 100_000;
+    while numerator.is_multiple_of(10) {
+        numerator /= 10;
+        denominator /= 10;
+    }
+    let about = format!(
+        "The latency that {} of {} messages did not exceed.",
+        count(numerator.into()),
+        count(denominator)
+    );
+    Term { category: "line of output", name: percentile.label, about, details: Vec::new() }
+}

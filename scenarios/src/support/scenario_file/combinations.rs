@@ -1,0 +1,75 @@
+//! The rules that span several keys of a scenario. They apply once every key has been read.
+//!
+//! A scenario's `draws` hold the fixed value or the distribution of each key that is set.
+
+use super::reader::{Reader, ScenarioError, Setting};
+use groundhog_sim::plan::{Key, Scenario};
+use groundhog_sim::traffic;
+
+/// Keys that make a scenario send something. A *scene* is a stall or a long burst that comes with its own
+/// messages.
+const SENDING_KEYS: [&str; 7] = [
+    "mail.lost_per_day",
+    "load.bursts",
+    "load.after_quiesce_bursts",
+    "scenes.stalled_classes",
+    "scenes.stalled_channels",
+    "scenes.stalled_receivers",
+    "scenes.floods",
+];
+
+/// Checks the rules that involve several keys.
+pub(super) fn check_combinations(
+    reader: &Reader<'_>,
+    file: &str,
+    scenario: &Scenario,
+    keys: &[&Key],
+) -> Result<(), ScenarioError> {
+    if let Some((key, message)) = conflict(scenario) {
+        // A key that has its default value has no line to point to.
+        let without_line = ScenarioError { location: format!("{file}: {key}"), message: message.clone() };
+        return Err(reader.error_at(key, message).unwrap_or(without_line));
+    }
+    // The largest value that a key can take, or 0 if the protection has no such key.
+    let max_value = |path: &str| {
+        let Some(key) = keys.iter().find(|key| key.path == path) else { return 0 };
+        let (_, max) = scenario.draw(key).bounds();
+        u64::try_from(max).unwrap_or(0)
+    };
+    // `error_at` returns `None` if neither the file nor a setting gives the key.
+    let reject_if_set = |key: &str, message: String| reader.error_at(key, message).map_or(Ok(()), Err);
+
+    // Only an explicit number of hubs can be an error. The default is capped at the number of nodes.
+    // `for_nodes` scales a count of the file to the actual number of nodes.
+    let hubs = scenario.for_nodes(max_value("links.hubs"));
+    if hubs > u64::from(scenario.nodes) {
+        let message = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
+        reject_if_set("links.hubs", format!("{message} {hubs} and {}", scenario.nodes))?;
+    }
+    if SENDING_KEYS.into_iter().chain(traffic::AMOUNT_KEYS).all(|key| max_value(key) == 0) {
+        let message = "the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene";
+        reject_if_set("load.bursts", message.to_owned())?;
+    }
+    Ok(())
+}
+
+/// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
+pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+    traffic::conflict(scenario).or_else(|| scenario.protection.conflict(scenario))
+}
+
+/// The amount of traffic can be a total rate, a rate per sender, or a number in flight. If a setting gives it
+/// in any of these forms, removes the forms that only the file gave.
+pub(super) fn replace_traffic_amount(scenario: &mut Scenario, settings: &[Setting]) {
+    let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
+    let can_be_positive = |key: &str| {
+        let Some(draw) = scenario.draws.get(key) else { return false };
+        let (_, max) = draw.bounds();
+        max > 0
+    };
+    if traffic::is_used(scenario)
+        && traffic::AMOUNT_KEYS.into_iter().any(|key| is_set(key) && can_be_positive(key))
+    {
+        scenario.draws.retain(|key, _| is_set(key) || !traffic::AMOUNT_KEYS.contains(key));
+    }
+}

@@ -1,0 +1,245 @@
+//! Builds [`Metrics`] from the totals of a scenario's runs.
+//!
+//! Runs report *figures*: structured measurements with an id and a [`Shape`], such as counts by name, a table
+//! or latency histograms. Each becomes one or more [`Metric`]s, such as `losses.partition`. The names are
+//! derived from the id and the shape, so the figures of a third-party protection become metrics too.
+
+use super::overload::keeps_rising;
+use super::{Metric, Metrics};
+use groundhog_reports::Totals;
+use groundhog_sim::figures::{Cell, LimitUse, Shape, add_row};
+use groundhog_sim::latency::Latency;
+use groundhog_sim::metrics::{
+    BACKLOG, BACKLOG_TROUGHS, MET_TRAFFIC, QUARTERS, RECOVERY, REFUSED_MESSAGES, SETTING, STEADY_LATENCY,
+    THROUGHPUT,
+};
+use std::collections::BTreeMap;
+
+/// Figures with such an id carry bookkeeping, not measurements.
+const RESERVED_PREFIX: &str = "groundhog-";
+
+/// The period that a count covers, summed over the seeds.
+#[derive(Clone, Copy)]
+struct Period {
+    seeds: f64,
+    messages: u64,
+    seconds: f64,
+}
+
+impl Period {
+    fn count(self, total: u64) -> Metric {
+        Metric::Count {
+            count: total as f64 / self.seeds,
+            messages: self.messages as f64 / self.seeds,
+            seconds: self.seconds / self.seeds,
+        }
+    }
+
+    fn rate(self, total: u64) -> Metric {
+        Metric::Rate(if self.seconds > 0.0 { total as f64 / self.seconds } else { 0.0 })
+    }
+
+    fn cell(self, cell: Cell) -> Metric {
+        match cell {
+            Cell::Count(count) => self.count(count),
+            // A limit of 0 means that there is none.
+            Cell::Limit(LimitUse { most, limit: 0 }) => Metric::Level(most as f64),
+            Cell::Limit(used) => Metric::Gauge(used),
+            Cell::Longest { ns } => time_metric(Some(ns)),
+        }
+    }
+}
+
+/// The messages of the *measured time*, which is the steady load after the warm-up, summed over the seeds.
+struct MeasuredTraffic {
+    /// Whether the protection provides an `Instrument`, which reports the measured time. Without one, the
+    /// messages are those of the whole run, and the period has no length.
+    is_instrumented: bool,
+    /// Its `messages` are the offered ones.
+    period: Period,
+    delivered: u64,
+}
+
+impl MeasuredTraffic {
+    fn new(totals: &Totals, seeds: f64) -> Self {
+        /// The count in which an instrument reports the length of the measured time.
+        const LENGTH_US: &str = "window-us";
+        let is_instrumented = matches!(shape_of(totals, THROUGHPUT), Some(Shape::Counts(counts)) if counts.contains_key(LENGTH_US));
+        let throughput = |name: &str| count_in(totals, THROUGHPUT, name);
+        let offered = if is_instrumented { throughput("offered") } else { totals.intended };
+        let delivered = if is_instrumented { throughput("delivered") } else { totals.dispatched };
+        let period = Period { seeds, messages: offered, seconds: throughput(LENGTH_US) as f64 / 1e6 };
+        Self { is_instrumented, period, delivered }
+    }
+
+    fn undelivered(&self) -> u64 {
+        self.period.messages.saturating_sub(self.delivered)
+    }
+}
+
+impl Metrics {
+    /// Counts are averaged over the seeds, latencies are pooled, and gauges keep the highest peak.
+    pub fn of(totals: &Totals) -> Self {
+        let seeds = totals.seeds.max(1) as f64;
+        let traffic = MeasuredTraffic::new(totals, seeds);
+        // For the whole run, `intended` counts the offered messages and `dispatched` the delivered ones.
+        let whole_run = Period { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
+        let lowest_backlog_by_quarter =
+            QUARTERS.map(|quarter| count_in(totals, BACKLOG_TROUGHS, quarter) as f64 / seeds);
+        let mut metrics = Self {
+            messages: totals.intended as f64 / seeds,
+            measured_s: traffic.period.seconds / seeds,
+            is_overloaded: keeps_rising(lowest_backlog_by_quarter),
+            seeds,
+            ..Self::default()
+        };
+        if let Some(Shape::Counts(counts)) = shape_of(totals, MET_TRAFFIC) {
+            metrics.met_traffic = counts.iter().map(|(kind, times)| (*kind, *times > 0)).collect();
+        }
+        metrics.add_figures(totals, traffic.period, whole_run);
+        let deviations = totals.deviations.iter().map(|(id, used)| (*id, used.times)).collect();
+        metrics.add_counts("deviations", &deviations, whole_run);
+        metrics.add_counts("losses", &totals.losses, whole_run);
+        metrics.add_counts("faults", &totals.faults, whole_run);
+        metrics.add_short_names(totals, &traffic);
+        metrics
+    }
+
+    /// Adds the heading of every figure, and the metrics of those that hold measurements.
+    fn add_figures(&mut self, totals: &Totals, measured: Period, whole_run: Period) {
+        for (id, total) in &totals.figures {
+            self.titles.insert(id, total.figure.title);
+            match *id {
+                // `add_short_names` adds these two under names such as `goodput` and `p99`.
+                THROUGHPUT | STEADY_LATENCY => {}
+                _ if id.starts_with(RESERVED_PREFIX) => {}
+                // These only echo the configuration.
+                _ if total.figure.unit == SETTING => {}
+                // These cover the measured time. They hold no latencies, so 0 is passed as `undelivered`.
+                REFUSED_MESSAGES | BACKLOG => self.add_figure(id, &total.figure.shape, measured, 0),
+                _ => {
+                    let undelivered = totals.intended.saturating_sub(totals.dispatched);
+                    self.add_figure(id, &total.figure.shape, whole_run, undelivered);
+                }
+            }
+        }
+    }
+
+    /// Adds the names that requirements use most.
+    fn add_short_names(&mut self, totals: &Totals, traffic: &MeasuredTraffic) {
+        // `recovery` exists even without a crash. It then has no sample.
+        if self.get(RECOVERY).is_none() {
+            self.add(RECOVERY, self.get("recovery.longest").unwrap_or(time_metric(None)));
+        }
+        let measured = traffic.period;
+        self.add("delivered", measured.count(traffic.delivered));
+        self.add("undelivered", measured.count(traffic.undelivered()));
+        if traffic.is_instrumented {
+            self.add("offered", measured.rate(measured.messages));
+            self.add("goodput", measured.rate(count_in(totals, THROUGHPUT, "completed")));
+            self.add("refused", measured.count(count_in(totals, THROUGHPUT, "refused")));
+            self.add("backlog", Metric::Level(count_in(totals, BACKLOG, "at-end") as f64 / self.seeds));
+        }
+        // The plain `p50`, `p99` and so on cover all classes, and count from the intended send time.
+        let mut pooled = Latency::default();
+        let latency = shape_of(totals, STEADY_LATENCY).or_else(|| shape_of(totals, "latency"));
+        if let Some(Shape::Latency(classes)) = latency {
+            classes.values().for_each(|class| pooled.add(class));
+        }
+        self.add_percentiles("", &pooled.from_intended, traffic.undelivered());
+    }
+
+    /// Adds the metrics of one figure. `undelivered` messages count as infinitely late in its latencies.
+    fn add_figure(&mut self, id: &'static str, shape: &Shape, period: Period, undelivered: u64) {
+        match shape {
+            Shape::Counts(counts) => self.add_counts(id, counts, period),
+            Shape::Limit { used, .. } => self.add(id, Metric::Gauge(*used)),
+            Shape::Table { columns, rows } => self.add_table(id, columns, rows, period),
+            Shape::Latency(classes) => {
+                // The class of an undelivered message is not recorded, so it counts against every class in
+                // use.
+                for (class, latency) in classes {
+                    let late = if latency.from_intended.is_empty() { 0 } else { undelivered };
+                    self.add_percentiles(&format!("{id}.{class}."), &latency.from_intended, late);
+                }
+            }
+            Shape::Sizes(sizes) => {
+                let count: u64 = sizes.values().sum();
+                let sum: u64 = sizes.iter().map(|(size, times)| u64::from(*size) * times).sum();
+                let largest = sizes.keys().max().copied().unwrap_or(0);
+                self.add(id, period.count(count));
+                self.add(&format!("{id}.mean"), Metric::Level(sum as f64 / count.max(1) as f64));
+                self.add(&format!("{id}.max"), Metric::Level(largest.into()));
+            }
+            Shape::Spans(spans) => {
+                let longest = spans.iter().max_by_key(|span| span.length_ns());
+                self.add(
+                    &format!("{id}.longest"),
+                    time_metric(Some(longest.map_or(0, |span| span.length_ns()))),
+                );
+                self.add(&format!("{id}.start"), time_metric(longest.map(|span| span.from.0)));
+            }
+            // Totals keep no time series.
+            Shape::Rates(_) | Shape::Longest(_) => {}
+        }
+    }
+
+    /// Adds `ID.NAME` for each count, and `ID` for their sum.
+    fn add_counts(&mut self, id: &'static str, counts: &BTreeMap<&str, u64>, period: Period) {
+        self.counters.insert(id);
+        self.add(id, period.count(counts.values().sum()));
+        for (name, count) in counts {
+            self.add(&format!("{id}.{name}"), period.count(*count));
+        }
+    }
+
+    /// Adds `ID.COLUMN[ROW]` for each cell, and `ID.COLUMN` for each column merged over all rows.
+    fn add_table(&mut self, id: &str, columns: &[&str], rows: &BTreeMap<u64, Vec<Cell>>, period: Period) {
+        let mut merged = BTreeMap::new();
+        for (key, row) in rows {
+            // Adding every row under the same key merges their cells.
+            add_row(&mut merged, 0, row.clone());
+            for (column, cell) in columns.iter().zip(row) {
+                self.add(&format!("{id}.{column}[{key}]"), period.cell(*cell));
+            }
+        }
+        for (column, cell) in columns.iter().zip(merged.into_values().flatten()) {
+            self.add(&format!("{id}.{column}"), period.cell(cell));
+        }
+    }
+}
+
+fn shape_of<'t>(totals: &'t Totals, figure_id: &str) -> Option<&'t Shape> {
+    totals.figures.get(figure_id).map(|total| &total.figure.shape)
+}
+
+/// The count called `name` in a figure, or 0 if there is none.
+fn count_in(totals: &Totals, figure_id: &str, name: &str) -> u64 {
+    match shape_of(totals, figure_id) {
+        Some(Shape::Counts(counts)) => counts.get(name).copied().unwrap_or(0),
+        _ => 0,
+    }
+}
+
+fn time_metric(ns: Option<u64>) -> Metric {
+    Metric::Time { ns: ns.map(|ns| ns as f64), is_sparse: false }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_protection_without_an_instrument_meets_no_requirement_by_default() {
+        // 4 of 10 messages are undelivered. A requirement on a metric that only an instrument measures must
+        // be an error, rather than hold because the metric counts as 0.
+        let metrics = Metrics::of(&Totals { seeds: 1, intended: 10, dispatched: 6, ..Totals::new("direct") });
+        let check =
+            |text| crate::support::sizing::requirement::Requirement::parse(text)?.resolve(&[&metrics]);
+        assert!(!check("undelivered==0").unwrap().holds(&metrics));
+        assert!(check("undelivered==40%").unwrap().holds(&metrics));
+        for unmeasured in ["refused==0", "backlog==0", "goodput<1/s"] {
+            assert!(check(unmeasured).is_err(), "{unmeasured}");
+        }
+    }
+}

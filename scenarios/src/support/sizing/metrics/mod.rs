@@ -1,0 +1,90 @@
+//! The results of a scenario's runs as named numbers, such as `p99` and `losses.partition`, which
+//! requirements can refer to. `flatten` derives them from the *figures* (structured measurements) that runs
+//! report.
+//!
+//! A count covers either the whole run, or only the *measured time*: the steady load after the warm-up.
+
+mod flatten;
+mod overload;
+mod percentiles;
+
+use groundhog_sim::figures::LimitUse;
+use percentiles::PercentileSamples;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// One measured number.
+#[derive(Clone, Copy, Debug)]
+pub enum Metric {
+    /// Events per run, during `seconds` in which `messages` were offered.
+    Count { count: f64, messages: f64, seconds: f64 },
+    /// The peak use of a limit in any run.
+    Gauge(LimitUse),
+    /// A size that has no limit.
+    Level(f64),
+    /// Messages per second.
+    Rate(f64),
+    /// Nanoseconds, or `None` without a sample. A percentile `is_sparse` if fewer than ten samples are above
+    /// it.
+    Time { ns: Option<f64>, is_sparse: bool },
+}
+
+/// All metrics of one or more seeds of a scenario.
+#[derive(Clone, Debug, Default)]
+pub struct Metrics {
+    by_name: BTreeMap<String, Metric>,
+    /// The ids of the figures that hold a count for each name, such as `losses`. A name whose count is zero
+    /// has no metric.
+    counters: BTreeSet<&'static str>,
+    /// Messages per run, including the warm-up.
+    pub messages: f64,
+    /// The length of the measured time per run.
+    pub measured_s: f64,
+    /// Whether the backlog kept growing throughout the measured time.
+    pub is_overloaded: bool,
+    /// The kinds of fault and burst that the runs had, and whether each touched the measured traffic.
+    pub met_traffic: BTreeMap<&'static str, bool>,
+    /// The samples of each percentile, by metric name.
+    percentiles: BTreeMap<String, PercentileSamples>,
+    /// The heading of each figure.
+    titles: BTreeMap<&'static str, &'static str>,
+    seeds: f64,
+}
+
+impl Metrics {
+    /// The metric with this name.
+    pub fn get(&self, name: &str) -> Option<Metric> {
+        self.by_name.get(name).copied()
+    }
+
+    /// Every metric, sorted by name.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, Metric)> {
+        self.by_name.iter().map(|(name, metric)| (name.as_str(), *metric))
+    }
+
+    /// The peak use of every limit.
+    pub fn gauges(&self) -> impl Iterator<Item = (&str, LimitUse)> {
+        self.iter().filter_map(|(name, metric)| match metric {
+            Metric::Gauge(used) => Some((name, used)),
+            _ => None,
+        })
+    }
+
+    /// The heading of the figure with this id.
+    pub fn title(&self, id: &str) -> Option<&'static str> {
+        self.titles.get(id).copied()
+    }
+
+    /// The ids of the figures that hold a count for each name, such as `losses`.
+    pub fn counters(&self) -> impl Iterator<Item = &'static str> {
+        self.counters.iter().copied()
+    }
+
+    fn add(&mut self, name: &str, metric: Metric) {
+        self.by_name.insert(metric_name(name), metric);
+    }
+}
+
+/// A label as one word: `others: refused` becomes `others-refused`.
+pub fn metric_name(label: &str) -> String {
+    label.replace(':', "").replace(' ', "-")
+}

@@ -1,0 +1,114 @@
+//! Latency percentiles as metrics. A message that was never delivered counts as infinitely late.
+
+use super::{Metric, Metrics, metric_name};
+use groundhog_sim::latency::{LADDER, allowed};
+use hdrhistogram::Histogram;
+use std::sync::Arc;
+
+/// Percentiles are given in parts per 100,000: p99 is 99,000, and the maximum is 100,000.
+const RANK_SCALE: u64 = 100_000;
+
+/// What a percentile was computed from.
+#[derive(Clone, Debug)]
+pub(super) struct PercentileSamples {
+    /// Each latency in nanoseconds, and how often it occurred.
+    delivered: Arc<[(u64, u64)]>,
+    undelivered: u64,
+    /// Which percentile it is, in parts of [`RANK_SCALE`].
+    per_100_000: u64,
+}
+
+/// A requirement on a percentile, restated as one on the share of late messages.
+pub struct Lateness {
+    /// The percentage of messages that were late.
+    pub percent: f64,
+    /// The percentage that the percentile allows to be late, such as 1 for p99.
+    pub allowed_percent: f64,
+    /// The number of messages per run.
+    pub messages: f64,
+}
+
+impl Metrics {
+    /// Whether a metric is a percentile other than the maximum.
+    pub fn is_percentile(&self, name: &str) -> bool {
+        self.percentiles.contains_key(name)
+    }
+
+    /// The share of late messages among those that the percentile `name` covers. A message is late if it was
+    /// not delivered, or if `is_in_time` is false for its latency in nanoseconds. `None` without messages.
+    pub fn lateness(&self, name: &str, is_in_time: impl Fn(f64) -> bool) -> Option<Lateness> {
+        let PercentileSamples { delivered, undelivered, per_100_000 } = self.percentiles.get(name)?;
+        let total = undelivered + delivered.iter().map(|(_, times)| times).sum::<u64>();
+        let slow = delivered.iter().filter(|(ns, _)| !is_in_time(*ns as f64));
+        let late = undelivered + slow.map(|(_, times)| times).sum::<u64>();
+        (total > 0).then(|| Lateness {
+            percent: 100.0 * late as f64 / total as f64,
+            allowed_percent: 100.0 * (RANK_SCALE - per_100_000) as f64 / RANK_SCALE as f64,
+            messages: total as f64 / self.seeds,
+        })
+    }
+
+    /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each named with `prefix`.
+    pub(super) fn add_percentiles(&mut self, prefix: &str, delivered: &Histogram<u64>, undelivered: u64) {
+        let ladder = LADDER.iter().map(|step| (step.label, u64::from(step.per_100_000)));
+        let buckets: Arc<[_]> = delivered
+            .iter_recorded()
+            .map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()))
+            .collect();
+        for (label, per_100_000) in ladder.chain([("p95", 95_000), ("max", RANK_SCALE)]) {
+            let ns = percentile(delivered, undelivered, per_100_000);
+            let is_max = per_100_000 == RANK_SCALE;
+            let has_enough_samples = || allowed(delivered.len() + undelivered, per_100_000, RANK_SCALE);
+            let is_sparse = !is_max && !has_enough_samples();
+            let name = metric_name(&format!("{prefix}{label}"));
+            self.add(&name, Metric::Time { ns, is_sparse });
+            if !is_max {
+                self.percentiles.insert(
+                    name,
+                    PercentileSamples { delivered: Arc::clone(&buckets), undelivered, per_100_000 },
+                );
+            }
+        }
+    }
+}
+
+/// The nearest-rank percentile, with undelivered messages as infinitely late.
+fn percentile(delivered: &Histogram<u64>, undelivered: u64, per_100_000: u64) -> Option<f64> {
+    let rank = ((delivered.len() + undelivered) * per_100_000).div_ceil(RANK_SCALE);
+    if rank == 0 {
+        return None;
+    }
+    let mut cumulative = 0;
+    for bucket in delivered.iter_recorded() {
+        cumulative += bucket.count_at_value();
+        if cumulative >= rank {
+            return Some(bucket.value_iterated_to() as f64);
+        }
+    }
+    Some(f64::INFINITY)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use groundhog_sim::latency::Latency;
+
+    #[test]
+    fn undelivered_messages_are_infinitely_late() {
+        const P50: u64 = 50_000;
+        const P99: u64 = 99_000;
+        const MAX: u64 = RANK_SCALE;
+        let mut latency = Latency::default();
+        for (undelivered, expected) in [(0, None), (1, Some(f64::INFINITY))] {
+            assert_eq!(percentile(&latency.from_intended, undelivered, P50), expected);
+        }
+        // 99 messages are delivered, after 1 to 99 ns.
+        // With 61 undelivered ones there are 160, so the median is the 80th.
+        (1..=99).for_each(|ns| latency.record(ns, ns));
+        for (undelivered, per_100_000, expected_ns) in
+            [(1, P99, 99.0), (2, P99, f64::INFINITY), (1, MAX, f64::INFINITY), (61, P50, 80.0)]
+        {
+            assert_eq!(percentile(&latency.from_intended, undelivered, per_100_000), Some(expected_ns));
+        }
+    }
+}
