@@ -214,6 +214,7 @@ impl Disk {
         }
     }
 
+    /// Opens a file, and first creates or truncates it if `options` ask for that.
     fn open_with(&mut self, path: DiskPath, options: OpenOptions) -> OperationResult {
         // The root exists although it has no entry.
         if options.create_new && (self.entries.contains_key(&path) || self.is_directory(&path)) {
@@ -267,59 +268,89 @@ impl Disk {
     fn execute(&mut self, request: DiskRequest) -> OperationResult {
         match request {
             DiskRequest::Create { path } => {
-                return self.open_with(path, OpenOptions::new().create(true).truncate(true));
+                self.open_with(path, OpenOptions::new().create(true).truncate(true))
             }
-            DiskRequest::Open { path } => match self.entries.get(&path).cloned() {
-                Some(file @ Inode::File(_)) => return Ok(self.open_handle(path, file, NO_DSYNC)),
-                _ => return Err(DiskErrorKind::NotFound),
-            },
-            DiskRequest::Write { file, offset, bytes } => self.write(file, offset, bytes)?,
-            DiskRequest::Flush { file } => self.with_content(file, Content::flush)?,
+            DiskRequest::Open { path } => self.open_existing(path),
+            DiskRequest::Write { file, offset, bytes } => {
+                self.write(file, offset, bytes).map(|()| DiskAnswer::Done)
+            }
+            DiskRequest::Flush { file } => self.with_content(file, Content::flush).map(|()| DiskAnswer::Done),
             DiskRequest::Read { file } => {
-                return self.with_content(file, |content| DiskAnswer::Bytes(content.cached.clone()));
+                self.with_content(file, |content| DiskAnswer::Bytes(content.cached.clone()))
             }
             DiskRequest::Length { file } => {
-                return self.with_content(file, |content| DiskAnswer::Length(content.len()));
+                self.with_content(file, |content| DiskAnswer::Length(content.len()))
             }
-            DiskRequest::Rename { from, to } => {
-                let inode = self.entries.get(&from).cloned().ok_or(DiskErrorKind::NotFound)?;
-                self.change_entry(from, None);
-                self.change_entry(to, Some(inode));
-            }
-            DiskRequest::Remove { path } => {
-                self.entries.get(&path).ok_or(DiskErrorKind::NotFound)?;
-                self.change_entry(path, None);
-            }
-            DiskRequest::CreateDirectory { path } if self.is_directory(&path) => {
-                return Err(DiskErrorKind::AlreadyExists);
-            }
-            DiskRequest::CreateDirectory { path } => self.change_entry(path, Some(Inode::Directory)),
-            DiskRequest::List { path } => {
-                self.require_directory(&path)?;
-                return Ok(DiskAnswer::Entries(self.children(&path).map(directory_entry).collect()));
-            }
-            DiskRequest::FlushDirectory { path } => {
-                self.require_directory(&path)?;
-                self.unflushed.retain(|changed, _| changed.parent().as_ref() != Some(&path));
-            }
-            DiskRequest::LockDirectory { path } => {
-                self.require_directory(&path)?;
-                if self.lock_holders.contains_key(&path) {
-                    return Err(DiskErrorKind::Locked);
-                }
-                let answer = self.open_handle(path.clone(), Inode::Directory, NO_DSYNC);
-                self.lock_holders.insert(path, self.last_handle);
-                return Ok(answer);
-            }
-            DiskRequest::RemoveDirectory { path } => {
-                self.require_directory(&path)?;
-                if path == DiskPath::root() || self.children(&path).next().is_some() {
-                    return Err(DiskErrorKind::WrongKind);
-                }
-                self.lock_holders.remove(&path);
-                self.change_entry(path, None);
-            }
+            DiskRequest::Rename { from, to } => self.rename(from, to),
+            DiskRequest::Remove { path } => self.remove(path),
+            DiskRequest::CreateDirectory { path } => self.create_directory(path),
+            DiskRequest::List { path } => self.list(&path),
+            DiskRequest::FlushDirectory { path } => self.flush_directory(&path),
+            DiskRequest::LockDirectory { path } => self.lock_directory(path),
+            DiskRequest::RemoveDirectory { path } => self.remove_directory(path),
         }
+    }
+
+    fn open_existing(&mut self, path: DiskPath) -> OperationResult {
+        match self.entries.get(&path).cloned() {
+            Some(file @ Inode::File(_)) => Ok(self.open_handle(path, file, NO_DSYNC)),
+            _ => Err(DiskErrorKind::NotFound),
+        }
+    }
+
+    fn rename(&mut self, from: DiskPath, to: DiskPath) -> OperationResult {
+        let inode = self.entries.get(&from).cloned().ok_or(DiskErrorKind::NotFound)?;
+        self.change_entry(from, None);
+        self.change_entry(to, Some(inode));
+        Ok(DiskAnswer::Done)
+    }
+
+    fn remove(&mut self, path: DiskPath) -> OperationResult {
+        if !self.entries.contains_key(&path) {
+            return Err(DiskErrorKind::NotFound);
+        }
+        self.change_entry(path, None);
+        Ok(DiskAnswer::Done)
+    }
+
+    fn create_directory(&mut self, path: DiskPath) -> OperationResult {
+        if self.is_directory(&path) {
+            return Err(DiskErrorKind::AlreadyExists);
+        }
+        self.change_entry(path, Some(Inode::Directory));
+        Ok(DiskAnswer::Done)
+    }
+
+    fn list(&self, path: &DiskPath) -> OperationResult {
+        self.require_directory(path)?;
+        Ok(DiskAnswer::Entries(self.children(path).map(directory_entry).collect()))
+    }
+
+    /// Makes the names in a directory durable, by forgetting their previous targets.
+    fn flush_directory(&mut self, path: &DiskPath) -> OperationResult {
+        self.require_directory(path)?;
+        self.unflushed.retain(|changed, _| changed.parent().as_ref() != Some(path));
+        Ok(DiskAnswer::Done)
+    }
+
+    fn lock_directory(&mut self, path: DiskPath) -> OperationResult {
+        self.require_directory(&path)?;
+        if self.lock_holders.contains_key(&path) {
+            return Err(DiskErrorKind::Locked);
+        }
+        let answer = self.open_handle(path.clone(), Inode::Directory, NO_DSYNC);
+        self.lock_holders.insert(path, self.last_handle);
+        Ok(answer)
+    }
+
+    /// Removes an empty directory, and releases its lock.
+    fn remove_directory(&mut self, path: DiskPath) -> OperationResult {
+        self.require_directory(&path)?;
+        if path == DiskPath::root() || self.children(&path).next().is_some() {
+            return Err(DiskErrorKind::WrongKind);
+        }
+        self.lock_holders.remove(&path);
+        self.change_entry(path, None);
         Ok(DiskAnswer::Done)
     }
 }

@@ -1,7 +1,13 @@
 //! Tests of the in-memory machine's timers and durability. `pass` and `pass_to_next` advance its clocks.
 
-use super::*;
+use super::{MemoryMachine, NS_PER_MS};
+use crate::host::Host;
+use crate::host::disk::{DiskErrorKind, DiskPath, FileHandle};
+use crate::units::WallMs;
+use bytes::Bytes;
 use futures_util::FutureExt;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 /// Runs a disk operation, which completes immediately on this machine.
 fn complete<T>(work: impl Future<Output = T>) -> T {
@@ -32,42 +38,61 @@ fn timers_fire_in_order_at_their_deadlines() {
     assert!(!machine.pass_to_next(), "a crash cancels all timers");
 }
 
-#[test]
-fn a_power_failure_loses_unflushed_changes_and_a_crash_loses_none() {
+/// A path in the directory `data`.
+fn data_path(name: &str) -> DiskPath {
+    DiskPath::new("data").join(name)
+}
+
+/// Creates a file in `data` and flushes its content, but not its name.
+async fn create_and_flush(host: &Host, name: &str, text: &'static str) -> FileHandle {
+    let file = host.create(&data_path(name)).await.unwrap();
+    host.write(file, 0, Bytes::from_static(text.as_bytes())).await.unwrap();
+    host.flush(file).await.unwrap();
+    file
+}
+
+/// A machine with two durable files and three changes that are not durable:
+///
+/// | File in `data` | Durable content | Change |
+/// |---|---|---|
+/// | `appended` | "flushed" | " and more" is appended without a flush |
+/// | `created` | None | It is created without a directory flush |
+/// | `replaced` | "old" | A file with "new" is renamed over it without a directory flush |
+fn machine_with_unflushed_changes() -> Arc<MemoryMachine> {
     let machine = MemoryMachine::new();
     let host = machine.host();
     let directory = DiskPath::new("data");
-    let [kept, unflushed_name, replaced] = ["kept", "unnamed", "replaced"].map(|name| directory.join(name));
-    let write_and_flush = |path: &DiskPath, text: &'static str| {
-        complete(async {
-            let file = host.create(path).await.unwrap();
-            host.write(file, 0, Bytes::from_static(text.as_bytes())).await.unwrap();
-            host.flush(file).await.unwrap();
-            file
-        })
-    };
+    complete(async {
+        host.create_directory(&directory).await.unwrap();
+        host.flush_directory(&DiskPath::root()).await.unwrap();
+        let appended = create_and_flush(&host, "appended", "flushed").await;
+        create_and_flush(&host, "replaced", "old").await;
+        host.flush_directory(&directory).await.unwrap();
 
-    // Create two files whose contents and names are durable.
-    complete(host.create_directory(&directory)).unwrap();
-    complete(host.flush_directory(&DiskPath::root())).unwrap();
-    let file = write_and_flush(&kept, "flushed");
-    write_and_flush(&replaced, "old");
-    complete(host.flush_directory(&directory)).unwrap();
+        host.write(appended, "flushed".len() as u64, Bytes::from_static(b" and more")).await.unwrap();
+        create_and_flush(&host, "created", "flushed, but its name was not").await;
+        create_and_flush(&host, "temporary", "new").await;
+        host.rename(&data_path("temporary"), &data_path("replaced")).await.unwrap();
+    });
+    machine
+}
 
-    // Append without flushing the file. Then create a file and replace one, without flushing the directory.
-    let end = "flushed".len() as u64;
-    complete(host.write(file, end, Bytes::from_static(b" and more"))).unwrap();
-    write_and_flush(&unflushed_name, "flushed, but its name was not");
-    write_and_flush(&directory.join("new"), "new");
-    complete(host.rename(&directory.join("new"), &replaced)).unwrap();
-
-    let content =
-        |path: &DiskPath| machine.content(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+#[test]
+fn a_crash_loses_no_unflushed_change() {
+    let machine = machine_with_unflushed_changes();
     machine.crash();
-    assert_eq!([content(&kept).unwrap(), content(&replaced).unwrap()], ["flushed and more", "new"]);
+    assert_eq!(machine.content(&data_path("appended")).unwrap(), "flushed and more");
+    assert_eq!(machine.content(&data_path("replaced")).unwrap(), "new");
+}
+
+#[test]
+fn a_power_failure_loses_unflushed_changes_even_of_an_earlier_boot() {
+    let machine = machine_with_unflushed_changes();
+    machine.crash();
     machine.lose_power();
-    assert_eq!([content(&kept).unwrap(), content(&replaced).unwrap()], ["flushed", "old"]);
-    assert_eq!(machine.files(&directory), ["kept", "replaced"]);
+    assert_eq!(machine.content(&data_path("appended")).unwrap(), "flushed");
+    assert_eq!(machine.content(&data_path("replaced")).unwrap(), "old");
+    assert_eq!(machine.files(&DiskPath::new("data")), ["appended", "replaced"]);
 }
 
 #[test]

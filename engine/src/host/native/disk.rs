@@ -3,11 +3,11 @@
 //! [`Files`] resolves each [`DiskPath`] below a base directory and keeps the table of open handles. A
 //! directory lock is a handle to the directory's lock file. Every function here blocks.
 
-use super::super::disk::{
+use super::lock::{self, LOCK_FILE};
+use crate::host::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
     FileRequest, OpenOptions,
 };
-use super::lock::{self, LOCK_FILE};
 use crate::locked;
 use bytes::Bytes;
 use indexmap::IndexMap;
@@ -46,11 +46,11 @@ struct OpenFile {
     path: DiskPath,
 }
 
-/// Creates `base`, and flushes it and its ancestors, deepest first, up to the mount point or the first that
-/// this process may not open. An error comes with the path that caused it.
+/// Creates `base`, and flushes it and its ancestors, deepest first. It stops after the mount point, or at the
+/// first directory that this process may not open. An error comes with the path that caused it.
 ///
-/// An existing `base` belongs to the operator, so it is never recreated. If an earlier call created it and
-/// failed to flush it, its name is therefore trusted although it may not be durable.
+/// An existing `base` belongs to the operator, so it is never recreated. That leaves one gap: if an earlier
+/// call created `base` and then failed to flush it, this call trusts a name that may not be durable.
 pub(super) fn prepare_base(base: &Path) -> Result<(), (PathBuf, io::Error)> {
     fs::create_dir_all(base).map_err(|error| (base.to_owned(), error))?;
     let base = base.canonicalize().map_err(|error| (base.to_owned(), error))?;
@@ -119,10 +119,8 @@ impl Files {
             FileRequest::ReadAt { file, offset, length } => {
                 read_at(&*self.file_of(*file)?, *offset, *length).map(DiskAnswer::Bytes)
             }
-            FileRequest::SetLen { file, length } => {
-                self.file_of(*file)?.set_len(*length).map(|()| DiskAnswer::Done)
-            }
-            FileRequest::FlushData { file } => self.file_of(*file)?.sync_data().map(|()| DiskAnswer::Done),
+            FileRequest::SetLen { file, length } => done(self.file_of(*file)?.set_len(*length)),
+            FileRequest::FlushData { file } => done(self.file_of(*file)?.sync_data()),
         };
         Ok(answer?)
     }
@@ -138,60 +136,61 @@ impl Files {
 
     /// Executes a [`DiskRequest`].
     fn execute(&self, request: DiskRequest) -> Result<DiskAnswer, DiskErrorKind> {
-        match request {
-            DiskRequest::Create { path } => {
-                return Ok(self.register_file(File::create(self.real_path(&path))?, path));
+        let answer = match request {
+            DiskRequest::Create { path } => self.register_file(File::create(self.real_path(&path))?, path),
+            DiskRequest::Open { path } => self.register_file(open_file(&self.real_path(&path))?, path),
+            DiskRequest::Write { file, offset, bytes } => {
+                done(self.file_of(file)?.write_all_at(&bytes, offset))?
             }
-            DiskRequest::Open { path } => {
-                return Ok(self.register_file(open_file(&self.real_path(&path))?, path));
-            }
-            DiskRequest::Write { file, offset, bytes } => self.file_of(file)?.write_all_at(&bytes, offset)?,
-            DiskRequest::Flush { file } => self.file_of(file)?.sync_all()?,
-            DiskRequest::Read { file } => return Ok(DiskAnswer::Bytes(read(self.file_of(file)?.as_ref())?)),
-            DiskRequest::Length { file } => {
-                return Ok(DiskAnswer::Length(self.file_of(file)?.metadata()?.len()));
-            }
-            DiskRequest::Rename { from, to } => fs::rename(self.real_path(&from), self.real_path(&to))?,
-            DiskRequest::Remove { path } => fs::remove_file(self.real_path(&path))?,
-            DiskRequest::CreateDirectory { path } => fs::create_dir(self.real_path(&path))?,
-            DiskRequest::List { path } => return Ok(DiskAnswer::Entries(list(&self.real_path(&path))?)),
-            DiskRequest::FlushDirectory { path } => File::open(self.real_path(&path))?.sync_all()?,
-            DiskRequest::LockDirectory { path } => return self.lock(path),
-            DiskRequest::RemoveDirectory { path } => self.remove_directory(&path)?,
-        }
-        Ok(DiskAnswer::Done)
+            DiskRequest::Flush { file } => done(self.file_of(file)?.sync_all())?,
+            DiskRequest::Read { file } => DiskAnswer::Bytes(read(self.file_of(file)?.as_ref())?),
+            DiskRequest::Length { file } => DiskAnswer::Length(self.file_of(file)?.metadata()?.len()),
+            DiskRequest::Rename { from, to } => done(fs::rename(self.real_path(&from), self.real_path(&to)))?,
+            DiskRequest::Remove { path } => done(fs::remove_file(self.real_path(&path)))?,
+            DiskRequest::CreateDirectory { path } => done(fs::create_dir(self.real_path(&path)))?,
+            DiskRequest::List { path } => DiskAnswer::Entries(list(&self.real_path(&path))?),
+            DiskRequest::FlushDirectory { path } => done(File::open(self.real_path(&path))?.sync_all())?,
+            DiskRequest::LockDirectory { path } => self.lock_directory(path)?,
+            DiskRequest::RemoveDirectory { path } => done(self.remove_directory(&path))?,
+        };
+        Ok(answer)
     }
 
     /// Removes an empty directory. Its lock file is removed first, or the directory would not be empty.
     fn remove_directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
-        let real_path = self.real_path(path);
-        let is_directory = fs::symlink_metadata(&real_path)?.is_dir();
+        let directory = self.real_path(path);
+        let is_directory = fs::symlink_metadata(&directory)?.is_dir();
         let is_root = path.as_str().is_empty();
-        if is_root || !is_directory || !list(&real_path)?.is_empty() {
+        if is_root || !is_directory || !list(&directory)?.is_empty() {
             return Err(DiskErrorKind::WrongKind);
         }
         let held_lock = self.lock_handle(path);
-        // If there is a lock file and this machine does not hold its lock, it takes the lock now. That fails
-        // if another process holds it.
-        let temporary_lock = match held_lock {
-            None if real_path.join(LOCK_FILE).try_exists()? => Some(lock::exclusive(&real_path)?),
-            _ => None,
-        };
-        if held_lock.is_some() || temporary_lock.is_some() {
-            fs::remove_file(real_path.join(LOCK_FILE))?;
-        }
-        // NFS keeps an unlinked file in its directory, under another name, until it is closed.
-        drop(temporary_lock);
-        if let Some(handle) = held_lock {
-            self.close(handle);
-        }
-        let Err(error) = fs::remove_dir(&real_path) else { return Ok(()) };
+        self.remove_lock_file(&directory, held_lock)?;
+        let Err(error) = fs::remove_dir(&directory) else { return Ok(()) };
         // The directory still exists, so give its owner the lock back.
         if let Some(handle) = held_lock {
             self.lock_again(handle, path)?;
         }
         let is_mount_point = error.kind() == ErrorKind::ResourceBusy;
         Err(if is_mount_point { DiskErrorKind::WrongKind } else { error.into() })
+    }
+
+    /// Removes the directory's lock file, if it has one. `held_lock` is the handle through which this machine
+    /// holds the lock, if it does. Fails if another process holds the lock.
+    ///
+    /// The file is also closed, because NFS keeps an unlinked file in its directory, under another name, for
+    /// as long as it is open.
+    fn remove_lock_file(&self, directory: &Path, held_lock: Option<FileHandle>) -> Result<(), DiskErrorKind> {
+        let lock_file = directory.join(LOCK_FILE);
+        if let Some(handle) = held_lock {
+            fs::remove_file(lock_file)?;
+            self.close(handle);
+        } else if lock_file.try_exists()? {
+            let temporary_lock = lock::exclusive(directory)?;
+            fs::remove_file(lock_file)?;
+            drop(temporary_lock);
+        }
+        Ok(())
     }
 
     /// The handle through which this machine holds the directory's lock, if it does.
@@ -215,7 +214,7 @@ impl Files {
         Ok(())
     }
 
-    fn lock(&self, path: DiskPath) -> Result<DiskAnswer, DiskErrorKind> {
+    fn lock_directory(&self, path: DiskPath) -> Result<DiskAnswer, DiskErrorKind> {
         let directory = self.real_path(&path);
         let file = if self.read_only { lock::shared(&directory)? } else { lock::exclusive(&directory)? };
         Ok(self.register_file(file, path))
@@ -239,6 +238,11 @@ impl Files {
         let handles = locked(&self.handles);
         handles.files.get(&handle.0).map(|open| Arc::clone(&open.file)).ok_or(DiskErrorKind::BadHandle)
     }
+}
+
+/// Converts the result of an operation that returns no value into an answer.
+fn done<E>(result: Result<(), E>) -> Result<DiskAnswer, E> {
+    result.map(|()| DiskAnswer::Done)
 }
 
 /// Opens a file for reading. Pipes and devices are refused, because opening or reading them may block
