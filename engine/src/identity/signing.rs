@@ -211,39 +211,74 @@ mod tests {
         Purpose::Envelope,
     ];
 
-    #[test]
-    fn a_signature_is_valid_only_for_its_key_network_purpose_and_statement() {
-        let alice = KeyPair::from_seed(&[1; 32]);
-        let bob = KeyPair::from_seed(&[2; 32]);
-        let network = NetworkId(7);
-        let body = [9; 32];
-        let numbers = [5, 6];
+    const NETWORK: NetworkId = NetworkId(7);
+    const BODY: [u8; 32] = [9; 32];
+    const NUMBERS: [u64; 2] = [5, 6];
+
+    /// A statement of `BODY` and `NUMBERS` on `NETWORK`, with its signature.
+    struct Signed {
+        crypto: Crypto,
+        purpose: Purpose,
+        key: PublicKey,
+        statement: Statement,
+        signature: Signature,
+    }
+
+    /// One signed statement for each kind of cryptography and each purpose.
+    fn signed_statements() -> Vec<Signed> {
+        let keys = KeyPair::from_seed(&[1; 32]);
+        let mut all = Vec::new();
         for crypto in [Crypto::Ed25519, Crypto::KeyedHash] {
             for purpose in PURPOSES {
-                let statement = Statement::new(purpose, network, &body, numbers);
-                let signature = alice.sign(crypto, &statement);
-                assert!(alice.public().verifies(crypto, &statement, &signature));
-                assert!(!bob.public().verifies(crypto, &statement, &signature));
-                // Each of these differs from the signed statement in exactly one field.
-                let others = PURPOSES
-                    .iter()
-                    .filter(|other| **other != purpose)
-                    .map(|other| Statement::new(*other, network, &body, numbers))
-                    .chain([
-                        Statement::new(purpose, NetworkId(8), &body, numbers),
-                        Statement::new(purpose, network, &[8; 32], numbers),
-                        Statement::new(purpose, network, &body, [4, 6]),
-                        Statement::new(purpose, network, &body, [5, 7]),
-                    ]);
-                for other in others {
-                    assert!(!alice.public().verifies(crypto, &other, &signature));
-                }
-                // Flip a bit in the first and the last byte of each half of the signature.
-                for index in [0, 31, 32, 63] {
-                    let mut changed = signature;
-                    changed.0[index] ^= 1;
-                    assert!(!alice.public().verifies(crypto, &statement, &changed), "byte {index}");
-                }
+                let statement = Statement::new(purpose, NETWORK, &BODY, NUMBERS);
+                let signature = keys.sign(crypto, &statement);
+                all.push(Signed { crypto, purpose, key: *keys.public(), statement, signature });
+            }
+        }
+        all
+    }
+
+    #[test]
+    fn a_signature_is_valid_only_for_its_key() {
+        let other_key = *KeyPair::from_seed(&[2; 32]).public();
+        for Signed { crypto, key, statement, signature, .. } in signed_statements() {
+            assert!(key.verifies(crypto, &statement, &signature));
+            assert!(!other_key.verifies(crypto, &statement, &signature));
+        }
+    }
+
+    #[test]
+    fn a_signature_is_valid_only_for_its_purpose() {
+        for Signed { crypto, purpose, key, signature, .. } in signed_statements() {
+            for other in PURPOSES {
+                let statement = Statement::new(other, NETWORK, &BODY, NUMBERS);
+                assert_eq!(key.verifies(crypto, &statement, &signature), other == purpose);
+            }
+        }
+    }
+
+    #[test]
+    fn a_signature_is_invalid_if_the_network_the_body_or_one_number_differs() {
+        for Signed { crypto, purpose, key, signature, .. } in signed_statements() {
+            for altered in [
+                Statement::new(purpose, NetworkId(8), &BODY, NUMBERS),
+                Statement::new(purpose, NETWORK, &[8; 32], NUMBERS),
+                Statement::new(purpose, NETWORK, &BODY, [NUMBERS[0] - 1, NUMBERS[1]]),
+                Statement::new(purpose, NETWORK, &BODY, [NUMBERS[0], NUMBERS[1] + 1]),
+            ] {
+                assert!(!key.verifies(crypto, &altered, &signature));
+            }
+        }
+    }
+
+    #[test]
+    fn a_signature_with_a_flipped_bit_is_invalid() {
+        for Signed { crypto, key, statement, signature, .. } in signed_statements() {
+            // These are the first and the last byte of each half of the signature.
+            for index in [0, 31, 32, 63] {
+                let mut altered = signature;
+                altered.0[index] ^= 1;
+                assert!(!key.verifies(crypto, &statement, &altered), "byte {index}");
             }
         }
     }

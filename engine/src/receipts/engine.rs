@@ -4,9 +4,10 @@
 //! first establish their identities. Its first message is the *opening*, which is answered with a notice
 //! instead of a receipt. The sending side is in `sending.rs`.
 //!
-//! A receipt waits only for the connection, never for a handler. Every copy that asks for one gets it,
-//! but only the first is handled while the seen table remembers it. The handler starts once the receipt is
-//! written or has failed. Its result is never sent; failures and abandoned messages are only counted.
+//! A receipt waits only for the connection, never for a handler. Every copy of an attempt is answered, unless
+//! its sender asked for no receipt. A copy is not handled if the seen table still remembers the attempt. The
+//! handler starts once the write of the receipt has succeeded or failed. The handler's result is never sent:
+//! failures and abandoned messages are only counted.
 //!
 //! A handler can *defer* a message whose sender is still being introduced, and is then run again later. If
 //! the message is abandoned instead, the device is asked to write an *audit record* of that.
@@ -122,7 +123,7 @@ pub(super) struct Tables {
     /// Recently received attempts, for detecting duplicates.
     seen: Seen,
     /// The token bucket for introductions, shared by all senders.
-    introductions: RateLimit,
+    introduction_limit: RateLimit,
     /// The slots of messages that wait for their sender's introduction.
     deferred: Deferred,
     counters: Counters,
@@ -152,7 +153,7 @@ impl Receipts {
         let tables = Tables {
             waits: Waits::with_attempts(config.waits, attempts, config.bugs),
             seen: Seen::new(config.seen_capacity, config.bugs),
-            introductions: RateLimit::new(config.introductions_per_s, config.introduction_burst),
+            introduction_limit: RateLimit::new(config.introductions_per_s, config.introduction_burst),
             deferred: Deferred::new(config),
             counters: Counters::default(),
             traffic: Traffic::default(),
@@ -217,30 +218,19 @@ impl Receipts {
         let Inner { host, config, .. } = &*self.0;
         let attempt = Attempt { peer: from.identity(), message: message.id, number };
         let kind = message.kind;
-        let is_introduction = kind.is_introduction();
-        // An introduction cannot prove its sender's identity, because its purpose is to establish it.
-        let may_be_unauthenticated = is_introduction && !config.bugs.has(Bug::IntroductionNeedsTrust);
         let mut tables = self.0.locked();
-        // `passes` takes a token from the bucket, and returns false if there is none.
-        let dropped = match from {
-            Sender::Claimed(_) if !may_be_unauthenticated => Some(Dropped::NotBound),
-            _ if is_introduction && !tables.introductions.passes(host.monotonic_now()) => {
-                Some(Dropped::IntroductionRateExhausted)
-            }
-            _ => None,
-        };
-        // A dropped message gets no receipt, except with an injected bug.
-        if let Some(dropped) = dropped {
+        if let Err(dropped) = self.0.check_sender_and_rate(from, kind, &mut tables.introduction_limit) {
             if config.bugs.has(Bug::DroppedMessageAnswered) {
                 let inner = Arc::clone(&self.0);
                 host.spawn("receipt", async move { inner.answer(attempt, kind).await })?;
             }
             return Err(dropped);
         }
-        // `record` returns whether the attempt is new. The injected bug records it only after the receipt.
-        let is_new = match config.bugs.has(Bug::ReceiptBeforeRecord) {
-            true => !tables.seen.remembers(attempt),
-            false => tables.seen.record(attempt),
+        let is_new = if config.bugs.has(Bug::ReceiptBeforeRecord) {
+            // With this bug, `answer_and_handle` records the attempt after it has written the receipt.
+            !tables.seen.remembers(attempt)
+        } else {
+            tables.seen.record(attempt)
         };
         host.report(&ReceiptEvent::Recorded { attempt, kind, is_new });
         tables.traffic.recorded += u64::from(is_new);
@@ -266,6 +256,20 @@ impl Drop for BacklogEntry {
 }
 
 impl Inner {
+    /// Checks whether a message may be recorded. An introduction that passes takes a token from `limit`.
+    fn check_sender_and_rate(&self, from: Sender, kind: Kind, limit: &mut RateLimit) -> Result<(), Dropped> {
+        let is_introduction = kind.is_introduction();
+        // An introduction cannot prove its sender's identity, because its purpose is to establish it.
+        let needs_proof = !is_introduction || self.config.bugs.has(Bug::IntroductionNeedsTrust);
+        if needs_proof && matches!(from, Sender::Claimed(_)) {
+            return Err(Dropped::NotBound);
+        }
+        if is_introduction && !limit.passes(self.host.monotonic_now()) {
+            return Err(Dropped::IntroductionRateExhausted);
+        }
+        Ok(())
+    }
+
     fn count_dropped(&self, peer: Did, reason: &'static str) {
         *self.locked().traffic.dropped.entry(reason).or_default() += 1;
         self.host.report(&ReceiptEvent::Dropped { peer, reason });
@@ -324,6 +328,7 @@ impl Inner {
         // The message's slot in the deferred queue, once it has been deferred.
         let mut held = None;
         let mut run = 1;
+        // The loop yields the reason for abandoning the message, or `None` if the handler finished with it.
         let given_up = loop {
             match self.run_handler(attempt, &message, run).await {
                 Handled::Done | Handled::Failed => break None,
@@ -358,8 +363,8 @@ impl Inner {
         handled
     }
 
-    /// Returns the delay before the handler's next run. Takes a slot in the deferred queue if `held` has
-    /// none.
+    /// Returns the delay before the handler's next run. On a message's first deferral, this takes a slot in
+    /// the deferred queue and stores it in `held`. Fails if the queue is full or the time limit is reached.
     fn delay_before_rerun(&self, held: &mut Option<Held>) -> Result<Duration, GaveUp> {
         let now = self.host.monotonic_now();
         let deferred = &mut self.locked().deferred;

@@ -15,7 +15,7 @@ use super::engine::{Inner, Receipts, Received};
 use super::error::{Dropped, SendError};
 use super::events::ReceiptEvent;
 use super::frame::{Attempt, Frame, Kind, Message, MessageId, NO_RECEIPT};
-use super::waits::{Begins, Due, Jitter};
+use super::waits::{Begins as AttemptStart, Due, Jitter};
 use crate::bugs::Bug;
 use crate::identity::Did;
 use crate::units::{MonotonicNs, count};
@@ -128,10 +128,10 @@ impl Inner {
         self.write_frame(to, &frame, window).await.map_err(SendError::NotSent)?;
         self.locked().traffic.sent_unproven += 1;
         self.host.report(&ReceiptEvent::SentUnproven { peer: to, message: id });
-        Ok(match self.config.bugs.has(Bug::SentReportedAsProven) {
-            true => Delivery::Acknowledged { attempt: FIRST_ATTEMPT },
-            false => Delivery::Sent,
-        })
+        if self.config.bugs.has(Bug::SentReportedAsProven) {
+            return Ok(Delivery::Acknowledged { attempt: FIRST_ATTEMPT });
+        }
+        Ok(Delivery::Sent)
     }
 
     /// Writes each attempt, until a receipt arrives or the last window closes.
@@ -139,11 +139,11 @@ impl Inner {
         &self,
         to: Did,
         message: Message,
-        first_attempt: Begins,
+        first_attempt: AttemptStart,
         mut receipt: oneshot::Receiver<()>,
     ) -> Result<Delivery, SendError> {
         let key = (to, message.id);
-        let Begins { mut number, closes: mut deadline } = first_attempt;
+        let AttemptStart { mut number, closes: mut deadline } = first_attempt;
         let write_attempt = |attempt| {
             let frame = Frame::Message { message: message.clone(), attempt };
             self.device.send(to, frame.encode()).fuse()
@@ -166,9 +166,9 @@ impl Inner {
                     deadline = started.closes;
                     writing = write_attempt(number);
                 }
-                Some(Due::TimedOut { next: Some(next), .. }) => {
-                    // Wait for the retry, and cancel the write if it is still pending.
-                    deadline = next;
+                Some(Due::TimedOut { next: Some(retry_at), .. }) => {
+                    deadline = retry_at;
+                    // Cancel the write of the attempt that has timed out, if it is still pending.
                     writing = Fuse::terminated();
                 }
                 Some(Due::TimedOut { next: None, number }) => {
@@ -211,6 +211,6 @@ const fn attempt_of((peer, message): SendKey, number: u32) -> Attempt {
     Attempt { peer, message, number }
 }
 
-fn attempt_began(key: SendKey, started: Begins, waits: usize) -> ReceiptEvent {
+fn attempt_began(key: SendKey, started: AttemptStart, waits: usize) -> ReceiptEvent {
     ReceiptEvent::AttemptBegan { attempt: attempt_of(key, started.number), waits: count(waits) }
 }

@@ -226,5 +226,5 @@ fn retry_delay(
 }
 
 #[cfg(test)]
-#[path = "waits_tests.rs"]
+#[path = "waits_tests/mod.rs"]
 mod tests;

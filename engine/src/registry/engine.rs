@@ -12,7 +12,7 @@ use crate::host::Host;
 use crate::locked;
 use futures_util::FutureExt;
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// The registry of one server. Clones share their state; give one to each connection.
@@ -98,16 +98,6 @@ impl Registry {
         message: Message,
         certificate: Option<Certificate>,
     ) -> Result<Reservation<'_>, NotReserved> {
-        // The step after the check. It is a closure so that the injected bug `NotAtomic` can run it later,
-        // after releasing the lock and taking it again.
-        let insert = |mut reservations: MutexGuard<'_, Reservations>| {
-            reservations.insert(&message, certificate);
-            let Message { id, expires_at_s } = message;
-            let held = reservations.len() as u64;
-            self.host.report(&RegistryEvent::Reserved { id, expires_at_s, held });
-            // `Abandoned` stays in place if the submission is cancelled before its handler ends.
-            Ok(Reservation { registry: self, message, ending: Ending::Abandoned })
-        };
         {
             let mut reservations = locked(&self.reservations);
             let now = self.host.wall_now();
@@ -119,12 +109,26 @@ impl Registry {
             }
             reservations.check(&message, certificate, now)?;
             if !self.config.bugs.has(Bug::NotAtomic) {
-                return insert(reservations);
+                return Ok(self.insert_checked(&mut reservations, message, certificate));
             }
         }
         // The injected bug `NotAtomic` lets another delivery run between the check and the insertion.
         self.host.sleep(Duration::from_millis(1)).await;
-        insert(locked(&self.reservations))
+        Ok(self.insert_checked(&mut locked(&self.reservations), message, certificate))
+    }
+
+    /// Inserts the id of a message that has passed the checks, and returns its drop guard.
+    fn insert_checked(
+        &self,
+        reservations: &mut Reservations,
+        message: Message,
+        certificate: Option<Certificate>,
+    ) -> Reservation<'_> {
+        reservations.insert(&message, certificate);
+        let Message { id, expires_at_s } = message;
+        let held = reservations.len() as u64;
+        self.host.report(&RegistryEvent::Reserved { id, expires_at_s, held });
+        Reservation { registry: self, message, ending: Ending::Abandoned }
     }
 }
 
@@ -132,6 +136,7 @@ impl Registry {
 struct Reservation<'a> {
     registry: &'a Registry,
     message: Message,
+    /// `Abandoned` until the handler ends, so that a cancelled submission is recorded as such.
     ending: Ending,
 }
 

@@ -100,12 +100,13 @@ impl Reservations {
     }
 
     fn check_not_reserved(&self, id: MessageId) -> Result<(), NotReserved> {
-        // Without an injected bug, every id in the table is refused.
-        match self.ids.get(&id) {
-            Some(HandlerState::Running) if self.config.bugs.has(Bug::ReservedAfterHandler) => Ok(()),
-            Some(_) if !self.config.bugs.has(Bug::NoRegistry) => Err(NotReserved::AlreadyReceived { id }),
-            _ => Ok(()),
+        let Some(&handler) = self.ids.get(&id) else { return Ok(()) };
+        let bugs = self.config.bugs;
+        let is_running = handler == HandlerState::Running;
+        if bugs.has(Bug::NoRegistry) || (is_running && bugs.has(Bug::ReservedAfterHandler)) {
+            return Ok(());
         }
+        Err(NotReserved::AlreadyReceived { id })
     }
 
     fn check_capacity(&self) -> Result<(), NotReserved> {
@@ -166,35 +167,38 @@ mod tests {
     use super::*;
     use groundhog_filter::{Item, Promise, Refuses, check};
 
+    const LIFETIME_S: u64 = 60;
+
+    /// Submits `item` as a message whose handler ends immediately. Returns whether its id was reserved.
+    fn submit(reservations: &mut Reservations, item: &Item) -> bool {
+        let expires_at_s = (item.issued_ms / 1_000 + LIFETIME_S) as u32;
+        let message = Message { id: MessageId(item.nonce()), expires_at_s };
+        let now = WallMs(item.now_ms);
+        reservations.forget_expired(now);
+        if reservations.check(&message, None, now).is_err() {
+            return false;
+        }
+        reservations.insert(&message, None);
+        let is_freed = false;
+        reservations.end_handler(&message, is_freed);
+        true
+    }
+
+    /// `groundhog_filter::check` generates items with ids and times, offers them to new tables, and compares
+    /// the verdicts with a `Promise`. This table promises to refuse expired items, and new ids when full.
     #[test]
     fn an_id_is_reserved_once_while_its_message_is_valid_and_up_to_the_limit() {
-        let lifetime_s = 60;
         for entries in [1, 2, 64, 1_000] {
-            // `groundhog_filter::check` generates items with ids and times, and checks the verdicts against a
-            // promise. This one describes a set that refuses expired items, and new ids when it is full. The
-            // outer closure creates an empty set, and the inner one returns whether it accepts an item.
             let granularity_ms = 1_000;
-            let promise = Promise::capacity(entries, Refuses).lifetime(lifetime_s * 1_000, granularity_ms);
+            let promise = Promise::capacity(entries, Refuses).lifetime(LIFETIME_S * 1_000, granularity_ms);
+            let config = RegistryConfig {
+                max_entries: entries as i64,
+                max_lifetime_s: LIFETIME_S as u32,
+                ..RegistryConfig::default()
+            };
             check(promise.refuses_expired(), || {
-                let config = RegistryConfig {
-                    max_entries: entries as i64,
-                    max_lifetime_s: lifetime_s as u32,
-                    ..RegistryConfig::default()
-                };
                 let mut reservations = Reservations::new(config);
-                move |item: &Item| {
-                    let expires_at_s = (item.issued_ms / 1_000 + lifetime_s) as u32;
-                    let message = Message { id: MessageId(item.nonce()), expires_at_s };
-                    let now = WallMs(item.now_ms);
-                    reservations.forget_expired(now);
-                    let is_new = reservations.check(&message, None, now).is_ok();
-                    if is_new {
-                        reservations.insert(&message, None);
-                        let is_freed = false;
-                        reservations.end_handler(&message, is_freed);
-                    }
-                    is_new
-                }
+                move |item: &Item| submit(&mut reservations, item)
             });
         }
     }

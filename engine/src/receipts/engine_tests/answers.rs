@@ -1,8 +1,8 @@
 //! Tests which frames are acknowledged, and when.
 //!
 //! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
-//! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
-//! `(time in ms, kind, attempt number)`.
+//! `take_frame` delivers a frame directly, and `deliver_reply` does so for one attempt of Alice's reply.
+//! `world.events(kinds)` lists events as `(time in ms, kind, attempt number)`.
 //!
 //! The receiver reports `Answered` when it writes a receipt, and the sender reports `Acknowledged` when one
 //! arrives in time. An `Opening` and a `Reply` are *introductions*, which establish who the sender is. A
@@ -50,8 +50,7 @@ async fn a_copy_is_answered_again_and_not_handled_again() {
     let world = World::new();
     world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
-    let deliver_attempt =
-        |attempt| bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), attempt)).unwrap();
+    let deliver_attempt = |attempt| deliver_reply(&bob, attempt).unwrap();
     // A copy repeats the attempt number. It gets a second receipt, but no second handler.
     assert_eq!([1, 1].map(deliver_attempt), [Received::Recorded, Received::Duplicate]);
     world.advance_ms(1_000).await;
@@ -63,8 +62,7 @@ async fn a_message_that_is_sent_again_is_handled_again_even_while_it_is_being_ha
     let world = World::new();
     world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
-    let deliver_attempt =
-        |attempt| bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), attempt)).unwrap();
+    let deliver_attempt = |attempt| deliver_reply(&bob, attempt).unwrap();
     // A new attempt number is not a duplicate. Both handlers start, and neither ends within a second.
     assert_eq!([1, 2].map(deliver_attempt), [Received::Recorded; 2]);
     world.advance_ms(1_000).await;
@@ -91,31 +89,30 @@ async fn only_an_introduction_needs_no_proof_of_its_sender() {
     }
 }
 
+const ATTACKER: Did = Did([3; 20]);
+
+/// Delivers an opening every 25 ms, without end. By default the limit on introductions gains one token every
+/// 125 ms, so the flood takes each token soon after it appears.
+async fn flood_with_openings(world: &World, device: &Receipts) {
+    for attempt in 0.. {
+        let _ = device.take_frame(Sender::Claimed(ATTACKER), &frame(message(Kind::Opening, 9), attempt));
+        world.advance_ms(25).await;
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn one_sender_can_exhaust_the_shared_introduction_limit() {
     let world = World::new();
     let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
-    world.add_device(Did([3; 20]), ReceiptsConfig::DEFAULT, instant_handler);
-    let attacker = Sender::Claimed(Did([3; 20]));
-    // Bob's limit on introductions gains one token every 125 ms, for all senders together. The flood sends an
-    // opening every 25 ms, so it takes each token before one of Alice's attempts can. Neither `flood` nor
-    // `honest` starts until the select below polls it.
-    let flood = async {
-        for attempt in 0.. {
-            let _ = bob.take_frame(attacker, &frame(message(Kind::Opening, 9), attempt));
-            world.advance_ms(25).await;
-        }
-    };
-    let honest = alice.send(BOB, message(Kind::Reply, 1), NO_JITTER);
-    // Send one more opening than the initial burst allows, so that Alice's first attempt is dropped too.
-    let allowed_burst = 32;
-    for _ in 0..allowed_burst + 1 {
-        let _ = bob.take_frame(attacker, &frame(message(Kind::Opening, 8), FIRST_ATTEMPT));
+    world.add_device(ATTACKER, ReceiptsConfig::DEFAULT, instant_handler);
+    // The attacker uses up the initial burst, and then keeps the bucket empty during Alice's send.
+    for _ in 0..=ReceiptsConfig::DEFAULT.introduction_burst.get() {
+        let _ = bob.take_frame(Sender::Claimed(ATTACKER), &frame(message(Kind::Opening, 8), FIRST_ATTEMPT));
     }
     let result = futures_util::select_biased! {
-        result = Box::pin(honest).fuse() => result,
-        () = Box::pin(flood).fuse() => unreachable!("the flood never ends"),
+        result = Box::pin(alice.send(BOB, message(Kind::Reply, 1), NO_JITTER)).fuse() => result,
+        () = Box::pin(flood_with_openings(&world, &bob)).fuse() => unreachable!("the flood never ends"),
     };
     assert!(matches!(result, Err(SendError::TimedOut { attempts: 3 })), "{result:?}");
     let ordinary = alice.send(BOB, message(Kind::Ordinary, 2), NO_JITTER).await;
@@ -144,7 +141,7 @@ async fn a_failed_receipt_is_counted_and_the_message_is_handled() {
         let world = World::new();
         let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
         world.set_wire_policy(move |_| wire);
-        bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT)).unwrap();
+        deliver_reply(&bob, FIRST_ATTEMPT).unwrap();
         world.advance_ms(20_000).await;
         assert_eq!(bob.counters(), Counters { answers_not_sent: 1, ..Counters::default() });
         assert_eq!(world.events(&[HandlerStarted]), [(handler_start_ms, HandlerStarted, 1)]);
@@ -156,7 +153,7 @@ async fn nothing_is_acknowledged_after_shutdown() {
     let world = World::new();
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
     world.machine.shutdown();
-    let received = bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT));
+    let received = deliver_reply(&bob, FIRST_ATTEMPT);
     assert_eq!(received, Err(Dropped::Unscheduled(crate::host::Unscheduled)));
     assert_eq!(world.count(Answered), 0);
 }

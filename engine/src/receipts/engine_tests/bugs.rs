@@ -2,8 +2,8 @@
 //! module.
 //!
 //! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
-//! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
-//! `(time in ms, kind, attempt number)`.
+//! `take_frame` delivers a frame directly, and `deliver_reply` does so for one attempt of Alice's reply.
+//! `world.events(kinds)` lists events as `(time in ms, kind, attempt number)`.
 //!
 //! The receiver reports `Answered` when it writes a receipt, and the sender reports `Acknowledged` when one
 //! arrives in time. A `Reply` is an *introduction*, so its sender need only be `Claimed`. An `Ordinary`
@@ -41,6 +41,17 @@ async fn send(pair: &Pair, kind: Kind) -> Result<Delivery, &'static str> {
     pair.alice.send(BOB, message(kind, 1), NO_JITTER).await.map_err(|error| error.id())
 }
 
+fn lose_first_receipt(world: &World) {
+    let mut has_lost_one = false;
+    world.set_wire_policy(move |frame| {
+        if has_lost_one || !is_receipt(frame) {
+            return Wire::Delivers;
+        }
+        has_lost_one = true;
+        Wire::Loses
+    });
+}
+
 /// The handler takes 20 s, so a receipt that follows it misses the window of 10 s in all three attempts.
 #[tokio::test(start_paused = true)]
 async fn a_receipt_after_the_handler_makes_slowness_look_like_loss() {
@@ -68,8 +79,7 @@ async fn a_receipt_before_the_record_lets_a_copy_in_between_be_handled() {
         let pair = new_pair(config, instant_handler);
         // Two copies of one attempt arrive before any task has run.
         for _ in 0..2 {
-            let _ =
-                pair.bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT));
+            let _ = deliver_reply(&pair.bob, FIRST_ATTEMPT);
         }
         pair.world.advance_ms(1_000).await;
         assert_eq!(pair.world.count(Answered), 2);
@@ -85,15 +95,10 @@ async fn an_unacknowledged_duplicate_costs_an_extra_attempt() {
         let pair = new_pair(config, instant_handler);
         // The first receipt is lost, but a duplicate of the attempt arrives within its window. If the
         // duplicate is answered, no retry is needed.
-        let mut receipts = 0;
-        pair.world.set_wire_policy(move |frame| {
-            receipts += u32::from(is_receipt(frame));
-            if is_receipt(frame) && receipts == 1 { Wire::Loses } else { Wire::Delivers }
-        });
+        lose_first_receipt(&pair.world);
         let duplicate_arrives = async {
             pair.world.advance_ms(1_000).await;
-            let _ =
-                pair.bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT));
+            let _ = deliver_reply(&pair.bob, FIRST_ATTEMPT);
         };
         let (delivery, ()) = futures_util::future::join(send(&pair, Kind::Reply), duplicate_arrives).await;
         deliveries.push(delivery.unwrap());
@@ -103,27 +108,28 @@ async fn an_unacknowledged_duplicate_costs_an_extra_attempt() {
 
 #[tokio::test(start_paused = true)]
 async fn a_blocking_wait_table_delays_a_send_for_37_seconds() {
-    let mut delays_s = Vec::new();
-    for config in configs_with_and_without(Bug::FullWaitsBlock) {
-        let pair = new_pair(ReceiptsConfig { waits: 1, ..config }, instant_handler);
-        pair.world.set_wire_policy(|_| Wire::Loses);
-        // An unanswered send occupies the only slot for 37 s: three windows of 10 s, with delays of 2 s and
-        // 5 s between them.
-        let mut first_send = Box::pin(pair.alice.send(BOB, message(Kind::Reply, 9), NO_JITTER));
-        assert!((&mut first_send).now_or_never().is_none());
-        let start = Instant::now();
-        let second_send = async {
-            // The correct engine refuses it at once. With the bug, it begins when the first send is over.
-            futures_util::select_biased! {
-                refused = Box::pin(send(&pair, Kind::Reply)).fuse() => assert_eq!(refused, Err("waits-full")),
-                () = Box::pin(wait_for_fourth_attempt(&pair.world)).fuse() => {}
-            }
-            start.elapsed().as_secs()
-        };
-        let (_, delay_s) = futures_util::future::join(first_send, second_send).await;
-        delays_s.push(delay_s);
-    }
-    assert_eq!(delays_s, [37, 0]);
+    let [buggy_config, correct_config] = configs_with_and_without(Bug::FullWaitsBlock);
+    // The first send occupies the slot for three windows of 10 s, with delays of 2 s and 5 s between them.
+    assert_eq!(seconds_until_second_send_begins_or_is_refused(buggy_config).await, 3 * 10 + 2 + 5);
+    assert_eq!(seconds_until_second_send_begins_or_is_refused(correct_config).await, 0);
+}
+
+/// Fills a wait table of one slot with a send that is never answered, and then starts a second send.
+async fn seconds_until_second_send_begins_or_is_refused(config: ReceiptsConfig) -> u64 {
+    let pair = new_pair(ReceiptsConfig { waits: 1, ..config }, instant_handler);
+    pair.world.set_wire_policy(|_| Wire::Loses);
+    let mut first_send = Box::pin(pair.alice.send(BOB, message(Kind::Reply, 9), NO_JITTER));
+    assert!((&mut first_send).now_or_never().is_none(), "the first poll takes the slot");
+    let start = Instant::now();
+    let second_send = async {
+        futures_util::select_biased! {
+            refused = Box::pin(send(&pair, Kind::Reply)).fuse() => assert_eq!(refused, Err("waits-full")),
+            () = Box::pin(wait_for_fourth_attempt(&pair.world)).fuse() => {}
+        }
+        start.elapsed().as_secs()
+    };
+    let (_, delay_s) = futures_util::future::join(first_send, second_send).await;
+    delay_s
 }
 
 /// Waits until four attempts have begun: three of the first send, and one of the second.

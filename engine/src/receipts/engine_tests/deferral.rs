@@ -35,13 +35,14 @@ async fn a_message_is_handled_again_until_its_sender_is_introduced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn abandoned_messages_are_counted_and_audited() {
-    // First the handler itself abandons the message, on its second run.
+async fn a_deferred_message_that_its_handler_abandons_is_counted() {
     let abandoned = |run| if run == 1 { Handled::NotYet } else { Handled::Abandoned };
     let (_, bob) = deliver_one_message(ReceiptsConfig::DEFAULT, abandoned).await;
     assert_eq!(bob.counters(), Counters { given_up: 1, ..Counters::default() });
+}
 
-    // Then the handler keeps deferring it, until the engine gives up after a minute.
+#[tokio::test(start_paused = true)]
+async fn a_message_that_is_deferred_for_a_minute_is_abandoned_counted_and_audited() {
     let (world, bob) = deliver_one_message(ReceiptsConfig::DEFAULT, |_| Handled::NotYet).await;
     let ceiling = Duration::from_mins(1);
     assert_eq!(world.callbacks(), [Callback::GaveUp(GaveUp::Expired { ceiling })]);

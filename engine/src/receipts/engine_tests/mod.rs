@@ -53,6 +53,7 @@ type WirePolicy = Box<dyn FnMut(&Frame) -> Wire + Send>;
 /// A message handler. The number counts the device's handler runs from 1.
 type Handler = Box<dyn Fn(Host, u32) -> BoxFuture<'static, Handled> + Send + Sync>;
 
+/// The devices of one test, which share one machine and one wire.
 struct World {
     machine: Arc<TestMachine>,
     /// Every event of every device, with its time in milliseconds.
@@ -71,6 +72,7 @@ enum Callback {
     GaveUp(GaveUp),
 }
 
+/// The transport and application of one device. It shares the `Arc` fields with its `World`.
 struct TestDevice {
     did: Did,
     host: Host,
@@ -219,6 +221,11 @@ fn frame(message: Message, attempt: u32) -> Bytes {
     Frame::Message { message, attempt }.encode()
 }
 
+/// Hands `device` one attempt of Alice's reply with id 1, bypassing the wire. Her identity is only claimed.
+fn deliver_reply(device: &Receipts, attempt: u32) -> Result<Received, Dropped> {
+    device.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), attempt))
+}
+
 const fn is_receipt(frame: &Frame) -> bool {
     matches!(frame, Frame::Receipt { .. })
 }
@@ -233,14 +240,17 @@ async fn handler_taking_20_s(host: Host, _: u32) -> Handled {
 }
 
 #[test]
-fn every_event_has_a_timeline_word_and_every_bug_a_unique_id() {
+fn every_event_has_a_timeline_word_and_a_number_below_the_simulators() {
     // The simulator gives this number to its own `Event::Seen`, so the engine's kinds must stay below it.
     const SEEN_EVENT_NUMBER: u8 = 60;
     for kind in ReceiptKind::ALL.iter() {
         assert!(!kind.word().is_empty(), "an event's line in a timeline starts with this word");
         assert!((*kind as u8) < SEEN_EVENT_NUMBER);
     }
+}
 
+#[test]
+fn every_bug_has_a_unique_id() {
     let mut ids: Vec<_> = ALL_BUGS.iter().map(|bug| bug.id()).collect();
     ids.sort_unstable();
     ids.dedup();

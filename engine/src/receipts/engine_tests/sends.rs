@@ -35,14 +35,14 @@ async fn without_receipts_three_attempts_are_made_and_each_is_handled() {
 
 #[tokio::test(start_paused = true)]
 async fn an_ordinary_message_waits_five_seconds_and_any_failure_is_a_loss() {
-    for wire in [Wire::Loses, Wire::Fails, Wire::Stalls] {
+    for fate_of_first_frame in [Wire::Loses, Wire::Fails, Wire::Stalls] {
         let world = World::new();
         let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
         world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
         let mut frames = 0;
         world.set_wire_policy(move |_| {
             frames += 1;
-            if frames == 1 { wire } else { Wire::Delivers }
+            if frames == 1 { fate_of_first_frame } else { Wire::Delivers }
         });
         let delivery = alice.send(BOB, message(Kind::Ordinary, 1), NO_JITTER).await.unwrap();
         assert_eq!(delivery, Delivery::Acknowledged { attempt: 2 });
@@ -69,15 +69,15 @@ async fn a_device_that_cannot_read_receipts_reports_unconfirmed_sends() {
     let cannot_read_receipts = ReceiptsConfig { reads_receipts: false, ..ReceiptsConfig::DEFAULT };
     let alice = world.add_device(ALICE, cannot_read_receipts, instant_handler);
     world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
-    for (wire, is_sent) in
-        [(Wire::Delivers, true), (Wire::Loses, true), (Wire::Fails, false), (Wire::Stalls, false)]
-    {
+    for (wire, expected) in [
+        (Wire::Delivers, Ok(Delivery::Sent)),
+        (Wire::Loses, Ok(Delivery::Sent)),
+        (Wire::Fails, Err("not-sent")),
+        (Wire::Stalls, Err("not-sent")),
+    ] {
         world.set_wire_policy(move |_| wire);
         let result = alice.send(BOB, message(Kind::Reply, 1), NO_JITTER).await;
-        match result {
-            Ok(delivery) => assert_eq!((delivery, is_sent), (Delivery::Sent, true)),
-            Err(error) => assert_eq!((error.id(), is_sent), ("not-sent", false)),
-        }
+        assert_eq!(result.map_err(|error| error.id()), expected);
     }
     assert_eq!(world.count(AttemptBegan), 0);
 }
@@ -106,7 +106,9 @@ async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
     // Cancelling a send frees its slot.
     drop(waiting.pop());
     assert_eq!(world.count(ReceiptKind::Abandoned), 1);
-    assert!(Box::pin(send(257)).as_mut().now_or_never().is_none());
+    assert!(Box::pin(send(257)).as_mut().now_or_never().is_none(), "a new send waits and is not refused");
+
+    // The remaining sends still make all their attempts.
     for result in futures_util::future::join_all(waiting).await {
         assert!(matches!(result, Err(SendError::TimedOut { attempts: 3 })), "{result:?}");
     }

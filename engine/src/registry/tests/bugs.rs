@@ -7,18 +7,36 @@
 //! Each test starts at the Unix second `START_S`, and a `message` has expired `PAST_EXPIRY_MS` later. The
 //! registry *reserves* a message's id before it calls the handler.
 
-use super::*;
+use super::{Handler, PAST_EXPIRY_MS, START_S, Server, Submission, message};
 use crate::bugs::{Bug, Bugs};
+use crate::registry::{DEFAULT_MAX_ENTRIES, RegistryConfig, WhenRejected};
 
-/// Runs `schedule` with and without the bug. Returns both results in that order, each as text: the answers
-/// and the number of handler runs, as in `"accept full; 1 handled"`.
-fn with_and_without(bug: Bug, config: RegistryConfig, schedule: impl Fn(&Server)) -> [String; 2] {
-    [Bugs::NONE.with(bug), Bugs::NONE].map(|bugs| {
+/// The results of one schedule. Each lists the answers and the number of handler runs, as in
+/// `"accept full; 1 handled"`.
+struct Results {
+    buggy: String,
+    correct: String,
+}
+
+/// Runs `schedule` on a server with the bug, and on one without it.
+fn with_and_without(bug: Bug, config: RegistryConfig, schedule: impl Fn(&Server)) -> Results {
+    let run = |bugs| {
         let server = Server::start(RegistryConfig { bugs, ..config });
         schedule(&server);
         let answers: Vec<&str> = server.take_answers().iter().map(|(_, answer)| *answer).collect();
         format!("{}; {} handled", answers.join(" "), server.handled().len())
-    })
+    };
+    Results { buggy: run(Bugs::NONE.with(bug)), correct: run(Bugs::NONE) }
+}
+
+/// A message that is signed under the certificate with this `number`.
+fn with_certificate(submission: Submission, number: u64) -> Submission {
+    Submission { certificate: Some(number), ..submission }
+}
+
+/// A message that is still valid after `PAST_EXPIRY_MS`.
+fn long_lived(id: u8) -> Submission {
+    Submission { expires_at_s: START_S + 90, ..message(id) }
 }
 
 fn with_capacity(max_entries: i64) -> RegistryConfig {
@@ -33,177 +51,195 @@ fn releasing() -> RegistryConfig {
 #[test]
 fn duplicates_are_handled_without_a_shared_registry() {
     for bug in [Bug::NoRegistry, Bug::RegistryPerConnection] {
-        let twice = with_and_without(bug, RegistryConfig::default(), |server| {
+        let results = with_and_without(bug, RegistryConfig::default(), |server| {
             server.submit(message(1));
             server.submit(message(1));
         });
-        assert_eq!(twice, ["accept accept; 2 handled", "accept already-received; 1 handled"], "{bug:?}");
+        assert_eq!(results.buggy, "accept accept; 2 handled", "{bug:?}");
+        assert_eq!(results.correct, "accept already-received; 1 handled", "{bug:?}");
     }
 }
 
+/// The correct registry refuses the second copy while the first is being handled, so that answer comes first.
 #[test]
 fn concurrent_duplicates_are_handled_if_the_reservation_is_late() {
     for bug in [Bug::NotAtomic, Bug::ReservedAfterHandler] {
-        let concurrent = with_and_without(bug, RegistryConfig::default(), |server| {
+        let results = with_and_without(bug, RegistryConfig::default(), |server| {
             server.submit(Submission { handler_ms: 50, ..message(1) });
             server.submit(Submission { handler_ms: 50, ..message(1) });
             server.advance_ms(100);
             server.submit(message(1));
         });
-        // Without the bug, the second copy is refused while the handler of the first still runs.
-        let without_bug = "already-received accept already-received; 1 handled";
-        assert_eq!(concurrent, ["accept accept already-received; 2 handled", without_bug], "{bug:?}");
+        assert_eq!(results.buggy, "accept accept already-received; 2 handled", "{bug:?}");
+        assert_eq!(results.correct, "already-received accept already-received; 1 handled", "{bug:?}");
     }
 }
 
 #[test]
 fn a_duplicate_in_the_last_second_is_handled_if_ids_expire_early() {
     for bug in [Bug::ForgottenAtExpiry, Bug::ForgottenWithinTheSecond] {
-        let last_second = with_and_without(bug, RegistryConfig::default(), |server| {
+        let results = with_and_without(bug, RegistryConfig::default(), |server| {
             server.submit(message(1));
-            // The middle of the last second in which the message is valid.
+            // Advance to the middle of the last second in which the message is valid.
             server.advance_ms(PAST_EXPIRY_MS - 500);
             server.submit(message(1));
         });
-        assert_eq!(
-            last_second,
-            ["accept accept; 2 handled", "accept already-received; 1 handled"],
-            "{bug:?}"
-        );
+        assert_eq!(results.buggy, "accept accept; 2 handled", "{bug:?}");
+        assert_eq!(results.correct, "accept already-received; 1 handled", "{bug:?}");
     }
 }
 
 #[test]
-fn capacity_bugs_stay_full_misreport_duplicates_or_evict() {
-    let with_one_entry = |bug, schedule: fn(&Server)| with_and_without(bug, with_capacity(1), schedule);
-    let expired = with_one_entry(Bug::NeverMakesRoom, |server| {
+fn a_registry_that_never_makes_room_stays_full_after_its_ids_expire() {
+    let results = with_and_without(Bug::NeverMakesRoom, with_capacity(1), |server| {
         server.submit(message(1));
         server.advance_ms(PAST_EXPIRY_MS);
-        // The first message has expired, so its entry should make room for this one, which is still valid.
-        server.submit(Submission { expires_at_s: START_S + 90, ..message(2) });
+        server.submit(long_lived(2));
     });
-    assert_eq!(expired, ["accept full; 1 handled", "accept accept; 2 handled"]);
-    let duplicate = with_one_entry(Bug::FullBeforeDuplicate, |server| {
+    assert_eq!(results.buggy, "accept full; 1 handled");
+    assert_eq!(results.correct, "accept accept; 2 handled");
+}
+
+#[test]
+fn checking_the_capacity_first_reports_a_duplicate_as_full() {
+    let results = with_and_without(Bug::FullBeforeDuplicate, with_capacity(1), |server| {
         server.submit(message(1));
         server.submit(message(1));
     });
-    assert_eq!(duplicate, ["accept full; 1 handled", "accept already-received; 1 handled"]);
-    let flooded = with_one_entry(Bug::EvictsOldest, |server| {
+    assert_eq!(results.buggy, "accept full; 1 handled");
+    assert_eq!(results.correct, "accept already-received; 1 handled");
+}
+
+#[test]
+fn an_evicted_id_is_handled_again() {
+    let results = with_and_without(Bug::EvictsOldest, with_capacity(1), |server| {
         server.submit(message(1));
         server.submit(message(2));
         server.submit(message(1));
     });
-    assert_eq!(flooded, ["accept accept accept; 3 handled", "accept full already-received; 1 handled"]);
+    assert_eq!(results.buggy, "accept accept accept; 3 handled");
+    assert_eq!(results.correct, "accept full already-received; 1 handled");
 }
 
 #[test]
-fn limit_bugs_misread_zero_and_negative_capacities() {
-    // A negative capacity should refuse every message. `NegativeIsUsual` uses the default capacity instead.
-    let one_message = |server: &Server| server.submit(message(1));
-    assert_eq!(
-        with_and_without(Bug::NegativeIsUsual, with_capacity(-1), one_message),
-        ["accept; 1 handled", "full; 0 handled"]
-    );
-    // A capacity of 0 should select the default, so the last of these messages should be refused.
-    // `submit_numbered` records no answers or handler runs, so the result shows only the refusals added here.
-    let one_more_than_default = |server: &Server| {
-        for number in 0..=DEFAULT_MAX_ENTRIES {
-            if let Err(rejection) = server.submit_numbered(number) {
-                server.answers.lock().unwrap().push(("", rejection.id()));
-            }
-        }
+fn a_negative_capacity_that_selects_the_default_accepts_a_message() {
+    let results = with_and_without(Bug::NegativeIsUsual, with_capacity(-1), |server| {
+        server.submit(message(1));
+    });
+    assert_eq!(results.buggy, "accept; 1 handled");
+    assert_eq!(results.correct, "full; 0 handled");
+}
+
+#[test]
+fn a_capacity_of_zero_that_is_unlimited_exceeds_the_default() {
+    let refusals_of_one_id_too_many = |bugs| -> Vec<&'static str> {
+        let server = Server::start(RegistryConfig { bugs, ..with_capacity(0) });
+        let refusals = (0..=DEFAULT_MAX_ENTRIES).filter_map(|id| server.submit_numbered(id).err());
+        refusals.map(|rejection| rejection.id()).collect()
     };
-    assert_eq!(
-        with_and_without(Bug::ZeroIsUnlimited, with_capacity(0), one_more_than_default),
-        ["; 0 handled", "full; 0 handled"]
-    );
+    assert!(refusals_of_one_id_too_many(Bugs::NONE.with(Bug::ZeroIsUnlimited)).is_empty());
+    assert_eq!(refusals_of_one_id_too_many(Bugs::NONE), ["full"]);
 }
 
 #[test]
 fn reserving_before_authentication_lets_a_forgery_block_the_real_message() {
-    let forged_first =
-        with_and_without(Bug::ReservedBeforeAuthentication, RegistryConfig::default(), |server| {
-            server.submit(Submission { authentic: false, ..message(1) });
-            server.submit(message(1));
-        });
-    assert_eq!(forged_first, ["invalid already-received; 0 handled", "invalid accept; 1 handled"]);
-}
-
-#[test]
-fn certificate_bugs_check_or_advance_the_number_too_early() {
-    // The arguments are the message id and the certificate number.
-    let with_certificate = |id, number| Submission { certificate: Some(number), ..message(id) };
-    // The third submission is a duplicate and also has an old certificate. It must be refused as a duplicate.
-    let duplicate = with_and_without(Bug::CertificateBeforeDuplicate, RegistryConfig::default(), |server| {
-        server.submit(with_certificate(1, 1));
-        server.submit(with_certificate(2, 2));
-        server.submit(with_certificate(1, 1));
-    });
-    let without_bug = "accept accept already-received; 2 handled";
-    assert_eq!(duplicate, ["accept accept old-certificate; 2 handled", without_bug]);
-    // Message 2 is refused as full, so its certificate 2 must not invalidate certificate 1.
-    let refused = with_and_without(Bug::CertificateWithoutReservation, with_capacity(1), |server| {
+    let results = with_and_without(Bug::ReservedBeforeAuthentication, RegistryConfig::default(), |server| {
+        server.submit(Submission { authentic: false, ..message(1) });
         server.submit(message(1));
-        server.submit(with_certificate(2, 2));
-        server.advance_ms(PAST_EXPIRY_MS);
-        // Message 1 has expired, so there is room for this one.
-        server.submit(Submission { expires_at_s: START_S + 90, ..with_certificate(3, 1) });
     });
-    assert_eq!(refused, ["accept full old-certificate; 1 handled", "accept full accept; 2 handled"]);
+    assert_eq!(results.buggy, "invalid already-received; 0 handled");
+    assert_eq!(results.correct, "invalid accept; 1 handled");
 }
 
 #[test]
-fn lifetime_bugs_handle_expired_messages() {
-    let expired = Submission { expires_at_s: START_S - 1, ..message(1) };
-    let unchecked = with_and_without(Bug::LifetimeUnchecked, RegistryConfig::default(), |server| {
+fn checking_the_certificate_first_reports_a_duplicate_as_an_old_certificate() {
+    let results = with_and_without(Bug::CertificateBeforeDuplicate, RegistryConfig::default(), |server| {
+        server.submit(with_certificate(message(1), 1));
+        server.submit(with_certificate(message(2), 2));
+        server.submit(with_certificate(message(1), 1));
+    });
+    assert_eq!(results.buggy, "accept accept old-certificate; 2 handled");
+    assert_eq!(results.correct, "accept accept already-received; 2 handled");
+}
+
+#[test]
+fn recording_the_certificate_of_a_refused_message_invalidates_the_previous_one() {
+    let results = with_and_without(Bug::CertificateWithoutReservation, with_capacity(1), |server| {
+        server.submit(message(1));
+        // This is refused as full, so its certificate 2 must not invalidate certificate 1.
+        server.submit(with_certificate(message(2), 2));
+        server.advance_ms(PAST_EXPIRY_MS);
+        server.submit(with_certificate(long_lived(3), 1));
+    });
+    assert_eq!(results.buggy, "accept full old-certificate; 1 handled");
+    assert_eq!(results.correct, "accept full accept; 2 handled");
+}
+
+#[test]
+fn without_a_lifetime_check_every_copy_of_an_expired_message_is_handled() {
+    let results = with_and_without(Bug::LifetimeUnchecked, RegistryConfig::default(), |server| {
+        let expired = Submission { expires_at_s: START_S - 1, ..message(1) };
         server.submit(expired);
         server.submit(expired);
     });
-    assert_eq!(unchecked, ["accept accept; 2 handled", "expired expired; 0 handled"]);
-    // This message is valid when it arrives, but expires while it is authenticated.
-    let slow = with_and_without(Bug::LifetimeCheckedOnce, RegistryConfig::default(), |server| {
+    assert_eq!(results.buggy, "accept accept; 2 handled");
+    assert_eq!(results.correct, "expired expired; 0 handled");
+}
+
+#[test]
+fn with_one_lifetime_check_a_message_that_expires_during_authentication_is_handled() {
+    let results = with_and_without(Bug::LifetimeCheckedOnce, RegistryConfig::default(), |server| {
         server.submit(Submission { authentication_ms: PAST_EXPIRY_MS, ..message(1) });
         server.advance_ms(PAST_EXPIRY_MS);
     });
-    assert_eq!(slow, ["accept; 1 handled", "expired; 0 handled"]);
-}
-
-#[test]
-fn the_end_of_an_old_handler_frees_the_id_of_a_newer_one() {
-    let [with_bug, without_bug] = with_and_without(Bug::LateEndFreesNewer, releasing(), |server| {
-        // At 0 s, the old message arrives. It expires at 61 s, and its handler rejects it at 70 s.
-        server.submit(Submission { handler: Handler::Rejects, handler_ms: 70_000, ..message(1) });
-        server.advance_ms(PAST_EXPIRY_MS);
-        // At 61 s, copy A of a newer message with the same id arrives. Its handler takes 60 s.
-        let newer = Submission { expires_at_s: START_S + 500, handler_ms: 60_000, ..message(1) };
-        server.submit(newer);
-        server.advance_ms(10_000);
-        // At 71 s, copies B and C of the newer message arrive.
-        server.submit(newer);
-        server.submit(newer);
-        server.advance_ms(100_000);
-    });
-
-    // The correct registry keeps the id reserved while the old handler runs. The answers are:
-    //  61 s: A is refused, because the id is still reserved.
-    //  70 s: The old message is rejected, which releases the id.
-    //  71 s: C is refused, because B has just reserved the id.
-    // 131 s: B is accepted.
-    assert_eq!(without_bug, "already-received rejected already-received accept; 2 handled");
-
-    // The bug forgets the id when it expires, so A reserves it at 61 s. The answers are:
-    //  70 s: The old message is rejected, which wrongly releases the reservation of A.
-    //  71 s: C is refused, because B has just reserved the id.
-    // 121 s: A is accepted.
-    // 131 s: B is accepted, so the newer message was handled twice.
-    assert_eq!(with_bug, "rejected already-received accept accept; 3 handled");
+    assert_eq!(results.buggy, "accept; 1 handled");
+    assert_eq!(results.correct, "expired; 0 handled");
 }
 
 #[test]
 fn a_panic_keeps_an_id_that_a_rejection_frees() {
-    let panicked = with_and_without(Bug::PanicKeepsId, releasing(), |server| {
+    let results = with_and_without(Bug::PanicKeepsId, releasing(), |server| {
         server.submit(Submission { handler: Handler::Panics, ..message(1) });
         server.submit(message(1));
     });
-    assert_eq!(panicked, ["rejected already-received; 1 handled", "rejected accept; 2 handled"]);
+    assert_eq!(results.buggy, "rejected already-received; 1 handled");
+    assert_eq!(results.correct, "rejected accept; 2 handled");
+}
+
+/// Submits an old message whose handler outlasts its expiry, and three copies of a newer message with the
+/// same id. Copy A arrives while the old handler runs, and B and C arrive after it has ended.
+fn reuse_id_around_late_rejection(bugs: Bugs) -> Server {
+    let server = Server::start(RegistryConfig { bugs, ..releasing() });
+    let old = Submission { handler: Handler::Rejects, handler_ms: PAST_EXPIRY_MS + 9_000, ..message(1) };
+    let newer = Submission { expires_at_s: START_S + 500, handler_ms: 60_000, ..message(1) };
+    server.submit_as("old", old);
+    server.advance_ms(PAST_EXPIRY_MS);
+    server.submit_as("A", newer);
+    server.advance_ms(10_000);
+    server.submit_as("B", newer);
+    server.submit_as("C", newer);
+    server.advance_ms(100_000);
+    server
+}
+
+#[test]
+fn the_correct_registry_keeps_an_expired_id_until_its_handler_ends() {
+    let server = reuse_id_around_late_rejection(Bugs::NONE);
+    assert_eq!(server.handled(), ["old", "B"]);
+    assert_eq!(
+        server.take_answers(),
+        [("A", "already-received"), ("old", "rejected"), ("C", "already-received"), ("B", "accept")]
+    );
+}
+
+/// With the bug, the id is forgotten when the old message expires, so A reserves it. The rejection of the old
+/// message then releases the reservation of A, and B is handled too.
+#[test]
+fn the_end_of_an_old_handler_frees_the_id_of_a_newer_one() {
+    let server = reuse_id_around_late_rejection(Bugs::NONE.with(Bug::LateEndFreesNewer));
+    assert_eq!(server.handled(), ["old", "A", "B"]);
+    assert_eq!(
+        server.take_answers(),
+        [("old", "rejected"), ("C", "already-received"), ("A", "accept"), ("B", "accept")]
+    );
 }

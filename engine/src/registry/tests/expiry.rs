@@ -22,9 +22,8 @@ fn a_message_is_valid_through_its_last_second_and_no_further_ahead_than_allowed(
     for (id, expires_at_s, answer) in [
         (1, START_S - 1, "expired"),
         (2, START_S, "accept"),
-        // The default maximum lifetime is 1,800 s.
-        (3, START_S + 1_800, "accept"),
-        (4, START_S + 1_801, "too-far"),
+        (3, START_S + DEFAULT_MAX_LIFETIME_S, "accept"),
+        (4, START_S + DEFAULT_MAX_LIFETIME_S + 1, "too-far"),
         (5, 0, "expired"),
         (6, u32::MAX, "too-far"),
     ] {
@@ -62,23 +61,23 @@ fn the_lifetime_is_checked_again_after_authentication() {
 fn an_id_never_has_two_handlers_at_once_not_even_after_its_message_expired() {
     for when_rejected in [WhenRejected::Keep, WhenRejected::Release] {
         let server = Server::start(RegistryConfig { max_entries: 1, when_rejected, ..Default::default() });
-        // The message expires 39 s before its handler ends.
-        server.submit_as("old", Submission { handler: Handler::Rejects, handler_ms: 100_000, ..message(1) });
+        let handler_ms = 100_000;
+        let old = Submission { handler: Handler::Rejects, handler_ms, ..message(1) };
+        let newer_with_same_id = Submission { expires_at_s: START_S + 500, handler_ms, ..message(1) };
+        let other_id = Submission { expires_at_s: START_S + 62, ..message(2) };
+
+        // The old message expires while its handler runs. Its id stays reserved, but frees the only entry.
+        server.submit_as("old", old);
         server.advance_ms(PAST_EXPIRY_MS);
-        let same_id_valid_longer =
-            Submission { expires_at_s: START_S + 500, handler_ms: 100_000, ..message(1) };
-        assert_eq!(server.submit_and_answer(same_id_valid_longer), "already-received");
-        // The expired id does not count against the limit while its handler runs.
-        assert_eq!(
-            server.submit_and_answer(Submission { expires_at_s: START_S + 62, ..message(2) }),
-            "accept"
-        );
-        server.advance_ms(39_000);
-        assert_eq!(server.take_answers(), [("old", "rejected")]);
+        assert_eq!(server.submit_and_answer(newer_with_same_id), "already-received");
+        server.submit_as("other", other_id);
+        assert_eq!(server.take_answers(), [("other", "accept")]);
+
         // Once the old handler has ended, the id can be reserved again.
-        server.submit_as("new", same_id_valid_longer);
-        assert_eq!(server.submit_and_answer(same_id_valid_longer), "already-received");
-        // The unnamed submission is message 2.
-        assert_eq!(server.handled(), ["old", "", "new"]);
+        server.advance_ms(handler_ms - PAST_EXPIRY_MS);
+        assert_eq!(server.take_answers(), [("old", "rejected")]);
+        server.submit_as("newer", newer_with_same_id);
+        assert_eq!(server.submit_and_answer(newer_with_same_id), "already-received");
+        assert_eq!(server.handled(), ["old", "other", "newer"]);
     }
 }
