@@ -95,7 +95,7 @@ impl NightlyRun {
     }
 
     /// The abbreviated commit id.
-    pub fn commit_words(&self) -> &str {
+    pub fn short_commit(&self) -> &str {
         const SHORT_ID_LENGTH: usize = 10;
         self.commit
             .as_deref()
@@ -214,11 +214,11 @@ mod tests {
         let nights = nights();
         for (failure, last_bad_commit) in [("x", "d"), ("y", "c")] {
             let period = FailurePeriod::find(&nights, failure).unwrap();
-            assert_eq!(period.last.commit_words(), last_bad_commit);
+            assert_eq!(period.last.short_commit(), last_bad_commit);
             // Commit c is bad although its first run passed, so b is the last good commit. The failure of
             // commit a belongs to an earlier period.
-            assert_eq!(period.since.commit_words(), "c");
-            assert_eq!(period.without.map(NightlyRun::commit_words), Some("b"));
+            assert_eq!(period.since.short_commit(), "c");
+            assert_eq!(period.without.map(NightlyRun::short_commit), Some("b"));
         }
     }
 

@@ -178,8 +178,7 @@ fn peak_use(totals: &Totals) -> Option<String> {
             limits.push((id, used));
         }
     }
-    // `nearness` orders two limits by the share that was used.
-    limits.sort_by(|(_, left), (_, right)| right.nearness(left));
+    limits.sort_by(|(_, left), (_, right)| right.cmp_share_used(left));
     comma_separated(
         limits.iter().map(|(id, used)| format!("{id} {}/{}", count(used.most), count(used.limit))).collect(),
     )

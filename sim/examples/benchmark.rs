@@ -33,7 +33,7 @@ fn main() {
         _ => panic!("what to run: admissions or messages"),
     };
     let outcome = outcome.expect("the plan can be run");
-    assert!(outcome.held(), "{:?} {:?}", outcome.violations, outcome.cut);
+    assert!(outcome.has_passed(), "{:?} {:?}", outcome.violations, outcome.cut);
     let fingerprint: String = outcome.fingerprint.iter().map(|byte| format!("{byte:02x}")).collect();
     let batches = outcome.counted("durable", "batches");
     let records = outcome.counted("durable", "records");

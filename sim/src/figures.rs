@@ -127,12 +127,12 @@ impl Span {
 
 impl LimitUse {
     /// Raises the peak to at least `used`.
-    pub fn rise(&mut self, used: u64) {
+    pub fn raise_peak(&mut self, used: u64) {
         self.most = self.most.max(used);
     }
 
     /// Compares the fractions of their limits that the two have used.
-    pub fn nearness(&self, other: &Self) -> Ordering {
+    pub fn cmp_share_used(&self, other: &Self) -> Ordering {
         // Cross-multiply to compare exactly. A limit of 0 counts as 1.
         let own_share = u128::from(self.most) * u128::from(other.limit.max(1));
         let other_share = u128::from(other.most) * u128::from(self.limit.max(1));
@@ -183,7 +183,7 @@ impl Cell {
             (Self::Limit(used), Self::Limit(other_use)) => {
                 // On a tie, keep the smaller limit, so that the result does not depend on the order.
                 let tie_break = used.limit.cmp(&other_use.limit);
-                if other_use.nearness(used).then(tie_break).is_gt() {
+                if other_use.cmp_share_used(used).then(tie_break).is_gt() {
                     *used = other_use;
                 }
             }

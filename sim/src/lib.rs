@@ -37,11 +37,11 @@
 //!
 //! let mut scenario = Scenario::new("replays", protected(InMemory), 4);
 //! scenario.draws.insert("load.replays", Draw::Fixed(40));
-//! assert!(simulate(&generate(&scenario, 0)).held());
+//! assert!(simulate(&generate(&scenario, 0)).has_passed());
 //!
 //! scenario.draws.insert("crashes.at_time", Draw::Fixed(10));
 //! let mut plans = (0..20).map(|seed| generate(&scenario, seed));
-//! let failing = plans.find(|plan| !simulate(plan).held()).unwrap();
+//! let failing = plans.find(|plan| !simulate(plan).has_passed()).unwrap();
 //! assert_eq!(simulate(&failing).violations[0].invariant, "program/acted-once");
 //! ```
 //!

@@ -128,7 +128,7 @@ pub struct Outcome {
 
 impl Outcome {
     /// Whether the run completed without a violation.
-    pub fn held(&self) -> bool {
+    pub fn has_passed(&self) -> bool {
         self.violations.is_empty() && self.cut.is_none()
     }
 

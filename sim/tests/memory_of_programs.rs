@@ -21,7 +21,7 @@ impl Program for Leaky {
         Box::pin(async move {
             std::mem::forget(peer.clone());
             let captured = peer.clone();
-            peer.ready_to_say(move || captured.id());
+            peer.ready_with_state(move || captured.id());
             loop {
                 match peer.next().await {
                     Work::Send(message) => peer.send(&message, bytes::Bytes::new()),

@@ -33,8 +33,7 @@ pub fn nights_page(nights: &[NightlyRun]) -> String {
 pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String {
     let title = counted(nights.len() as u64, "nightly run");
     let Some(last) = nights.last() else { return page(&title, &html! { h1 { (title) } }) };
-    // `commit_words` is the abbreviated commit id.
-    let last_commit = last.commit_words();
+    let last_commit = last.short_commit();
     let all_results = || nights.iter().flat_map(|night| night.scenarios.values());
     let seeds = sum_of(all_results(), |results| results.seeds);
     let simulated_ms = sum_of(all_results(), |results| results.simulated_ms);
@@ -104,8 +103,8 @@ fn failure_periods(nights: &[NightlyRun]) -> Section {
         rows.push(vec![
             format!("{name}: {repeat_command}"),
             last_failing.day().to_owned(),
-            first_failing.commit_words().to_owned(),
-            last_good.map_or("none", NightlyRun::commit_words).to_owned(),
+            first_failing.short_commit().to_owned(),
+            last_good.map_or("none", NightlyRun::short_commit).to_owned(),
         ]);
     }
     Section::plain(vec!["failure and repeat command", "last", "first bad commit", "last good"], rows)

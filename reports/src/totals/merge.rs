@@ -97,8 +97,7 @@ impl FigureTotal {
                 }
             }
             (Shape::Limit { used, .. }, Shape::Limit { used: other, .. }) => {
-                // `nearness` compares the fractions of the limits that were used.
-                if other.nearness(used).then(prefer_lower_seed).is_gt() {
+                if other.cmp_share_used(used).then(prefer_lower_seed).is_gt() {
                     *used = *other;
                     self.seed = other_seed;
                 }

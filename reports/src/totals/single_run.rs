@@ -37,7 +37,7 @@ impl Totals {
             .filter_map(|(id, figure)| Some((*id, FigureTotal::for_seed(figure, plan.seed)?)))
             .collect();
 
-        let completed_without_violation = outcome.held();
+        let completed_without_violation = outcome.has_passed();
         let mut totals = Self {
             scenario: plan.scenario.clone(),
             seeds: 1,

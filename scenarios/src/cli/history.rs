@@ -101,7 +101,7 @@ fn labelled_line(label: &str, value: &str) -> String {
 
 /// The date and commit of a nightly run.
 fn date_and_commit(run: &NightlyRun) -> String {
-    format!("{}, {}", run.day(), run.commit_words())
+    format!("{}, {}", run.day(), run.short_commit())
 }
 
 /// The totals of all runs, and a table of every failure with its first bad commit.
@@ -125,7 +125,7 @@ fn overview(runs: &[NightlyRun], last_run: &NightlyRun) -> String {
     // `period.last` is the latest run with the failure, and `period.since` is its first bad run.
     let row = |name: &str| {
         let period = FailurePeriod::find(runs, name)?;
-        Some(vec![name.to_owned(), period.last.day().to_owned(), period.since.commit_words().to_owned()])
+        Some(vec![name.to_owned(), period.last.day().to_owned(), period.since.short_commit().to_owned()])
     };
     let rows: Vec<_> = failure_names(runs).into_iter().filter_map(row).collect();
     if !rows.is_empty() {
@@ -176,7 +176,7 @@ fn trend(runs: &[NightlyRun], scenario: &str, metric: &str) -> Result<String> {
     let entries = runs.iter().filter_map(|run| Some((run, run.scenarios.get(scenario)?)));
     let row = |(run, results): (&NightlyRun, &ScenarioResults)| {
         let value = figure_words(metric, *results.figures.get(metric)?);
-        Some(vec![run.day().to_owned(), run.commit_words().to_owned(), value])
+        Some(vec![run.day().to_owned(), run.short_commit().to_owned(), value])
     };
     let rows: Vec<_> = entries.clone().filter_map(row).collect();
     if rows.is_empty() {

@@ -258,8 +258,7 @@ impl BugTest<'_> {
         for seed in seeds {
             let control = || {
                 let (_, outcome) = self.run_seed(seed, &[], /* needs_fingerprint */ false)?;
-                // `held` means that the run completed without a violation.
-                Ok(outcome.held())
+                Ok(outcome.has_passed())
             };
             if self.case.broken_without.is_none() && !controls.passes(self.case.scenario, seed, control)? {
                 self.case.broken_without = Some(seed);

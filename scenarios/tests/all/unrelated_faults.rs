@@ -468,7 +468,7 @@ impl Program for DefectiveProgram {
         Box::pin(async move {
             let has_restarted = peer.life() > Life(0);
             if has_restarted && defect == Self::FailsToReopen {
-                return peer.gives_up("store");
+                return peer.exit_and_restart("store");
             }
             let mut seen = BTreeSet::new();
             peer.ready();

@@ -3,7 +3,7 @@
 //!
 //! | Module | Contents |
 //! |---|---|
-//! | `methods` | Deprecated methods that forward to their new names |
+//! | `methods`, `streams_methods` | Deprecated methods that forward to their new names |
 //! | `modules`, `paths` | Old paths of modules and items that have moved |
 //! | `renamed` | Old names of items that were renamed in place |
 //! | `plan_format_1` | The migration of plans that 0.1.0 wrote |
@@ -18,6 +18,8 @@ pub mod paths;
 pub mod plan_format_1;
 #[doc(hidden)]
 pub mod renamed;
+#[cfg(feature = "streams")]
+mod streams_methods;
 #[cfg(feature = "streams")]
 mod streams_model;
 pub mod text;

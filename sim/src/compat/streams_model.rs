@@ -41,7 +41,7 @@ impl ReferenceSlots {
     /// For each receiver record that a store act removes or edits, marks it as uncertain whether the record's
     /// stream still occupies a slot.
     pub fn touched(&mut self, change: &StoreChange, interner: &Interner) {
-        let removes_all_records = change.is_of_all();
+        let removes_all_records = change.removes_all_records();
         for (record, stream) in interner.receiver_records(change.node) {
             if removes_all_records
                 || (change.changes_records() && change.targets_record(stream, Table::Receiver))

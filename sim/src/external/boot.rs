@@ -94,7 +94,8 @@ impl Boot {
         Ok(())
     }
 
-    /// Ends the boot. `Peer::gives_up` restarts the node after a delay, and `Self::abort` ends the whole run.
+    /// Ends the boot. `Peer::exit_and_restart` restarts the node after a delay, and `Self::abort` ends the
+    /// whole run.
     pub fn end(&self, stop: Stop) {
         match stop {
             Stop::Aborted(cause) if self.role == Role::Server => {
@@ -102,7 +103,7 @@ impl Boot {
             }
             Stop::Aborted(cause) => self.abort(cause),
             Stop::Exited(status) => self.handle_exit(status),
-            Stop::NotReady => self.peer.gives_up("not-ready"),
+            Stop::NotReady => self.peer.exit_and_restart("not-ready"),
         }
     }
 
@@ -116,7 +117,7 @@ impl Boot {
         }
         let stderr = self.with_session(Session::stderr);
         self.report(Step::Exited { status, was_ready: self.is_ready, stderr });
-        self.peer.gives_up("exited");
+        self.peer.exit_and_restart("exited");
     }
 
     pub fn now(&self) -> ClockReading {
@@ -136,7 +137,7 @@ impl Boot {
 
     /// Records an event of this boot.
     pub fn report(&self, step: Step) {
-        self.peer.see(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
+        self.peer.record_event(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
     }
 
     /// Ends the run as INCOMPLETE, with the program's standard error appended to the cause.

@@ -131,7 +131,7 @@ impl Mirror {
 
     /// Records an event of this boot.
     fn report(&self, step: Step) {
-        self.peer.see(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
+        self.peer.record_event(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
     }
 
     /// The path on the simulated disk for a path in the program's directory.

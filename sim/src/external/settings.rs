@@ -54,7 +54,7 @@ pub fn sample<T: TryFrom<i64>>(draft: &Draft, key: &Key) -> T {
 
 /// Whether the key is above 0 for some seed.
 pub fn can_be_positive(scenario: &Scenario, key: &Key) -> bool {
-    let distribution = scenario.draw(key);
+    let distribution = scenario.distribution(key);
     let (_, greatest) = distribution.bounds();
     greatest > 0
 }

@@ -59,9 +59,14 @@ pub trait View {
     fn visible_orphan_markers(&self, node: NodeId) -> Vec<RecordName>;
     /// The current size of the store.
     fn store_use(&self, node: NodeId) -> StoreUse;
-    /// The state that the node publishes with [`Peer::ready_to_say`](crate::program::Peer::ready_to_say),
-    /// such as counters. It is still available at the crash event. `None` before the node is ready or while
-    /// it cannot answer.
+    /// The state that the node publishes with
+    /// [`Peer::ready_with_state`](crate::program::Peer::ready_with_state), such as counters. It is still
+    /// available at the crash event. `None` before the node is ready or while it cannot answer.
+    fn published_state(&self, node: NodeId) -> Option<Box<dyn Any>> {
+        self.asked(node)
+    }
+    /// Implements [`published_state`](Self::published_state), which callers should use. This is the released
+    /// name, so it is the one that a view defines.
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>>;
     /// The node's wall clock. `now` must be the time of the current event. The default is for views without
     /// clocks.

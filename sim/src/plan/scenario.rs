@@ -109,7 +109,7 @@ impl Scenario {
     }
 
     /// The distribution of a key, or its default.
-    pub fn draw(&self, key: &Key) -> Draw {
+    pub fn distribution(&self, key: &Key) -> Draw {
         self.draws.get(key.path).cloned().unwrap_or(Draw::Fixed(key.default))
     }
 

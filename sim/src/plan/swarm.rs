@@ -65,8 +65,7 @@ fn can_occur(scenario: &Scenario, key: &Key) -> bool {
     // The value that means no fault is the lowest one in the key's range that is not negative: usually 0, and
     // 1 for copies. The exception is the share of ordered channels, where the fault is a lack of order.
     let off_value = if key.path == "links.ordered_per_mille" { 1_000 } else { (*key.range.start()).max(0) };
-    // `draw` returns the key's distribution, and `bounds` its lowest and highest value.
-    let is_always_off = scenario.draw(key).bounds() == (off_value, off_value);
+    let is_always_off = scenario.distribution(key).bounds() == (off_value, off_value);
     if is_always_off {
         return false;
     }

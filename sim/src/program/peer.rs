@@ -2,7 +2,7 @@
 //!
 //! It wraps the simulator's [`Node`] and forwards sends and decisions to the `transport` module. Two calls
 //! reach the simulated [`World`]: `shared().with(..)` always runs its closure, and `alive(..)` does nothing
-//! and returns `None` once this boot has crashed. `World::see` records an event.
+//! and returns `None` once this boot has crashed. `World::record_event` records an event.
 
 use super::attacks::forgeries::{Forgery, ForgeryStage};
 use super::attacks::retries;
@@ -125,17 +125,17 @@ impl Peer {
     }
 
     /// Like [`ready`](Self::ready), and lets invariants inspect the node's state:
-    /// [`View::asked`](crate::invariants::View::asked) returns the result of `snapshot`.
+    /// [`View::published_state`](crate::invariants::View::published_state) returns the result of `snapshot`.
     ///
     /// `snapshot` can run during any call to this peer or its host. It must not call either, or take a lock
     /// that is held across such a call.
-    pub fn ready_to_say<T: Any>(&self, snapshot: impl Fn() -> T + Send + 'static) {
+    pub fn ready_with_state<T: Any>(&self, snapshot: impl Fn() -> T + Send + 'static) {
         self.node.ready(Some(Box::new(move || Some(Box::new(snapshot())))));
     }
 
     /// Exits the process, for example after a disk error. The node restarts after a short delay. `reason` is
     /// a kebab-case label.
-    pub fn gives_up(&self, reason: &'static str) {
+    pub fn exit_and_restart(&self, reason: &'static str) {
         self.node.open_failed(reason);
     }
 
@@ -150,9 +150,9 @@ impl Peer {
         self.wait_for(|world, waker| transport::next_work(world, self.id(), waker)).await
     }
 
-    /// Waits for the next control message from [`tell`](Self::tell). It is cancel safe. Only one task may
-    /// wait at a time.
-    pub async fn next_told(&self) -> ControlMessage {
+    /// Waits for the next control message from [`send_control_message`](Self::send_control_message). It is
+    /// cancel safe. Only one task may wait at a time.
+    pub async fn next_control_message(&self) -> ControlMessage {
         self.wait_for(|world, waker| transport::inbox(world, self.id()).control_messages.pop(waker)).await
     }
 
@@ -186,9 +186,9 @@ impl Peer {
     }
 
     /// Sends a control message, such as a receipt, which the receiver reads with
-    /// [`next_told`](Self::next_told). Link faults apply, but attackers do not replay it. It is dropped if
-    /// the nodes are not connected.
-    pub fn tell(&self, to: NodeId, bytes: Bytes) {
+    /// [`next_control_message`](Self::next_control_message). Link faults apply, but attackers do not replay
+    /// it. It is dropped if the nodes are not connected.
+    pub fn send_control_message(&self, to: NodeId, bytes: Bytes) {
         self.node.alive(|world| transport::send_control_message(world, self.id(), to, bytes));
     }
 
@@ -250,19 +250,19 @@ impl Peer {
             copy: packet.copy,
             what,
         };
-        self.see(&event);
+        self.record_event(&event);
     }
 
     /// Records [`NodeEvent::Noted`] about one copy of a message, for custom invariants and the timeline.
     /// `what` is a kebab-case label.
     pub fn note(&self, message: MessageId, copy: u32, what: &'static str) {
-        self.see(&NodeEvent::Noted { message, node: self.id(), life: self.life(), copy, what });
+        self.record_event(&NodeEvent::Noted { message, node: self.id(), life: self.life(), copy, what });
     }
 
     /// Records a custom event, which invariants read with [`Event::seen`]. Outcome invariants trust it, so
     /// report what the application did, not what the protection believes.
-    pub fn see(&self, event: &dyn Observation) {
-        self.node.alive(|world| world.see(event));
+    pub fn record_event(&self, event: &dyn Observation) {
+        self.node.alive(|world| world.record_event(event));
     }
 
     /// Declares the name that this node's engine uses for a message. `name` is called only for a timeline.
@@ -297,7 +297,7 @@ impl Peer {
         if !packet.is_authentic() {
             return self.record_forgery(world, packet, ForgeryStage::Accepted);
         }
-        world.see(&NodeEvent::Acted {
+        world.record_event(&NodeEvent::Acted {
             message: packet.id(),
             node: self.id(),
             life: self.life(),
@@ -311,7 +311,7 @@ impl Peer {
         if !packet.is_authentic() {
             return self.record_forgery(world, packet, ForgeryStage::Refused(why));
         }
-        world.see(&NodeEvent::Refused {
+        world.record_event(&NodeEvent::Refused {
             message: packet.id(),
             node: self.id(),
             life: self.life(),
@@ -323,7 +323,7 @@ impl Peer {
 
     /// Records the decision about a forged packet, which has its own event because it holds no message.
     fn record_forgery(&self, world: &mut World, packet: &Packet, stage: ForgeryStage) {
-        world.see(&Forgery { from: packet.sent.sender, to: self.id(), stage });
+        world.record_event(&Forgery { from: packet.sent.sender, to: self.id(), stage });
     }
 }
 

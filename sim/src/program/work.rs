@@ -21,7 +21,8 @@ pub enum Work {
     Packet(Packet),
 }
 
-/// A control message from [`Peer::tell`](super::Peer::tell). The network may duplicate it.
+/// A control message from [`Peer::send_control_message`](super::Peer::send_control_message). The network may
+/// duplicate it.
 #[derive(Debug)]
 pub struct ControlMessage {
     /// The peer that sent it.

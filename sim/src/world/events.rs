@@ -47,7 +47,7 @@ impl World {
     }
 
     /// Records a protection-specific observation.
-    pub fn see(&mut self, event: &dyn Observation) {
+    pub fn record_event(&mut self, event: &dyn Observation) {
         self.record(&Event::Seen { event });
     }
 

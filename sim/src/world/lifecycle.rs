@@ -154,7 +154,7 @@ impl World {
         }
         // Prepare the disk for this boot. That can lose data, because a restart may evict the cached pages
         // whose flush failed. `with_effects` adds such losses to the node's fault record.
-        self.with_effects(node, self.origin_without_fault(node), Disk::start_life);
+        self.with_effects(node, self.origin_without_fault(node), Disk::prepare_boot);
         self.record(&Event::Booted { node, life, wall });
         self.clock_changed(node, clock_change);
         // `Protection::live` is the node's main task.

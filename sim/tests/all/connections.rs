@@ -140,7 +140,7 @@ fn callbacks_during(kind: FaultKind) -> Vec<TimedCallback> {
         three_link_plan(Recording { inner: protected(AcceptAll), callbacks: Arc::clone(&callbacks) }.into());
     plan.faults.push(fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, kind));
     let outcome = run(&plan, RunOptions::default()).expect("the plan can be run");
-    assert!(outcome.held(), "{:?}", outcome.violations);
+    assert!(outcome.has_passed(), "{:?}", outcome.violations);
     let mut callbacks = std::mem::take(&mut *callbacks.lock().unwrap());
     let fault_index = callbacks.partition_point(|(at_us, _)| *at_us < FAULT_START_US);
     let since_fault = callbacks.split_off(fault_index);
@@ -224,7 +224,7 @@ fn a_node_sends_to_itself() {
     let mut plan = three_link_plan(protected(AcceptAll));
     plan.actions.push(send_to_itself(10));
     let outcome = run(&plan, RunOptions::default()).expect("the plan can be run");
-    assert!(outcome.held(), "{:?}", outcome.violations);
+    assert!(outcome.has_passed(), "{:?}", outcome.violations);
     assert_eq!(outcome.dispatched, 10);
 }
 

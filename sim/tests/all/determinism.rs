@@ -226,7 +226,7 @@ fn a_livelocked_task_stops_the_run_and_is_named() {
         "{:?}",
         outcome.cut
     );
-    assert!(!outcome.held() && outcome.events > 0);
+    assert!(!outcome.has_passed() && outcome.events > 0);
     assert!(
         run_with_nondeterminism(Nondeterminism::TaskWithoutEnd) == outcome,
         "at the same event each time"
@@ -365,7 +365,7 @@ fn a_poll_budget_that_is_too_small_ends_the_run() {
     let options = RunOptions { poll_budget: 1_000, ..RunOptions::default() };
     let stopped = run(&busy_plan(1), options).expect("the plan runs");
     assert!(matches!(stopped.cut, Some(Cut::Polls { limit: 1_000, last: Some(_) })), "{:?}", stopped.cut);
-    assert!(!stopped.held() && stopped.events > 0 && stopped.covered.as_us() < 1_000_000);
+    assert!(!stopped.has_passed() && stopped.events > 0 && stopped.covered.as_us() < 1_000_000);
     let complete = run(&busy_plan(1), RunOptions { poll_budget: 10_000_000, ..RunOptions::default() });
     assert_eq!(complete.expect("the plan runs").cut, None);
 }

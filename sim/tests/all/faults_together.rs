@@ -195,7 +195,7 @@ fn invariants_hold_and_every_fault_ends_under_random_combinations() {
         let recorded = record_run(&random_plan(seed));
         assert_faults_ended(&recorded);
         faults_begun += recorded.events("fault").count();
-        if !recorded.outcome.held() {
+        if !recorded.outcome.has_passed() {
             failures.push((seed, recorded.outcome.violations, recorded.outcome.cut));
         }
     }

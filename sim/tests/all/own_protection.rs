@@ -63,7 +63,7 @@ fn an_in_memory_window_refuses_replays_if_no_node_crashes() {
             &vpn_scenario(&[("window.save_every", 0), ("links.duplicate_per_mille", 100)]),
             seed,
         ));
-        assert!(outcome.held(), "{:?}", outcome.violations);
+        assert!(outcome.has_passed(), "{:?}", outcome.violations);
         assert!(outcome.dispatched > 500 && outcome.counted("refused", "replay") > 40, "{outcome:#?}");
     }
 }
@@ -73,7 +73,7 @@ fn a_window_saved_with_each_packet_survives_every_crash() {
     for seed in 0..10 {
         let draws = [("window.save_every", 1), ("crashes.at_time", 20), ("crashes.at_operation", 20)];
         let outcome = outcome_of(&generate(&vpn_scenario(&draws), seed));
-        assert!(outcome.held(), "{:?}", outcome.violations);
+        assert!(outcome.has_passed(), "{:?}", outcome.violations);
         assert!(outcome.counted("deaths", "power-failure") > 0);
     }
 }
@@ -88,7 +88,7 @@ fn a_run_goes_on_until_slow_senders_links_and_disks_are_done() {
     ] {
         for seed in 0..3 {
             let outcome = outcome_of(&generate(&vpn_scenario(&[slow_setting]), seed));
-            assert!(outcome.held(), "{slow_setting:?}: {:?}", outcome.violations);
+            assert!(outcome.has_passed(), "{slow_setting:?}: {:?}", outcome.violations);
         }
     }
 }
@@ -152,7 +152,8 @@ fn a_periodically_saved_window_acts_twice_after_a_crash_and_shrinks_to_three_ste
 fn shrinking_keeps_the_disk_model() {
     let scenario =
         vpn_scenario(&[("window.save_every", 64), ("crashes.at_time", 10), ("machines.flush_depth", 1)]);
-    let plan = (0..100).map(|seed| generate(&scenario, seed)).find(|plan| !outcome_of(plan).held()).unwrap();
+    let plan =
+        (0..100).map(|seed| generate(&scenario, seed)).find(|plan| !outcome_of(plan).has_passed()).unwrap();
     let minimal = shrink(&plan, "program/acted-once", &mut SequentialRunner, None).expect("it shrinks").plan;
     assert!(minimal.nodes.len() < plan.nodes.len());
     assert!(minimal.to_json().contains("\"flush_depth\": 1"), "{}", minimal.to_json());

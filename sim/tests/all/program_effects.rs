@@ -35,11 +35,11 @@ impl Program for Store {
         let store = *self;
         Box::pin(async move {
             if store == Self::NeverReopens && peer.life() > Life(0) {
-                return peer.gives_up("store");
+                return peer.exit_and_restart("store");
             }
             let files = peer.inspect_disk(|disk| disk.snapshot(&DiskPath::new("data")));
             if files.values().flatten().any(|content| content != CONTENT) {
-                return peer.gives_up("corrupt");
+                return peer.exit_and_restart("corrupt");
             }
             peer.ready();
             loop {

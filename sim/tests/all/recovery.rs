@@ -43,9 +43,8 @@ impl Program for Behaviour {
         let behaviour = *self;
         Box::pin(async move {
             let restarted = peer.life() > Life(0);
-            // `gives_up` reports that the node cannot continue, with a reason.
             match behaviour {
-                Self::FailsToReopen if restarted => return peer.gives_up("store"),
+                Self::FailsToReopen if restarted => return peer.exit_and_restart("store"),
                 Self::HangsOnReopen if restarted => return,
                 Self::ReopensSlowly if restarted => peer.host().sleep(Duration::from_secs(300)).await,
                 Self::StopsReading => return peer.ready(),
@@ -63,7 +62,7 @@ impl Program for Behaviour {
                         peer.refuse(packet, reason)
                     }
                     (Work::Packet(_), Self::CrashesOnPacketsAfterRestart) if restarted => {
-                        peer.gives_up("store")
+                        peer.exit_and_restart("store")
                     }
                     (Work::Packet(packet), Self::HandlesSlowly) => {
                         peer.host().sleep(Duration::from_secs(20)).await;
@@ -119,7 +118,7 @@ fn a_node_that_is_ready_but_delivers_nothing_new_fails() {
 fn slow_recovery_and_declared_refusals_pass_and_count_as_skipped() {
     for behaviour in [Behaviour::ReopensSlowly, Behaviour::RefusesAfterRestart("declared")] {
         let outcome = run_behaviour(behaviour, SOME_CRASHES);
-        assert!(outcome.held(), "{:?}", outcome.violations);
+        assert!(outcome.has_passed(), "{:?}", outcome.violations);
         assert!(outcome.counted("cases-skipped", "recovery/delivers") > 0);
         // One case for each of the four nodes.
         assert_eq!(outcome.counted("cases-checked", "recovery/ready"), 4);
@@ -129,14 +128,14 @@ fn slow_recovery_and_declared_refusals_pass_and_count_as_skipped() {
 #[test]
 fn a_receiver_that_is_down_is_not_reported_as_a_partition() {
     let outcome = run_behaviour(Behaviour::Healthy, SOME_CRASHES);
-    assert!(outcome.held(), "{:?}", outcome.violations);
+    assert!(outcome.has_passed(), "{:?}", outcome.violations);
     assert!(outcome.losses.contains_key("receiver-not-ready") && !outcome.losses.contains_key("partition"));
 }
 
 #[test]
 fn a_shrinking_backlog_is_drained_and_a_stuck_one_fails() {
     let slow = run_behaviour(Behaviour::HandlesSlowly, NO_CRASHES);
-    assert!(slow.held(), "{:?}", slow.violations);
+    assert!(slow.has_passed(), "{:?}", slow.violations);
     assert_eq!(slow.dispatched, slow.intended);
     assert!(slow.counted("drained", "backlog") > 1_000);
     assert_eq!(
@@ -149,5 +148,5 @@ fn a_shrinking_backlog_is_drained_and_a_stuck_one_fails() {
 #[cfg_attr(not(madsim), ignore = "only madsim intercepts the standard clocks")]
 fn the_standard_clocks_show_simulated_time() {
     let outcome = run_behaviour(Behaviour::ComparesClocks, NO_CRASHES);
-    assert!(outcome.held() && outcome.dispatched > 0, "{:?}", outcome.violations);
+    assert!(outcome.has_passed() && outcome.dispatched > 0, "{:?}", outcome.violations);
 }

@@ -91,7 +91,7 @@ fn assert_invariants_hold(plan: &Plan, faults: Vec<Fault>) {
     let mut plan = plan.clone();
     plan.faults = faults;
     let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
-    if outcome.held() {
+    if outcome.has_passed() {
         return;
     }
     for line in record_run(&plan).timeline {
@@ -201,7 +201,7 @@ fn an_engine_that_retires_never_or_too_early_is_detected_by_its_verdicts() {
     for (bug, at_us) in [("never-retired", SPENT_US), ("retired-too-early", 1_000_000)] {
         let mut plan = retirement_plan(DiskProfile::Strict);
         plan.actions.push(burst(1, Class::E2e).from(SENDER).to(RECEIVER).at_us(at_us).with_id(20));
-        assert!(run(&plan, RunOptions::default()).expect("the plan runs").held());
+        assert!(run(&plan, RunOptions::default()).expect("the plan runs").has_passed());
         plan.bugs = vec![bug.to_owned()];
         let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
         assert!(outcome.violations.iter().any(|violation| violation.invariant == "streams/verdict"), "{bug}");

@@ -94,7 +94,7 @@ impl DiskMachine {
 
     fn begin_boot(&self, injected: Option<Injection>) {
         let mut node = self.node();
-        node.disk.start_life();
+        node.disk.prepare_boot();
         node.operations = 0;
         node.injected = injected;
         node.crashed = false;

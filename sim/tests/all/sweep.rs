@@ -116,7 +116,7 @@ fn explore_checked(plan: &Plan, node: NodeId, points: Range<u64>, depth: u8) -> 
     );
     assert_eq!(stopped, None);
     // `beyond` counts the crashes that have more images than the limit.
-    assert!(tally.held() && tally.levels.iter().all(|level| level.beyond == 0), "{tally:#?}");
+    assert!(tally.has_passed() && tally.levels.iter().all(|level| level.beyond == 0), "{tally:#?}");
     tally.levels
 }
 
@@ -266,7 +266,7 @@ fn a_plans_survivors_determine_the_crash_image() {
         assert_eq!(read_back, plan);
         let (outcome, probed) =
             run_probed(&read_back, RunOptions::default(), Probe::default()).expect("it runs");
-        assert!(outcome.held(), "{:?}", outcome.violations);
+        assert!(outcome.has_passed(), "{:?}", outcome.violations);
         let [crash] = probed.deaths[..] else { panic!("one crash: {:?}", probed.deaths) };
         assert_eq!((crash.fault, crash.of, crash.state), (FaultId(4), survivors.of, *state));
     }
@@ -382,7 +382,7 @@ fn a_bug_is_found_by_a_crash_point_and_the_plan_written_for_it_fails_again() {
             plan.faults
         );
         let without_bug = Plan { bugs: Vec::new(), ..plan };
-        assert!(run(&without_bug, RunOptions::default()).expect("the plan runs").held(), "{bug}");
+        assert!(run(&without_bug, RunOptions::default()).expect("the plan runs").has_passed(), "{bug}");
     }
 }
 

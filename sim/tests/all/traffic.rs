@@ -15,7 +15,7 @@ fn a_third_party_program_gets_traffic_and_throughput() {
         ("load.after_quiesce_bursts", 0),
     ]);
     let outcome = outcome_of(&generate(&scenario, 0));
-    assert!(outcome.held(), "{:?}", outcome.violations);
+    assert!(outcome.has_passed(), "{:?}", outcome.violations);
     // 20 messages per second for the default duration of 10 s.
     assert_eq!(outcome.counted(THROUGHPUT, "offered"), 200);
     assert_eq!(outcome.counted(THROUGHPUT, "delivered"), 200);

@@ -15,7 +15,7 @@ fn every_message_of_a_quiet_world_is_dispatched_once() {
     plan.actions.push(burst(50, Class::Application).from(NodeId(0)).to(NodeId(1)).at_us(100_000).with_id(0));
     plan.actions.push(burst(50, Class::Control).from(NodeId(1)).to(NodeId(2)).at_us(100_000).with_id(1));
     let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
-    assert!(outcome.held(), "{:#?}", outcome.violations);
+    assert!(outcome.has_passed(), "{:#?}", outcome.violations);
     assert_eq!((outcome.intended, outcome.dispatched), (100, 100));
 }
 

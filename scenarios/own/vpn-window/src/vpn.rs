@@ -39,7 +39,7 @@ impl Program for Vpn {
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             if live(&peer).await.is_err() {
-                peer.gives_up("disk");
+                peer.exit_and_restart("disk");
             }
         })
     }

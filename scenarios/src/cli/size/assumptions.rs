@@ -39,7 +39,7 @@ pub fn describe(trial: &Trial) -> Option<String> {
 
 /// One sentence with the count, spacing, target and duration of a kind of fault or burst.
 fn describe_series(scenario: &Scenario, series: &Series<'_>, measured_time: &str) -> String {
-    let count = match scenario.draw(series.key()) {
+    let count = match scenario.distribution(series.key()) {
         Draw::Fixed(count) => count.to_string(),
         range => {
             let (low, high) = range.bounds();
@@ -93,7 +93,7 @@ fn describe_clock_skew(scenario: &Scenario) -> Option<String> {
         // The remaining targets are `senders` and `auto`.
         _ => format!("{percent}% of the senders"),
     };
-    let (low_ms, high_ms) = scenario.draw(key_of(scenario, "clocks.offset_ms")?).bounds();
+    let (low_ms, high_ms) = scenario.distribution(key_of(scenario, "clocks.offset_ms")?).bounds();
     let offset = if low_ms == high_ms { low_ms.to_string() } else { format!("{low_ms} to {high_ms}") };
     Some(format!("Clock skew of {offset} ms at {clocks}."))
 }

@@ -42,8 +42,7 @@ fn fuzz_text_decoder() {
 /// Asserts that every value that the scenario can generate for a key is within the key's legal range.
 fn assert_in_range(scenario: &Scenario) {
     for key in scenario.protection.vocabulary().keys() {
-        // `draw` returns the distribution that the scenario specifies for the key.
-        let (min, max) = scenario.draw(key).bounds();
+        let (min, max) = scenario.distribution(key).bounds();
         assert!(key.range.contains(&min) && key.range.contains(&max), "{}", key.path);
     }
 }

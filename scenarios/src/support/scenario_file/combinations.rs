@@ -33,7 +33,7 @@ pub(super) fn check_combinations(
     // The largest value that a key can take, or 0 if the protection has no such key.
     let max_value = |path: &str| {
         let Some(key) = keys.iter().find(|key| key.path == path) else { return 0 };
-        let (_, max) = scenario.draw(key).bounds();
+        let (_, max) = scenario.distribution(key).bounds();
         u64::try_from(max).unwrap_or(0)
     };
     // `error_at` returns `None` if neither the file nor a setting gives the key.

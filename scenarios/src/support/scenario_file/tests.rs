@@ -274,7 +274,7 @@ fn the_catalogues_plans_keep_the_settle_time_near_the_setting() {
             for plan in [generate(&scenario, seed), generate_swarm(&scenario, seed)] {
                 // The settle time runs from the end of the faults (`quiesce_us`) to the end of the run.
                 let settles_ms = (plan.end_us - plan.quiesce_us) / 1_000;
-                let (min_ms, max_ms) = scenario.draw(&TIME.settle_ms).bounds();
+                let (min_ms, max_ms) = scenario.distribution(&TIME.settle_ms).bounds();
                 // The generator extends the settle time if the nodes need longer to process their load. The
                 // extension must stay below the scenario's longest settle time, or below the time for which
                 // nodes keep sending after the faults end, whichever is longer.

@@ -14,7 +14,7 @@ impl Program for NonceFiles {
         let fsync = self.fsync;
         Box::pin(async move {
             if serve(&peer, fsync).await.is_err() {
-                peer.gives_up("disk-error");
+                peer.exit_and_restart("disk-error");
             }
         })
     }

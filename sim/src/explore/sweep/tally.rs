@@ -81,7 +81,7 @@ impl Tally {
     }
 
     /// Whether every run completed as predicted and without a violation.
-    pub fn held(&self) -> bool {
+    pub fn has_passed(&self) -> bool {
         self.broken.is_empty() && self.cut.is_none() && self.failed.is_none()
     }
 }

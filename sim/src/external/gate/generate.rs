@@ -154,7 +154,7 @@ fn pick_targets(draft: &Draft, key: &Key) -> Vec<(Target, Dice)> {
     // The purpose keeps these random streams independent of those of other keys.
     let purpose = key.path;
     let count = draft.count(key, purpose);
-    let random_streams = draft.each(count, purpose);
+    let random_streams = draft.random_streams(count, purpose);
     random_streams.into_iter().filter_map(pick).collect()
 }
 

@@ -42,14 +42,14 @@ impl Draft {
     /// Reports that `applied` is used instead of the value that the scenario gives for `key`. Does nothing if
     /// the two are equal or the scenario does not set the key. `remedy` tells the user which key lifts the
     /// limit.
-    pub fn adjusted<T: TryInto<i64>>(&self, key: &Key, requested: T, applied: T, remedy: &str) {
+    pub fn report_adjustment<T: TryInto<i64>>(&self, key: &Key, requested: T, applied: T, remedy: &str) {
         if self.scenario.draws.contains_key(key.path) {
             self.report_change(key.path, requested, applied, remedy);
         }
     }
 
-    /// Like [`Draft::adjusted`], but also for a default or for a value that no key sets. `subject` is the
-    /// path of the key, or the field of the plan.
+    /// Like [`Draft::report_adjustment`], but also for a default or for a value that no key sets. `subject`
+    /// is the path of the key, or the field of the plan.
     pub(crate) fn report_change<T: TryInto<i64>>(
         &self,
         subject: &str,
@@ -70,14 +70,14 @@ impl Draft {
 
     /// Returns `requested` or `limit`, whichever is lower, and reports if the value was lowered.
     pub(crate) fn limit_and_report(&self, key: &Key, requested: u64, limit: u64, remedy: &str) -> u64 {
-        self.adjusted(key, requested, requested.min(limit), remedy);
+        self.report_adjustment(key, requested, requested.min(limit), remedy);
         requested.min(limit)
     }
 
     /// Scales a count to the number of nodes, and reports a change.
     pub(crate) fn scale_to_nodes(&self, key: &Key, count: u64) -> u64 {
         let scaled = self.scenario.for_nodes(count);
-        self.adjusted(
+        self.report_adjustment(
             key,
             count,
             scaled,
@@ -95,14 +95,14 @@ impl Draft {
 
     /// Returns `span` unchanged. If it is shorter than the requested `duration_ms`, reports that under `key`.
     pub(crate) fn report_if_shortened(&self, key: &Key, duration_ms: u64, span: Span) -> Span {
-        self.adjusted(key, duration_ms, (span.until_us - span.from_us) / 1_000, LONGER_CHAOS);
+        self.report_adjustment(key, duration_ms, (span.until_us - span.from_us) / 1_000, LONGER_CHAOS);
         span
     }
 
     /// Reports that these keys have no effect, if the scenario changes them from their defaults.
     pub(crate) fn report_unused(&self, keys: &[&str], remedy: &str) {
         for key in self.scenario.protection.vocabulary().keys().filter(|key| matches_any(keys, key)) {
-            let distribution = self.scenario.draw(key);
+            let distribution = self.scenario.distribution(key);
             let requested = largest_magnitude(&distribution);
             // A key that is set to 0 asks for nothing, so having no effect is what was requested.
             if requested != 0 && distribution != Draw::Fixed(key.default) {
@@ -118,7 +118,7 @@ impl Draft {
         // A key is off at its minimum, or at 0 if it can be negative.
         let is_off = |key: &&Key| {
             let off_value = (*key.range.start()).max(0);
-            largest_magnitude(&self.scenario.draw(key)) == off_value
+            largest_magnitude(&self.scenario.distribution(key)) == off_value
         };
         // The remedy suggests one key to set. `any_of` lists the most direct choice first, but may include
         // keys of other protections, so take the first one that this protection has.
@@ -155,7 +155,7 @@ impl Draft {
         let protection = requested.protection;
         for key in protection.vocabulary().keys() {
             if let Some(distribution) = requested.draws.get(key.path) {
-                let applied = largest_magnitude(&self.scenario.draw(key));
+                let applied = largest_magnitude(&self.scenario.distribution(key));
                 self.report_change(
                     key.path,
                     largest_magnitude(distribution),

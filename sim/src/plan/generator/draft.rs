@@ -122,7 +122,7 @@ impl Draft {
     }
 
     /// Returns `count` random streams for one purpose.
-    pub fn each(&self, count: u64, purpose: &str) -> Vec<Dice> {
+    pub fn random_streams(&self, count: u64, purpose: &str) -> Vec<Dice> {
         (0..count).map(|index| self.dice(purpose, index)).collect()
     }
 
@@ -132,14 +132,15 @@ impl Draft {
     }
 
     /// The number of faults of one kind in this seed, after swarm scaling.
-    pub fn faults_of(&self, key: &Key, purpose: &str) -> u64 {
+    pub fn fault_count(&self, key: &Key, purpose: &str) -> u64 {
         self.intensity(key).count(self.count(key, purpose))
     }
 
-    /// One random stream for each of this seed's faults of one kind. Unlike those of `each`, the streams are
-    /// aimed if the scenario has steady traffic, and a fault that strikes several places gets one for each.
+    /// One random stream for each of this seed's faults of one kind. Unlike those of `random_streams`, the
+    /// streams are aimed if the scenario has steady traffic, and a fault that strikes several places gets one
+    /// for each.
     pub fn each_fault(&self, key: &Key, purpose: &str) -> Vec<Dice> {
-        self.occurrence_streams(key, self.faults_of(key, purpose), purpose)
+        self.occurrence_streams(key, self.fault_count(key, purpose), purpose)
     }
 
     /// Adds a fault. Faults get their final ids at the end, in order of start.
@@ -220,7 +221,12 @@ impl Draft {
     pub(crate) fn extend_chaos(&mut self, until_us: u64) {
         let added_us = until_us.saturating_sub(self.chaos_us);
         let remedy = "it must cover the traffic and the mail loss; shorten those";
-        self.adjusted(&TIME.chaos_ms, self.chaos_us / 1_000, (self.chaos_us + added_us) / 1_000, remedy);
+        self.report_adjustment(
+            &TIME.chaos_ms,
+            self.chaos_us / 1_000,
+            (self.chaos_us + added_us) / 1_000,
+            remedy,
+        );
         self.chaos_us += added_us;
         self.end_us += added_us;
     }

@@ -86,7 +86,7 @@ impl Draft {
             dice.shuffle(&mut spokes);
             spokes.truncate(requested_spokes);
             // Warn the user if there were too few nodes for the number of spokes that the scenario sets.
-            self.adjusted(&LINKS.spokes, requested_spokes, spokes.len(), MORE_NODES);
+            self.report_adjustment(&LINKS.spokes, requested_spokes, spokes.len(), MORE_NODES);
             hubs.push(Hub { node, spokes, waves_us: Vec::new(), dice });
         }
         hubs

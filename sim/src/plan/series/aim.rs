@@ -125,7 +125,7 @@ impl Draft {
             return self.aimed_occurrences(steady, &series, count, purpose);
         }
         // Streams without an aim.
-        self.each(count, purpose)
+        self.random_streams(count, purpose)
     }
 
     /// Chooses the start and the places of each occurrence, and returns random streams that carry them.

@@ -59,7 +59,7 @@ fn placed_series(scenario: &Scenario) -> impl Iterator<Item = Series<'_>> {
 
 /// The measured time, at least `requested_us`, that holds every placed series. It has no upper limit.
 pub(super) fn needed_duration_us(scenario: &Scenario, requested_us: u64) -> u64 {
-    let (min_senders, _) = scenario.draw(&TRAFFIC.senders).bounds();
+    let (min_senders, _) = scenario.distribution(&TRAFFIC.senders).bounds();
     let min_senders = min_senders.unsigned_abs();
     let mut fitted_us = requested_us;
     let needed_us = placed_series(scenario).map(|series| series.needed_us(min_senders)).max().unwrap_or(0);

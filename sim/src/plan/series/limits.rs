@@ -24,13 +24,13 @@ const MAX_STRIKES: u64 = 1_000_000;
 pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     // `period_ms`, `target` and `arrivals` must be the same in every seed.
     for key in SeriesKeys::all().iter().flat_map(|keys| keys.section.keys) {
-        let (min, max) = scenario.draw(key).bounds();
+        let (min, max) = scenario.distribution(key).bounds();
         if min != max {
             return Some((key.path, "expected a single value, not a distribution".to_owned()));
         }
     }
     let max_value = |key: &Key| {
-        let (_, max) = scenario.draw(key).bounds();
+        let (_, max) = scenario.distribution(key).bounds();
         max.unsigned_abs()
     };
     let mut fault_period_us = max_value(&TIME.chaos_ms) * 1_000;

@@ -123,8 +123,7 @@ impl<'a> Series<'a> {
 
     /// The highest value that a key can have in any seed, but at least 0.
     fn max_value(&self, key: &Key) -> u64 {
-        // `draw` returns the key's fixed value or range. It samples nothing.
-        let distribution = self.scenario.draw(key);
+        let distribution = self.scenario.distribution(key);
         let (_, max) = distribution.bounds();
         max.max(0).cast_unsigned()
     }
@@ -178,7 +177,7 @@ fn section_target(scenario: &Scenario, path: &str) -> Target {
         return Target::Any;
     };
     // A `target` key must have a single value, so both bounds are equal.
-    let (_, index) = scenario.draw(target_key).bounds();
+    let (_, index) = scenario.distribution(target_key).bounds();
     Target::ALL[index as usize]
 }
 

@@ -44,7 +44,12 @@ impl Draft {
         if is_noticeably_shorter {
             let remedy = "the rate was rounded up; raise traffic.duration_ms";
             // Warn that the plan uses another value than the scenario requested.
-            self.adjusted(series.section_keys.period_ms, requested_period_ms, applied_period_ms, remedy);
+            self.report_adjustment(
+                series.section_keys.period_ms,
+                requested_period_ms,
+                applied_period_ms,
+                remedy,
+            );
         }
         total
     }

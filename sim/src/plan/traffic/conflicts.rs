@@ -64,6 +64,6 @@ fn excess_messages(scenario: &Scenario) -> Option<String> {
 
 /// The highest value that a key can have in any seed.
 fn max_value(scenario: &Scenario, key: &Key) -> u128 {
-    let (_, max) = scenario.draw(key).bounds();
+    let (_, max) = scenario.distribution(key).bounds();
     u128::from(max.unsigned_abs())
 }

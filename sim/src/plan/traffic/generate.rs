@@ -4,8 +4,8 @@
 //! Rates are stored in millionths of a message per second ([`Notation::ONE`] is one message per second). In a
 //! *closed loop*, a fixed number of messages is in flight, and there is no rate.
 //!
-//! `Draft` is the plan that is being generated. Its methods `adjusted` and `report_change` tell the user if a
-//! requested value was changed. A *hub* is a node that many others talk to.
+//! `Draft` is the plan that is being generated. Its methods `report_adjustment` and `report_change` tell the
+//! user if a requested value was changed. A *hub* is a node that many others talk to.
 
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, TRAFFIC};
@@ -134,7 +134,7 @@ impl Traffic {
             "raise the rate or traffic.duration_ms"
         };
         // Report it if some senders were left out.
-        draft.adjusted(&TRAFFIC.senders, self.senders, senders.len() as u64, remedy);
+        draft.report_adjustment(&TRAFFIC.senders, self.senders, senders.len() as u64, remedy);
         if !senders.is_empty() {
             draft.steady = Some(self.steady(receiver, &senders));
         }

@@ -71,7 +71,7 @@ pub(in crate::program) fn send_if_armed(world: &mut World, genuine: &Sent, bytes
     }
     let Armed { ahead, .. } = world.protection_state_mut::<Transport>().forgeries.remove(index);
     // Record the event.
-    world.see(&Forgery { from, to, stage: ForgeryStage::Sent { ahead } });
+    world.record_event(&Forgery { from, to, stage: ForgeryStage::Sent { ahead } });
     let forged = Arc::new(Sent { tampering: Some(Tampering::Forged), ..*genuine });
     let header = FrameHeader { from, to, message: None, copy: 0, number: genuine.number, salt: SALT };
     transport::send_frame(world, header, forged, forge(bytes, ahead));

@@ -65,7 +65,7 @@ fn sample_key(draft: &Draft, key: &Key) -> u64 {
 /// rest of the workload.
 pub(in crate::program) fn add_long_bursts(draft: &mut Draft, abilities: &Abilities) {
     let max_value = |key| {
-        let (_, max) = draft.scenario.draw(key).bounds();
+        let (_, max) = draft.scenario.distribution(key).bounds();
         max.unsigned_abs()
     };
     let slowest_flush_us = max_value(&MACHINES.flush_us).max(max_value(&MACHINES.flush_directory_us));
@@ -161,7 +161,7 @@ fn arm_at_packets(
 ) {
     let attack_count = draft.count(key, key.path);
     // Each attack has its own random stream.
-    for mut dice in draft.each(attack_count, key.path) {
+    for mut dice in draft.random_streams(attack_count, key.path) {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
             return draft.report_unused(&[key.path], "set load.bursts");
         };

@@ -28,9 +28,9 @@ pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, rout
         return;
     }
     // The value of `load.replays` in this seed, after swarm scaling.
-    let packet_count = draft.faults_of(&LOAD.replays, "replays");
+    let packet_count = draft.fault_count(&LOAD.replays, "replays");
     // Each packet has its own random stream.
-    for mut dice in draft.each(packet_count, "guarantee") {
+    for mut dice in draft.random_streams(packet_count, "guarantee") {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else { return };
         let ExpectedPacket { number, sent_us } = sample_packet(bursts, &mut dice);
         if guarantee.scope == Scope::Group {

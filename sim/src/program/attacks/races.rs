@@ -33,7 +33,7 @@ pub(in crate::program) fn copy_if_armed(world: &mut World, to: NodeId, original:
     let Armed { target, .. } = world.protection_state_mut::<Transport>().races.remove(index);
     // Record the copy's arrival for the timeline. `life` is the target's boot number.
     let life = world.life(target);
-    world.see(&NodeEvent::Noted {
+    world.record_event(&NodeEvent::Noted {
         message: original.id(),
         node: target,
         life,

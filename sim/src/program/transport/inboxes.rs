@@ -109,7 +109,7 @@ pub(in crate::program) fn next_work(world: &mut World, node: NodeId, waker: &Wak
 /// handed to the program, and `RETRY_REQUESTED` when the program answers it with a challenge.
 pub(super) fn record_note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
     let life = world.life(node);
-    world.see(&NodeEvent::Noted { message: packet.id(), node, life, copy: packet.copy, what });
+    world.record_event(&NodeEvent::Noted { message: packet.id(), node, life, copy: packet.copy, what });
 }
 
 /// Records everything that a crashed node held as lost.

@@ -11,12 +11,12 @@ use crate::plan::{Dice, Draft};
 /// Whether any seed of the scenario can have replays.
 #[cfg(feature = "guard")]
 pub(crate) fn has_replays(scenario: &crate::plan::Scenario) -> bool {
-    scenario.draw(&LOAD.replays).bounds() != (0, 0)
+    scenario.distribution(&LOAD.replays).bounds() != (0, 0)
 }
 
 /// Generates the replays of `[load]`.
 pub(in crate::program) fn generate_replays(draft: &mut Draft, routes: &[RouteBursts]) {
-    let replay_count = draft.faults_of(&LOAD.replays, "replays");
+    let replay_count = draft.fault_count(&LOAD.replays, "replays");
     for mut dice in draft.occurrence_streams(&LOAD.replays, replay_count, "replay") {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
             return draft.report_unused(&[LOAD.replays.path], "set load.bursts");
@@ -64,7 +64,7 @@ fn choose_packet_and_time(draft: &Draft, bursts: &[TimedBurst], dice: &mut Dice)
         at_us = (packet.sent_us + after_us).min(draft.chaos_us - 1);
         let applied_ms = at_us.saturating_sub(packet.sent_us) / 1_000;
         // Report it if the end of the period with faults has shortened the delay.
-        draft.adjusted(&LOAD.replay_after_ms, after_us / 1_000, applied_ms, LONGER_CHAOS);
+        draft.report_adjustment(&LOAD.replay_after_ms, after_us / 1_000, applied_ms, LONGER_CHAOS);
     }
     TimedReplay { number, at_us }
 }

@@ -56,7 +56,7 @@ pub(super) struct Call {
 impl Call {
     /// The call that `node` polled last, which [`ObservedGuard`] publishes as the node's state.
     pub fn current(view: &dyn View, node: NodeId) -> Option<Self> {
-        let published_state = view.asked(node)?;
+        let published_state = view.published_state(node)?;
         *published_state.downcast_ref::<Option<Self>>()?
     }
 }
@@ -102,7 +102,7 @@ impl ObservedGuard {
         let current_call = Arc::new(Mutex::new(None));
         let published = Arc::clone(&current_call);
         // Invariants read the closure's result with `Call::current`.
-        peer.ready_to_say(move || *published.lock().expect(NEVER_POISONED));
+        peer.ready_with_state(move || *published.lock().expect(NEVER_POISONED));
         Self {
             peer: peer.clone(),
             guard,

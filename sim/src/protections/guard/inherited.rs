@@ -47,7 +47,7 @@ fn generate_value(random: u64) -> Option<Bytes> {
 }
 
 /// Writes the records before the guard first opens. An error is the reason with which the node exits; see
-/// [`Peer::gives_up`].
+/// [`Peer::exit_and_restart`].
 pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'static str> {
     let peers = (0..config.inherited_peers).map(NodeId).filter(|peer| config.inherits(node.id(), *peer));
     // One key for each spelling of each peer's name.

@@ -108,11 +108,10 @@ impl GuardLimits {
 /// Rejects a scenario that can generate limits with which a guard refuses to open, or cannot finish its work.
 /// Returns the path of the key at fault and an explanation.
 pub(super) fn find_conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
-    // `draw` returns the distribution of a key, and `bounds` its lowest and highest value.
-    let lowest = |key: &Key| scenario.draw(key).bounds().0.unsigned_abs();
-    let highest = |key: &Key| scenario.draw(key).bounds().1.unsigned_abs();
+    let lowest = |key: &Key| scenario.distribution(key).bounds().0.unsigned_abs();
+    let highest = |key: &Key| scenario.distribution(key).bounds().1.unsigned_abs();
     // For a key that is 0 or 1: whether any seed can switch it on.
-    let may_be_set = |key: &Key| scenario.draw(key).bounds().1 == 1;
+    let may_be_set = |key: &Key| scenario.distribution(key).bounds().1 == 1;
     if may_be_set(&LIMITS.serial_flush) && may_be_set(&PROBES.probe_floods) {
         let remedy = "a flood needs shared commits: set guard.probe_floods to 0";
         return Some((LIMITS.serial_flush.path, remedy.to_owned()));

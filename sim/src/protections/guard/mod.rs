@@ -172,8 +172,7 @@ impl Program for Guard {
     /// The keys that have no effect in `scenario`, each with the change that would give it one.
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         let mut unused = Vec::new();
-        // `draw` returns the distribution of a key, and `bounds` its lowest and highest value.
-        if scenario.draw(&GUARD.copies).bounds() == (1, 1) {
+        if scenario.distribution(&GUARD.copies).bounds() == (1, 1) {
             unused.push((GUARD.again_ms.path, "raise guard.copies"));
         }
         if !has_replays(scenario) {

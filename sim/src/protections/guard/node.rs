@@ -58,12 +58,12 @@ pub(super) async fn run(peer: Peer) {
     let is_first_boot = peer.life() == Life(0);
     // Some scenarios start the node with a store that already holds records, including unusable ones.
     if is_first_boot && let Err(reason) = inherited::write_records(&peer, &settings).await {
-        return peer.gives_up(reason);
+        return peer.exit_and_restart(reason);
     }
     let config = guard_config(&peer, &settings);
     let guard = match settings.limits.open(peer.host(), DiskPath::new(DATA_DIRECTORY), config).await {
         Ok(guard) => Arc::new(ObservedGuard::start(&peer, guard)),
-        Err(error) => return peer.gives_up(exit_reason(&error)),
+        Err(error) => return peer.exit_and_restart(exit_reason(&error)),
     };
     if settings.is_probed(peer.id()) {
         peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
@@ -111,8 +111,7 @@ impl Node {
         let signed = Envelope::sign(&self.keys, (sequence, stamped), content, NETWORK, self.peer.crypto());
         let node = self.peer.id();
         let life = self.peer.life();
-        // `see` records an event for the invariants.
-        self.peer.see(&Observed::Signed { message: message.id, node, life, sequence, stamped });
+        self.peer.record_event(&Observed::Signed { message: message.id, node, life, sequence, stamped });
         let bytes = signed.encode();
         for copy in 0..self.settings.copies {
             if copy > 0 {
@@ -148,7 +147,7 @@ impl Node {
         let now = self.peer.host().wall_now();
         let node = self.peer.id();
         let life = self.peer.life();
-        self.peer.see(&Observed::Arrived { message, node, life, copy, now });
+        self.peer.record_event(&Observed::Arrived { message, node, life, copy, now });
         let mut envelope = Envelope::decode(&packet.bytes).expect("nodes send only well-formed packets");
         let signer = Did::parse(&envelope.from).expect("nodes send their own name");
         let mut connection = self.connection_of(&packet);

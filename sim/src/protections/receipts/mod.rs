@@ -163,8 +163,8 @@ impl Program for Receipts {
 
     /// The keys that have no effect in `scenario`, each with the change that would give it one.
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
-        // `draw` is the distribution of the key's values. Handlers hang only in runs that do not limit them.
-        let (fewest_handlers, _) = scenario.draw(&RECEIPTS.handlers).bounds();
+        // Handlers hang only in runs that do not limit them.
+        let (fewest_handlers, _) = scenario.distribution(&RECEIPTS.handlers).bounds();
         if fewest_handlers == 0 {
             return Vec::new();
         }

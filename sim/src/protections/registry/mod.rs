@@ -167,11 +167,10 @@ impl Program for Registry {
     /// The keys that have no effect in `scenario`, each with the change that would give it one.
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         let mut unused = Vec::new();
-        // `draw` returns the distribution of a key, and `bounds` its lowest and highest value.
-        if scenario.draw(&REGISTRY.tries).bounds() == (1, 1) {
+        if scenario.distribution(&REGISTRY.tries).bounds() == (1, 1) {
             unused.push((REGISTRY.again_ms.path, "raise registry.tries"));
         }
-        if scenario.draw(&REGISTRY.rejected_per_mille).bounds() == (0, 0) {
+        if scenario.distribution(&REGISTRY.rejected_per_mille).bounds() == (0, 0) {
             unused.push((REGISTRY.panics_per_mille.path, "set registry.rejected_per_mille"));
         }
         unused

@@ -245,7 +245,7 @@ impl Disk {
 
     /// Prepares for a new boot: closes old handles and locks, and remounts a read-only file system as
     /// writable.
-    pub fn start_life(&mut self) {
+    pub fn prepare_boot(&mut self) {
         // This closes the handles and locks, and leaves the pending changes as they are.
         self.process_crash();
         self.read_only = false;

@@ -283,7 +283,7 @@ pub fn record_passing_run(plan: &Plan) -> RecordedRun {
 /// Asserts that every invariant held and the run completed. Prints the end of the timeline otherwise.
 pub fn assert_passed(recorded: &RecordedRun) {
     let RecordedRun { outcome, timeline } = recorded;
-    if !outcome.held() {
+    if !outcome.has_passed() {
         for line in timeline.iter().rev().take(60).rev() {
             println!("{}", line.text);
         }

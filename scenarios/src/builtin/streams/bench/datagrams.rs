@@ -39,12 +39,11 @@ impl Program for Datagrams {
             peer.start("sender", async move {
                 for _ in 0..datagrams_per_node {
                     sender.host().sleep(Duration::from_micros(INTERVAL_US)).await;
-                    // `tell` sends a datagram outside the workload, and `next_told` receives one.
-                    sender.tell(next_node, Bytes::copy_from_slice(&PAYLOAD));
+                    sender.send_control_message(next_node, Bytes::copy_from_slice(&PAYLOAD));
                 }
             });
             loop {
-                peer.next_told().await;
+                peer.next_control_message().await;
                 received.fetch_add(1, Ordering::Relaxed);
             }
         })
@@ -85,7 +84,7 @@ mod tests {
         let sent = u64::from(NODES) * u64::from(PER_NODE);
         let received = Arc::default();
         let outcome = run(&plan(NODES, PER_NODE, &received), RunOptions::default()).unwrap();
-        assert!(outcome.held(), "{:?}", outcome.violations);
+        assert!(outcome.has_passed(), "{:?}", outcome.violations);
         assert_eq!(received.load(Ordering::Relaxed), sent);
         // Each datagram has one event for its departure and one for its arrival.
         assert!(outcome.events >= 2 * sent, "{}", outcome.events);

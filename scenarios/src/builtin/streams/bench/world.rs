@@ -168,8 +168,8 @@ pub(super) fn timed_run(plan: &Plan, run: RunFunction) -> Result<(Outcome, Durat
     let outcome = run(plan, RunOptions::default());
     let time = processor_time() - began;
     let failure = match outcome {
-        // `held` means that the run completed without a violation. `intended` counts the offered messages.
-        Ok(outcome) if outcome.held() && outcome.dispatched == outcome.intended => {
+        // `intended` counts the offered messages.
+        Ok(outcome) if outcome.has_passed() && outcome.dispatched == outcome.intended => {
             return Ok((outcome, time));
         }
         Ok(Outcome { violations, dispatched, intended, .. }) => match violations.into_iter().next() {

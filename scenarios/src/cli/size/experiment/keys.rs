@@ -71,7 +71,7 @@ impl VariedKey {
             return Some((Self::Nodes, scenario.nodes.into()));
         }
         let key = key_of(scenario, path)?;
-        match (key.notation(), scenario.draw(key)) {
+        match (key.notation(), scenario.distribution(key)) {
             (Notation::Integer | Notation::Decimal, Draw::Fixed(value)) => Some((Self::Section(key), value)),
             _ => None,
         }
@@ -81,7 +81,7 @@ impl VariedKey {
 /// The largest value that a key can have, or 0 if the protection has no such key.
 pub fn max_value(scenario: &Scenario, path: &str) -> i64 {
     let Some(key) = key_of(scenario, path) else { return 0 };
-    let (_, highest) = scenario.draw(key).bounds();
+    let (_, highest) = scenario.distribution(key).bounds();
     highest
 }
 

@@ -175,7 +175,7 @@ fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) ->
     let scenario = scenario_of(&target);
     let Some(key) = key_of(scenario, REFUSAL_BOUND) else { return Ok(None) };
     let is_varied = settings.iter().any(|setting| setting.key == REFUSAL_BOUND);
-    match scenario.draw(key) {
+    match scenario.distribution(key) {
         // A bound at its default value adds no requirement.
         Draw::Fixed(bound) if !is_varied && bound == key.default => Ok(None),
         Draw::Fixed(bound) if !is_varied => {

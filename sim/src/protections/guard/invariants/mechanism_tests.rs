@@ -35,7 +35,7 @@ const FAIL: Step = Fail { digest: 1 };
 
 /// A node with an empty disk.
 struct FakeNode {
-    /// The call that the guard is judging. The invariants read it through `View::asked`.
+    /// The call that the guard is judging. The invariants read it through `View::published_state`.
     current_call: Option<Call>,
 }
 

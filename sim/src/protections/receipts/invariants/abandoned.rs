@@ -43,8 +43,7 @@ impl Judge for AbandonedCounted {
         let given_up = self.abandoned.entry(node).or_default();
         *given_up += 1;
         found.checked();
-        // `asked` returns the state that the node publishes, which is its engine's counters.
-        let counters = found.view.asked(node).and_then(|state| state.downcast::<Counters>().ok());
+        let counters = found.view.published_state(node).and_then(|state| state.downcast::<Counters>().ok());
         let reported = counters.map_or(0, |counters| counters.given_up);
         if reported < *given_up {
             let description =

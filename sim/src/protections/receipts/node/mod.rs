@@ -51,7 +51,7 @@ pub(super) async fn run(peer: Peer) {
     peer.start("listener", device.clone().receive_control_messages(receipts.clone()));
     // Report that the node is ready, and let the invariants read the engine's counters.
     let published = receipts.clone();
-    peer.ready_to_say(move || published.counters());
+    peer.ready_with_state(move || published.counters());
     let floods_enabled = config.faults.probe_floods == 1;
     if peer.id() == PROBER && (config.faults.probes > 0 || floods_enabled) {
         peer.start("prober", probes::run(peer.clone(), config));

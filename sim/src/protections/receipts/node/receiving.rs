@@ -82,8 +82,7 @@ impl Device {
         async move {
             peer.host().charge(CpuWork { signatures: 1, ..CpuWork::default() }).await;
             peer.note(workload_id, copy, note::ANSWERED);
-            // `tell` sends a control message.
-            peer.tell(sender, frame);
+            peer.send_control_message(sender, frame);
             Ok(())
         }
         .boxed()

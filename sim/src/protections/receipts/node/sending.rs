@@ -105,8 +105,7 @@ impl Device {
     /// Passes arriving receipts and notices to the engine.
     pub(super) async fn receive_control_messages(self, receipts: Arc<ObservedReceipts>) {
         loop {
-            // `next_told` waits for the next control message.
-            let control = self.peer.next_told().await;
+            let control = self.peer.next_control_message().await;
             let from = Sender::Bound(self.peer.account_of(control.from));
             // The application has no use for these verdicts. The reference model checks them.
             if let Some(malformed) = self.faults.malformed_copy(&control.bytes) {

@@ -41,7 +41,7 @@ impl Client {
         loop {
             // An answer is a control message: the message number, one byte for the registry, and the verdict
             // as text.
-            let answer = self.peer.next_told().await.bytes;
+            let answer = self.peer.next_control_message().await.bytes;
             let (number, after_number) =
                 answer.split_first_chunk().expect("an answer starts with a message number");
             let (releases_rejected, verdict) =

@@ -122,11 +122,11 @@ impl Application {
         let node = self.peer.id();
         let life = self.peer.life();
         let releases = submission.releases_rejected;
-        self.peer.see(&Observed::Answered { message: workload_id, node, life, releases, answer });
+        self.peer.record_event(&Observed::Answered { message: workload_id, node, life, releases, answer });
         let number = submission.number.to_be_bytes();
         // The answer travels as a control message, which the client reads in `read_answers`.
         let encoded_answer = [&number[..], &[releases.into()], answer.as_bytes()].concat();
-        self.peer.tell(client, encoded_answer.into());
+        self.peer.send_control_message(client, encoded_answer.into());
     }
 
     /// Whether this submission is one of the pseudo-random share that are cancelled while their handler runs.
@@ -138,7 +138,7 @@ impl Application {
     /// Records the facts that the invariants need to check the decision about a submission.
     fn record_check(&self, submission: &Submission, id: MessageId) {
         let Submission { expires_at_s, certificate, releases_rejected, .. } = *submission;
-        self.peer.see(&Observed::Checked {
+        self.peer.record_event(&Observed::Checked {
             node: self.peer.id(),
             life: self.peer.life(),
             id,

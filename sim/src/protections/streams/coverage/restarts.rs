@@ -86,7 +86,7 @@ fn count_crash(node: NodeId, crash_kind: Death, now: &Now<'_>, found: &mut Found
 }
 
 fn count_failed_batch(node: NodeId, batch: BatchNumber, now: &Now<'_>, found: &mut Found) {
-    let was_next_batch_gathering = now.batches.failed_with_another(node);
+    let was_next_batch_gathering = now.batches.was_gathering_at_failure(node);
     found.reached_if(was_next_batch_gathering, Point::FailedWithAnother);
     // Check whether the batch changed a file although it failed. `now.view` shows the files after
     // the failure, and a record's `generation` is the number of the batch that wrote it.

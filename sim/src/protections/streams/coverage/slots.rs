@@ -1,6 +1,6 @@
 //! Coverage points for slot charges and the eviction of quota records.
 //!
-//! Slot charges come from `now.slots`, the model of each node's slots. Its method `surely` maps each
+//! Slot charges come from `now.slots`, the model of each node's slots. Its method `certain_charges` maps each
 //! introducer to the number of streams that are certainly charged to it. A quota keeps one *record* (its
 //! token buckets) per stream, and a limited number of records per class.
 
@@ -37,8 +37,10 @@ impl Monitor for Slots {
             }
             // A new connection's slot is *dirty* if an earlier connection's streams are still charged to it.
             Event::Seen(Observed::ConnectionAdmitted { node, slot, .. }) => {
-                let charged =
-                    now.slots.get(node).and_then(|slots| slots.surely().get(&Introducer::Slot(slot)));
+                let charged = now
+                    .slots
+                    .get(node)
+                    .and_then(|slots| slots.certain_charges().get(&Introducer::Slot(slot)));
                 found.reached_if(charged.is_some_and(|charged| *charged > 0), Point::SlotInheritedDirty);
             }
             // A new stream was admitted, which may have taken its slot above the floor.
@@ -57,7 +59,7 @@ impl Monitor for Slots {
 /// The slots of a node that are certainly charged with more streams than the floor.
 fn slots_above_floor(node: NodeId, now: &Now<'_>) -> SortedSet<Introducer> {
     let floor = u64::from(now.limits.floor);
-    let charges = now.slots.get(node).into_iter().flat_map(|slots| slots.surely());
+    let charges = now.slots.get(node).into_iter().flat_map(|slots| slots.certain_charges());
     charges
         .filter(|&(introducer, &streams)| matches!(introducer, Introducer::Slot(_)) && streams > floor)
         .map(|(introducer, _)| *introducer)

@@ -49,7 +49,7 @@ impl Monitor for Stores {
                 let Some(change) = now.acts.get(&fault) else { return };
                 let state = self.nodes.at(change.node);
                 state.pending_acts.push(change.act);
-                let removes_store = change.is_of_all();
+                let removes_store = change.removes_all_records();
                 if removes_store {
                     state.was_removed_while_custody_full = std::mem::take(&mut state.custody_is_full);
                 }
@@ -93,7 +93,7 @@ impl Stores {
         let sender_record = now.record();
         let signed_before = std::mem::replace(self.has_signed.at(sender_record), true);
         if signed_before && transaction.sequence.0 == 0 {
-            let resets = now.begun_again(node, &transaction.stream, Table::Sender);
+            let resets = now.reset_count(node, &transaction.stream, Table::Sender);
             found.reached_if(resets > 0, Point::SenderBeganAgain);
         }
     }
@@ -102,7 +102,7 @@ impl Stores {
     fn count_admitted(&mut self, node: NodeId, transaction: &Transaction, now: &Now<'_>, found: &mut Found) {
         let admitted_before = std::mem::replace(self.was_admitted.at(now.transaction()), true);
         if admitted_before {
-            let resets = now.begun_again(node, &transaction.stream, Table::Receiver);
+            let resets = now.reset_count(node, &transaction.stream, Table::Receiver);
             found.reached_if(resets > 0, Point::AdmittedAgain);
         }
     }

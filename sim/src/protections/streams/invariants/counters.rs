@@ -176,8 +176,8 @@ pub type Counters = PerNode<Node>;
 impl Counters {
     fn check_node(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
         let state = self.at(node);
-        // `asked` returns the state that the node publishes, which is its counters.
-        let counted = now.view.asked(node).and_then(|published| published.downcast::<EngineCounters>().ok());
+        let counted =
+            now.view.published_state(node).and_then(|published| published.downcast::<EngineCounters>().ok());
         findings.checked_if(counted.is_some() && !state.is_reported);
         if !state.is_reported
             && let Some(counted) = counted

@@ -29,7 +29,7 @@ pub struct Slots;
 fn exceeded_limit(slots: &ReferenceSlots, limits: &SlotLimits, capacity: u64) -> Option<String> {
     let SlotLimits { pool, inbox, self_share, .. } = *limits;
     // A lower bound on the streams charged to each introducer.
-    let certain_charges = slots.surely();
+    let certain_charges = slots.certain_charges();
     let charged_to = |introducer| certain_charges.get(&introducer).copied().unwrap_or(0);
     let above_floor = |(introducer, charged): (&Introducer, &u64)| {
         Some(charged.saturating_sub(floor_of(*introducer, limits)?))

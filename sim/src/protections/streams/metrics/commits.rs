@@ -22,7 +22,7 @@ pub struct Commits {
     durable_batches: Vec<u64>,
     /// The number of records in those batches.
     durable_records: Vec<u64>,
-    // Peaks over all nodes, which `rise` raises. Their limits come from the plan, and are filled in at the
+    // Peaks over all nodes. Their limits come from the plan, and are filled in at the
     // end.
     unfinished_batches: LimitUse,
     store_bytes: LimitUse,
@@ -66,14 +66,14 @@ impl Commits {
 
     fn sample_unfinished_batches(&mut self, node: NodeId, now: &Now<'_>) {
         // Counts the batch that is being written and the one that is gathering.
-        let unfinished = now.batches.in_hand(node);
-        self.unfinished_batches.rise(unfinished.into());
+        let unfinished = now.batches.unfinished_count(node);
+        self.unfinished_batches.raise_peak(unfinished.into());
     }
 
     fn sample_store(&mut self, node: NodeId, now: &Now<'_>) {
         let StoreUse { records, bytes } = now.view.store_use(node);
-        self.store_bytes.rise(bytes);
-        self.store_records.rise(records);
+        self.store_bytes.raise_peak(bytes);
+        self.store_records.raise_peak(records);
     }
 }
 

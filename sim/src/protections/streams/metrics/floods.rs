@@ -108,7 +108,8 @@ impl Victim {
             self.count_refusal(is_honest, refused, now);
         } else if answer == Answer::Verdict(VerdictKind::First) {
             self.flood_streams_opened += u64::from(!is_honest);
-            let certainly_charged = now.slots.get(node).map_or(0, |slots| slots.surely().values().sum());
+            let certainly_charged =
+                now.slots.get(node).map_or(0, |slots| slots.certain_charges().values().sum());
             self.peak_streams = self.peak_streams.max(certainly_charged);
             if let Some(introducer) = introducer {
                 self.end_refusals(introducer, now.at);

@@ -71,13 +71,13 @@ impl Batches {
     }
 
     /// Whether another batch was gathering when the node's latest failed batch failed.
-    pub fn failed_with_another(&self, node: NodeId) -> bool {
+    pub fn was_gathering_at_failure(&self, node: NodeId) -> bool {
         self.get(node).is_some_and(|batches| batches.failed_with_another)
     }
 
     /// The number of the node's unfinished batches: those that are closed but neither durable nor failed,
     /// plus the one that is gathering, if any.
-    pub fn in_hand(&self, node: NodeId) -> u32 {
+    pub fn unfinished_count(&self, node: NodeId) -> u32 {
         self.get(node).map_or(0, |batches| batches.closed + u32::from(batches.gathering.is_some()))
     }
 

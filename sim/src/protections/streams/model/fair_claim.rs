@@ -2,9 +2,9 @@
 //!
 //! A *claimant* is an introducer that is above its floor, and so uses the pool.
 //!
-//! The slot model knows only which streams are *certainly* charged to an introducer (`surely`) and which are
-//! *possibly* charged (`upper_bounds`). One check here finds a stream that should have been refused, and the
-//! other finds a refusal that was wrong.
+//! The slot model knows only which streams are *certainly* charged to an introducer (`certain_charges`) and
+//! which are *possibly* charged (`upper_bounds`). One check here finds a stream that should have been
+//! refused, and the other finds a refusal that was wrong.
 //!
 //! Both checks are conservative. A claim counts as used up only if the streams certainly charged before the
 //! arrival fill it. A refusal counts as wrong only if all possibly charged streams leave the slot within its
@@ -65,7 +65,7 @@ impl ReferenceSlots {
     pub(crate) fn over_claim(&mut self, introducer: Introducer, limits: &SlotLimits) -> Option<OverClaim> {
         let floor = floor_of(introducer, limits)?;
         self.drop_spent_from_certain();
-        let certain = self.surely();
+        let certain = self.certain_charges();
         let charged = certain.get(&introducer).copied().unwrap_or(0);
         if charged < floor {
             return None;

@@ -27,7 +27,7 @@ pub struct StoreChange {
 
 impl StoreChange {
     /// Whether the act removes all of the node's records.
-    pub const fn is_of_all(&self) -> bool {
+    pub const fn removes_all_records(&self) -> bool {
         matches!(self.act, StoreAct::RemoveStore)
     }
 
@@ -41,7 +41,9 @@ impl StoreChange {
 
     /// Whether the act makes `node` forget `stream` in `table`, so that the stream starts again.
     pub fn forgets(&self, node: NodeId, stream: &StreamKey, table: Table) -> bool {
-        self.node == node && self.act.forgets() && (self.is_of_all() || self.targets_record(stream, table))
+        self.node == node
+            && self.act.forgets()
+            && (self.removes_all_records() || self.targets_record(stream, table))
     }
 
     /// Whether the act names this stream's record in a table.

@@ -206,7 +206,7 @@ impl View {
     }
 
     /// Whether `own` is responsible for the position, according to this view.
-    pub fn answers_for(&self, order: &Order, own: NodeId, position: Position) -> bool {
+    pub fn is_responsible_for(&self, order: &Order, own: NodeId, position: Position) -> bool {
         let predecessor = self.predecessor.unwrap_or(own);
         position.is_answered_by(order.position(predecessor), order.position(own))
     }

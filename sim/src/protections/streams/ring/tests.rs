@@ -139,7 +139,7 @@ fn a_member_that_reaches_nobody_owns_every_position() {
     let mut view = partial_view();
     view.refresh(&order, NodeId(0), SUCCESSORS, |_| false);
     assert_eq!(view, View::default());
-    assert!(view.answers_for(&order, NodeId(0), order.position(NodeId(3))));
+    assert!(view.is_responsible_for(&order, NodeId(0), order.position(NodeId(3))));
 }
 
 #[test]
@@ -214,7 +214,7 @@ proptest! {
         // The position of each node, present or not, has exactly one owner, unless the ring is empty.
         for node in ring.nodes() {
             let target = order.position(node);
-            let is_owner = |member: &NodeId| views[member.index()].answers_for(order, *member, target);
+            let is_owner = |member: &NodeId| views[member.index()].is_responsible_for(order, *member, target);
             let owners: Vec<NodeId> = members.iter().copied().filter(is_owner).collect();
             prop_assert_eq!(owners.len(), usize::from(!members.is_empty()), "one member owns each position");
             for owner in owners {

@@ -5,8 +5,8 @@
 //! traffic, `dice.aim` holds the time at which the occurrence must strike; otherwise the time is random. The
 //! *fault period* is the start of the run, up to `draft.chaos_us`.
 //!
-//! The `Draft` is the plan under construction. `faults_of` returns how often an attack occurs in this seed,
-//! and `roll` and `chance` sample a scenario key. The strings that are passed to `faults_of` and
+//! The `Draft` is the plan under construction. `fault_count` returns how often an attack occurs in this seed,
+//! and `roll` and `chance` sample a scenario key. The strings that are passed to `fault_count` and
 //! `occurrence_streams` name random streams. `report_unused` warns that a key has no effect, and gives a
 //! remedy.
 
@@ -70,7 +70,7 @@ section! {
 /// Generates replays of recorded frames.
 pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
     let recorded_bursts = recorded_bursts(draft);
-    let count = draft.faults_of(&ADVERSARIES.replays, "replays");
+    let count = draft.fault_count(&ADVERSARIES.replays, "replays");
     for mut dice in draft.occurrence_streams(&ADVERSARIES.replays, count, "replay") {
         let Some(recorded) = dice.pick(&recorded_bursts) else {
             return draft.report_unused(&[ADVERSARIES.replays.path], "set load.bursts");
@@ -148,7 +148,7 @@ fn recorded_bursts(draft: &Draft<'_>) -> Vec<RecordedBurst> {
 
 /// Generates reconnections of honest nodes, mostly on the links of hubs.
 pub(crate) fn generate_reconnects(draft: &mut Draft<'_>) {
-    let count = draft.faults_of(&ADVERSARIES.reconnects, "reconnects");
+    let count = draft.fault_count(&ADVERSARIES.reconnects, "reconnects");
     for mut dice in draft.occurrence_streams(&ADVERSARIES.reconnects, count, "reconnect") {
         let (node, peer) = draft.busy_link(&mut dice);
         let closed_us = draft.roll(&ADVERSARIES.away_us, &mut dice);
@@ -168,7 +168,7 @@ pub(crate) fn add_reconnect(draft: &mut Draft<'_>, at_us: u64, closed_us: u64, n
 
 /// Generates actions that restore a node's disk from an earlier backup.
 pub(crate) fn generate_backup_restores(draft: &mut Draft<'_>) {
-    let count = draft.faults_of(&ADVERSARIES.put_backs, "put-backs");
+    let count = draft.fault_count(&ADVERSARIES.put_backs, "put-backs");
     for mut dice in draft.occurrence_streams(&ADVERSARIES.put_backs, count, "put-back") {
         let node = draft.busy_node(&mut dice);
         // This is the latest time that still lets the node restart within the fault period.

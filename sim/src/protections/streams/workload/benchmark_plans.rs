@@ -178,7 +178,7 @@ mod tests {
         const EVERY_US: u64 = 1_000;
         let plan = messages(NODES, MESSAGES_PER_NODE, EVERY_US);
         let outcome = run_transport_alone(&plan, RunOptions::default()).unwrap();
-        assert!(outcome.held(), "{:?}", outcome.violations);
+        assert!(outcome.has_passed(), "{:?}", outcome.violations);
         // Two events per node (boot, ready), two per frame (sent, delivered), and one for the end of all
         // faults.
         let frames = u64::from(NODES) * u64::from(MESSAGES_PER_NODE);
@@ -194,7 +194,7 @@ mod tests {
         const MESSAGES_PER_STREAM: u32 = 40;
         let plan = admissions(NODES, MESSAGES_PER_STREAM, Crypto::KeyedHash);
         let outcome = run(&plan, RunOptions::default()).unwrap();
-        assert!(outcome.held(), "{:?}", outcome.violations);
+        assert!(outcome.has_passed(), "{:?}", outcome.violations);
         assert_eq!(outcome.intended, u64::from(NODES) * STREAMS_PER_NODE * u64::from(MESSAGES_PER_STREAM));
         assert_eq!(outcome.dispatched, outcome.intended);
         let batches = outcome.counted("durable", "batches");

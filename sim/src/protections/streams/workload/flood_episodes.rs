@@ -45,7 +45,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId],
     // scenario's lowest values instead of the sampled ones, so that the episodes do not move when swarm
     // testing scales the flood.
     let lowest_value = |key: &Key| {
-        let (lowest, _) = draft.scenario.draw(key).bounds();
+        let (lowest, _) = draft.scenario.distribution(key).bounds();
         lowest.unsigned_abs()
     };
     let flood_us =

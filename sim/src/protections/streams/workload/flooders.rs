@@ -97,7 +97,7 @@ fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
     }
     let remedy = "each party needs its own victim and nodes; raise links.hubs and nodes";
     // Warn if there are fewer parties than requested.
-    draft.adjusted(&ADVERSARIES.parties, count as usize, parties.len(), remedy);
+    draft.report_adjustment(&ADVERSARIES.parties, count as usize, parties.len(), remedy);
     parties
 }
 
@@ -109,7 +109,7 @@ fn add_flood_waves(draft: &mut Draft<'_>, party: &Party) {
     for (wave, at_us) in (0..).zip(starts_us) {
         if at_us >= draft.chaos_us {
             // Warn that only the earlier waves were added.
-            return draft.adjusted(&ADVERSARIES.flood_waves, waves, wave, LONGER_CHAOS);
+            return draft.report_adjustment(&ADVERSARIES.flood_waves, waves, wave, LONGER_CHAOS);
         }
         for (node, node_index) in party.nodes.iter().zip(0u32..) {
             // Each pair of node and wave has its own random stream and its own block of accounts.
@@ -177,7 +177,7 @@ fn sample_flood(
     let unscaled_accounts: u32 = draft.roll(&ADVERSARIES.flood_keys, &mut dice);
     let every_us: u64 = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
     // A block has room for the largest flood that the scenario allows.
-    let (_, max_accounts) = draft.scenario.draw(&ADVERSARIES.flood_keys).bounds();
+    let (_, max_accounts) = draft.scenario.distribution(&ADVERSARIES.flood_keys).bounds();
     let block_size = swarm_intensity.count(max_accounts.max(1).unsigned_abs());
     let relayed_per_mille = draft.roll(&ADVERSARIES.flood_relayed_per_mille, &mut dice);
     let again_per_mille: u64 = draft.roll(&ADVERSARIES.flood_again_per_mille, &mut dice);

@@ -122,7 +122,7 @@ section! {
 pub(crate) fn sample_settings(draft: &plan::Draft) -> LinksPlan {
     let mut dice = draft.dice("peers", 0);
     // The namespace exists in every seed of a scenario that may use it.
-    let (_, max_namespace_bursts) = draft.scenario.draw(&PEERS.namespace_bursts).bounds();
+    let (_, max_namespace_bursts) = draft.scenario.distribution(&PEERS.namespace_bursts).bounds();
     let has_namespace = max_namespace_bursts > 0;
     let delegates_message_limit = draft.chance(&PEERS.message_limit_per_mille, &mut dice);
     let sent = draft.roll(&PEERS.references_sent, &mut dice);

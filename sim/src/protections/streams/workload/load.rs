@@ -84,7 +84,7 @@ pub(crate) fn sample_hub_streams_and_waves(draft: &mut plan::Draft) -> Vec<Vec<P
     }
     // Report each hub that has fewer streams than requested.
     for (count, streams) in requested_counts.into_iter().zip(&hub_streams) {
-        draft.adjusted(&LOAD.streams, count, streams.len(), "raise links.spokes");
+        draft.report_adjustment(&LOAD.streams, count, streams.len(), "raise links.spokes");
     }
     hub_streams
 }
@@ -251,7 +251,7 @@ fn add_final_bursts(draft: &mut Draft<'_>) {
     let fault_free_us = draft.end_us - draft.chaos_us;
     let mut signers = SortedSet::new();
     let count = draft.count(&LOAD.after_quiesce_bursts, "after-quiesce");
-    for (mut dice, burst_index) in draft.each(count, "after-quiesce").into_iter().zip(0..) {
+    for (mut dice, burst_index) in draft.random_streams(count, "after-quiesce").into_iter().zip(0..) {
         let BurstPath { sender, template, .. } = pick_path(draft, &mut dice, burst_index);
         let sampled = sample_burst(draft, &mut dice, template);
         let burst = Burst {

@@ -85,13 +85,13 @@ impl LostMail {
 /// Rejects settings with which the lost mail would never reach custody. Returns the key at fault and
 /// the reason.
 pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
-    let (_, highest_rate) = scenario.draw(&LOST_MAIL.lost_per_day).bounds();
+    let (_, highest_rate) = scenario.distribution(&LOST_MAIL.lost_per_day).bounds();
     let interval_us = interval_us(highest_rate)?;
     // The hub must fetch the mail between its return and its next crash, with a margin of one absence.
     let max_drain_ms = (interval_us - 2 * AWAY_US) / 1_000;
-    let (shortest_lifetime_ms, _) = scenario.draw(&MAIL.lifetime_ms).bounds();
+    let (shortest_lifetime_ms, _) = scenario.distribution(&MAIL.lifetime_ms).bounds();
     // A drain is one pass in which a node fetches the mail in its relay inbox.
-    let (_, longest_drain_ms) = scenario.draw(&MAIL.drain_every_ms).bounds();
+    let (_, longest_drain_ms) = scenario.distribution(&MAIL.drain_every_ms).bounds();
     let reason = if shortest_lifetime_ms == 0 {
         "needs carriers that hold mail: set mail.lifetime_ms, which is 604800000 in production".to_owned()
     } else if longest_drain_ms.unsigned_abs() > max_drain_ms {

@@ -64,7 +64,7 @@ pub(crate) fn scenario_for_seed(scenario: &Scenario, seed: u64) -> Scenario {
     let unlimited = Draw::Fixed(0);
     adapted.draws.insert(LINKS.bandwidth_bytes_per_s.path, unlimited);
     for key in [&TIME.chaos_ms, &SCENES.lasts_ms] {
-        adapted.draws.insert(key.path, scenario.draw(&SCENES.quiet_chaos_ms));
+        adapted.draws.insert(key.path, scenario.distribution(&SCENES.quiet_chaos_ms));
     }
     adapted
 }

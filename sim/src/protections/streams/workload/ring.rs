@@ -149,8 +149,7 @@ fn pick_late_joiners(draft: &plan::Draft) -> Vec<NodeId> {
 fn sample_link_template(draft: &plan::Draft) -> LinkTemplate {
     let mut dice = draft.dice("ring links", 0);
     let bounds_of = |key: &Key| {
-        // `draw` returns the key's distribution, without sampling it.
-        let (least, most) = draft.scenario.draw(key).bounds();
+        let (least, most) = draft.scenario.distribution(key).bounds();
         (least as u64, most as u64)
     };
     LinkTemplate {
@@ -191,9 +190,9 @@ pub(crate) fn generate_membership_changes(draft: &mut Draft<'_>) {
         add_join(draft, node, at_us, &mut dice);
     }
     // A random node leaves in the first 90% of the fault period, and returns if there is time.
-    let departures = draft.faults_of(&RING.leaves, "leaves");
+    let departures = draft.fault_count(&RING.leaves, "leaves");
     // Each departure has its own random stream.
-    for mut dice in draft.each(departures, "leave") {
+    for mut dice in draft.random_streams(departures, "leave") {
         // `pair` picks two random nodes, of which only one is needed.
         let (node, _) = draft.pair(&mut dice);
         let at_us = dice.below(draft.chaos_us * 9 / 10 + 1);

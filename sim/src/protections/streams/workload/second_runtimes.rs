@@ -29,8 +29,8 @@ const REPEAT_JITTER_US: u64 = 5_000;
 
 /// Generates all second runtimes of a seed.
 pub(crate) fn generate(draft: &mut Draft<'_>) {
-    let count = draft.faults_of(&ADVERSARIES.second_runtimes, "second-runtimes");
-    for mut dice in draft.each(count, "second-runtime") {
+    let count = draft.fault_count(&ADVERSARIES.second_runtimes, "second-runtimes");
+    for mut dice in draft.random_streams(count, "second-runtime") {
         add_second_runtime(draft, &mut dice);
     }
 }

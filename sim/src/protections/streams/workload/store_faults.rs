@@ -161,8 +161,8 @@ fn add_act(draft: &mut Draft<'_>, kind: &ActKind, table: Table, bursts: &BurstPa
 /// Reports if some of the seed's faults of one kind found no suitable store. `placed` is how many found one.
 fn report_shortfall(draft: &Draft<'_>, key: &Key, purpose: &str, placed: usize) {
     let remedy = "each needs its own node with two streams in use; raise nodes and load.bursts";
-    let requested = draft.faults_of(key, purpose);
-    draft.adjusted(key, requested, placed as u64, remedy);
+    let requested = draft.fault_count(key, purpose);
+    draft.report_adjustment(key, requested, placed as u64, remedy);
 }
 
 /// The record of a burst's stream in one table.

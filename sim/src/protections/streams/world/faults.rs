@@ -135,9 +135,9 @@ impl StreamsWorld<'_> {
         };
         let names: Vec<RecordName> = act.records().iter().map(name_of).collect();
         if !self.is_up(node) {
-            // The operator remounts a file system that has turned read-only. `start_life` does that, as at a
-            // boot.
-            self.disk_mut(node).start_life();
+            // The operator remounts a file system that has turned read-only. `prepare_boot` does that, as at
+            // a boot.
+            self.disk_mut(node).prepare_boot();
         }
         if let StoreAct::LowerBudget { to_bytes } = act {
             self.node_state(node).lowered_budget_bytes = Some(*to_bytes);

@@ -116,7 +116,7 @@ impl StreamsWorld<'_> {
     /// Records an event in the ledger.
     #[inline]
     fn record_observed(&mut self, event: &Observed) {
-        self.0.see(event);
+        self.0.record_event(event);
     }
 
     /// Crashes a node's process. The node boots again immediately, unless it should no longer run.

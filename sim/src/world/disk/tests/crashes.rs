@@ -1,8 +1,8 @@
 //! Tests of crashes and of what the next boot finds.
 //!
 //! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
-//! disk starts with the durable directory `d`, and `start_life` boots it again. A crash asks a function, such
-//! as `lose_all`, whether each unflushed change (`Choice`) survives.
+//! disk starts with the durable directory `d`, and `prepare_boot` boots it again. A crash asks a function,
+//! such as `lose_all`, whether each unflushed change (`Choice`) survives.
 //!
 //! `after_power_failure` and `possible_contents` inspect what a power failure could leave, without changing
 //! the disk. `apply_partly` applies the chosen parts of an operation that a crash interrupts.
@@ -16,12 +16,12 @@ fn unflushed_data_survives_a_process_crash_but_a_later_power_failure_can_lose_it
         let file = disk.create("d/a");
         disk.write(file, record(FIRST_GEN, THREE_SECTOR_LEN));
         disk.process_crash();
-        disk.start_life();
+        disk.prepare_boot();
         assert_eq!(disk.read("d/a"), Ok(record(FIRST_GEN, THREE_SECTOR_LEN)));
         // The data is still not durable after another boot.
         disk.create("d/later");
         disk.process_crash();
-        disk.start_life();
+        disk.prepare_boot();
         assert_eq!(after_power_failure(&disk, "d/a", lose_all), None);
         assert_eq!(after_power_failure(&disk, "d/a", keep_all), Some(record(FIRST_GEN, THREE_SECTOR_LEN)));
     }
@@ -33,7 +33,7 @@ fn a_flush_makes_data_from_an_earlier_boot_durable() {
     let file = disk.create("d/a");
     disk.write(file, record(FIRST_GEN, THREE_SECTOR_LEN));
     disk.process_crash();
-    disk.start_life();
+    disk.prepare_boot();
     let file = disk.open("d/a");
     disk.flush(file).expect("no fault is injected");
     disk.flush_directory("d");
@@ -48,7 +48,7 @@ fn handles_and_locks_are_invalid_after_a_crash() {
     disk.must_succeed(lock.clone());
     assert_eq!(disk.try_request(lock.clone(), NO_FAULT), Err(DiskErrorKind::Locked));
     disk.process_crash();
-    disk.start_life();
+    disk.prepare_boot();
     let write = DiskRequest::Write { file, offset: 0, bytes: record(FIRST_GEN, SHORT_LEN) };
     assert_eq!(disk.try_request(write.clone(), NO_FAULT), Err(DiskErrorKind::BadHandle));
     disk.must_succeed(lock.clone());
@@ -136,7 +136,7 @@ fn choice_identities_are_stable_and_never_reused() {
     assert!(before.iter().all(|choice| after_crash.contains(choice)));
     // Repeating the same operations in a later boot creates new choices.
     disk.power_failure(&mut keep_all);
-    disk.start_life();
+    disk.prepare_boot();
     let file = disk.create("d/a");
     disk.write(file, record(FIRST_GEN, TWO_SECTOR_LEN));
     assert!(

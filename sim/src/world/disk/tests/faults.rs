@@ -5,8 +5,8 @@
 //! a file, so more than one result means that the file is not durable.
 //!
 //! `pending_choices` lists the unflushed changes. `after_power_failure` reads a file from a crashed copy of
-//! the disk, on which those changes were all lost (`lose_all`) or all kept (`keep_all`). `start_life` begins
-//! the next boot.
+//! the disk, on which those changes were all lost (`lose_all`) or all kept (`keep_all`). `prepare_boot`
+//! begins the next boot.
 
 use super::*;
 
@@ -177,7 +177,7 @@ fn a_failed_directory_flush_can_make_the_disk_read_only_until_the_next_boot() {
     }
     assert_eq!(disk.read("d/a"), Ok(record(FIRST_GEN, SHORT_LEN)));
     disk.process_crash();
-    disk.start_life();
+    disk.prepare_boot();
     disk.must_succeed(flush);
     disk.create("d/b");
 }
@@ -213,7 +213,7 @@ fn a_bad_sector_cannot_be_read_until_it_is_written_again() {
     assert_eq!(disk.read("d/a"), Err(DiskErrorKind::Io));
     assert_eq!(possible_contents(&disk, "d/a"), [RecordContent::Torn]);
     disk.power_failure(&mut lose_all);
-    disk.start_life();
+    disk.prepare_boot();
     assert_eq!(disk.read("d/a"), Err(DiskErrorKind::Io), "it outlives a power failure");
     let file = disk.create("d/a");
     disk.write(file, record(SECOND_GEN, THREE_SECTOR_LEN));

@@ -186,7 +186,7 @@ fn losing_an_unflushed_directory_loses_everything_below_it() {
         "two directories and the file are freed"
     );
     // After a new boot, the name of the lost directory is free again.
-    lost.start_life();
+    lost.prepare_boot();
     lost.must_succeed(DiskRequest::CreateDirectory { path: path("d/e") });
     // On the original disk, this last flush makes the file durable.
     disk.flush_directory("d");

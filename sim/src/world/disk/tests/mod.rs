@@ -178,7 +178,7 @@ pub(super) fn after_power_failure(
     let mut copy = disk.clone();
     copy.power_failure(&mut choose);
     // Prepare the disk for the next boot.
-    copy.start_life();
+    copy.prepare_boot();
     copy.visible(&path(name))
 }
 

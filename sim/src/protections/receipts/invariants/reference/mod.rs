@@ -122,8 +122,7 @@ impl Judge for MatchesModel {
 
 /// The counters of a node's workload engine, or `None` if the node is not running.
 fn published_counters(node: NodeId, found: &Found<'_>) -> Option<Counters> {
-    // `asked` returns the state that a node publishes for the invariants.
-    let state = found.view.asked(node)?;
+    let state = found.view.published_state(node)?;
     let counters = state.downcast::<Counters>().ok()?;
     Some(*counters)
 }

@@ -60,8 +60,7 @@ fn an_invariant_reads_the_kinds_that_it_names_and_no_other() {
     let outcome = ledger.finish(SimTime(2), &EMPTY_STORE);
     // `saw` is a violation's description. The last one comes from `AlwaysViolated::end`.
     assert_eq!(outcome.violations.last().map(|last| last.saw.as_str()), Some("end"));
-    // `held` is true only for a complete run without violations.
-    assert!(!outcome.held());
+    assert!(!outcome.has_passed());
 }
 
 #[test]

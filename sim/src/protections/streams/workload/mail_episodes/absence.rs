@@ -43,7 +43,7 @@ impl Absence {
         let requested_mails: u32 = draft.roll(&MAIL.mails, dice);
         let mails_per_origin = requested_mails.min(CUSTODY_ENTRIES / origin_count.max(1)).max(1);
         let remedy = "an absence must fit into custody; lower mail.origins";
-        draft.adjusted(&MAIL.mails, requested_mails, mails_per_origin, remedy);
+        draft.report_adjustment(&MAIL.mails, requested_mails, mails_per_origin, remedy);
         Self {
             away_us,
             origin_count,

@@ -53,7 +53,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
         (EpisodeKind::Flood, &MAIL.floods, "floods", "flood"),
     ] {
         // The number of episodes, after swarm scaling.
-        let count = draft.faults_of(count_key, count_purpose);
+        let count = draft.fault_count(count_key, count_purpose);
         for index in 0..count {
             // All floods target one hub, so that together they fill its inbox share.
             let hub_index =
@@ -124,7 +124,7 @@ impl MailEpisode<'_, '_> {
         let mut origins = self.neighbours.to_vec();
         self.dice.shuffle(&mut origins);
         origins.truncate(count.max(1) as usize);
-        self.draft.adjusted(&MAIL.origins, count as usize, origins.len(), "raise links.spokes");
+        self.draft.report_adjustment(&MAIL.origins, count as usize, origins.len(), "raise links.spokes");
         origins
     }
 

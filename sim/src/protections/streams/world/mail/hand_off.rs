@@ -35,7 +35,7 @@ impl StreamsWorld<'_> {
     fn is_responsible_for_mail(&self, member: NodeId, destination: NodeId) -> bool {
         let RunState { ring_order, nodes, .. } = self.streams();
         let view = &nodes[member.index()].member.view;
-        destination != member && view.answers_for(ring_order, member, ring_order.position(destination))
+        destination != member && view.is_responsible_for(ring_order, member, ring_order.position(destination))
     }
 
     /// Hands over the mail for one destination, and returns the number of mails that are new to the

@@ -140,7 +140,7 @@ impl DiskPair {
             }
             Action::ProcessCrash => {
                 self.disk.process_crash();
-                self.disk.start_life();
+                self.disk.prepare_boot();
                 self.files.clear();
             }
             ref plain => self.apply(plain),

@@ -235,7 +235,7 @@ fn evicted_pages_read_as_the_old_data() {
         db.flush_data(NO_FAULT).unwrap();
         assert_eq!(db.visible(), at_once);
         // The node restarts without a power failure.
-        db.disk.start_life();
+        db.disk.prepare_boot();
         assert_eq!(db.visible(), after_restart);
     }
 }
