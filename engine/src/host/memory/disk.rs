@@ -314,7 +314,7 @@ impl Disk {
     }
 
     fn create_directory(&mut self, path: DiskPath) -> OperationResult {
-        if self.is_directory(&path) {
+        if path == DiskPath::root() || self.entries.contains_key(&path) {
             return Err(DiskErrorKind::AlreadyExists);
         }
         self.change_entry(path, Some(Inode::Directory));

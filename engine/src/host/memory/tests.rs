@@ -111,3 +111,12 @@ fn closing_the_lock_of_a_removed_directory_keeps_the_lock_of_its_successor() {
     host.close(new_lock);
     complete(host.lock_directory(&directory)).unwrap();
 }
+
+#[test]
+fn a_directory_cannot_replace_a_file() {
+    let host = MemoryMachine::new().host();
+    complete(host.create_directory(&DiskPath::new("data"))).unwrap();
+    complete(host.create(&data_path("file"))).unwrap();
+    let error = complete(host.create_directory(&data_path("file"))).unwrap_err();
+    assert_eq!(error.kind, DiskErrorKind::AlreadyExists);
+}
