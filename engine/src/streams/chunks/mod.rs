@@ -220,7 +220,8 @@ crate::named! {
         Nested = "nested-chunk",
         /// It does not match the fields of its envelopes.
         #[error(
-            "the chunks have sequence {envelope}, but the reassembled message has sequence {sequence}"
+            "the reassembled message (sequence {sequence}) differs from its chunks (sequence {envelope}) in \
+             sequence, id, issue time or lifetime"
         )]
         OtherTransaction { sequence: Sequence, envelope: Sequence } = "other-transaction",
     }

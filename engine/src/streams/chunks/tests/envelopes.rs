@@ -86,8 +86,9 @@ fn nested_chunks_and_messages_that_differ_from_their_envelopes_are_refused() {
     let other_sequence = draft(ID, MESSAGE_SEQUENCE + 1, &data);
     let other_lifetime = Draft { lifetime_ms: 5, ..draft(ID, MESSAGE_SEQUENCE, &data) };
     for other in [other_id, other_sequence, other_lifetime] {
-        let refused = outer.open(signed(&other).encoded().clone());
-        assert_eq!(refused.unwrap_err().id(), "other-transaction");
+        let error = outer.open(signed(&other).encoded().clone()).unwrap_err();
+        assert_eq!(error.id(), "other-transaction");
+        assert!(error.to_string().contains("id, issue time or lifetime"), "{error}");
     }
     assert_eq!(outer.open(Bytes::from_static(b"nothing")).unwrap_err().id(), "undecodable");
     assert!(outer.open(original.encoded().clone()).is_ok());
