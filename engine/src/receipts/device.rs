@@ -40,7 +40,7 @@ pub trait Device: Send + Sync + 'static {
     /// introduction. The claim is unauthenticated and may repeat.
     fn opening_arrived(&self, peer: Did, message: MessageId);
 
-    /// Writes an audit record for a message abandoned after its receipt was sent. It is neither awaited nor
-    /// retried.
+    /// Writes an audit record for a message abandoned after its receipt was sent. A failed write is counted
+    /// and not retried. The message stays in the backlog until the write ends, which bounds pending writes.
     fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>>;
 }
