@@ -18,7 +18,7 @@ type AttemptKey = (MessageId, u32);
 pub struct Retries {
     timing: Timing,
     sent_at: FxHashMap<AttemptKey, SimTime>,
-    /// The number of second attempts by their exact delay after the first.
+    /// How many first retries followed their message's first attempt after each exact gap.
     first_retry_gaps_ns: SortedMap<u64, u32>,
     /// By attempt number, counted from 1.
     stats_by_attempt: SortedMap<u64, AttemptStats>,
@@ -35,8 +35,10 @@ struct AttemptStats {
 }
 
 impl Retries {
-    /// More equal gaps than this are not a coincidence, because jitter has 65,536 possible values.
-    const MAX_EQUAL_GAPS: u32 = 4;
+    /// Jitter has 65,536 possible values, so in a short run more equal gaps than this are not a coincidence.
+    const BASE_EQUAL_GAPS: u32 = 4;
+    /// A long run repeats more gaps by chance, so one more is allowed for each this many distinct gaps.
+    const DISTINCT_GAPS_PER_EXTRA_REPEAT: u32 = 256;
 
     /// Describes the violation, if any, in a retry that is sent now. `earlier_attempts` have preceded it, the
     /// last at `previous_at`.
@@ -49,6 +51,7 @@ impl Retries {
     ) -> Option<String> {
         let gap_ns = found.at.0 - previous_at.0;
         let gap_ms = gap_ns / 1_000_000;
+        // There is no index if the sender has used all its attempts.
         let Some(delay) = self.timing.retry_index_after(earlier_attempts).map(|retry| RETRY_DELAYS[retry])
         else {
             return Some(format!("a message was sent {} times", earlier_attempts + 1));
@@ -70,14 +73,16 @@ impl Retries {
         self.check_jitter(gap_ns, is_first_retry)
     }
 
-    /// Counts the gap before a first retry, and describes the violation if too many have had the same gap.
-    /// Some retries repeat a gap by chance, so the allowance grows with the number of distinct gaps.
+    /// Describes the violation if too many retries have had the same gap, which shows that jitter is missing.
+    /// Only first retries are examined: they are the most numerous, and every retry gets its jitter alike.
     fn check_jitter(&mut self, gap_ns: u64, is_first_retry: bool) -> Option<String> {
-        const DISTINCT_GAPS_PER_EXTRA_REPEAT: u32 = 256;
+        if !is_first_retry {
+            return None;
+        }
         let distinct_gaps = self.first_retry_gaps_ns.len() as u32;
-        let allowed = Self::MAX_EQUAL_GAPS + distinct_gaps / DISTINCT_GAPS_PER_EXTRA_REPEAT;
+        let allowed = Self::BASE_EQUAL_GAPS + distinct_gaps / Self::DISTINCT_GAPS_PER_EXTRA_REPEAT;
         let equal_gaps = self.first_retry_gaps_ns.entry(gap_ns).or_default();
-        *equal_gaps += u32::from(is_first_retry);
+        *equal_gaps += 1;
         // Report a gap as it crosses the allowance, not at every later repeat.
         if *equal_gaps == allowed + 1 {
             let gap_ms = gap_ns / 1_000_000;
@@ -140,5 +145,25 @@ impl Judge for Retries {
         let rows = self.stats_by_attempt.iter().map(|(number, stats)| (*number, row(stats))).collect();
         let table = Shape::Table { columns: COLUMNS, rows };
         vec![("attempts", Figure::new("Attempts to send", "attempt", table))]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_retries_do_not_raise_the_allowance_for_equal_gaps() {
+        const FIRST_RETRY: bool = true;
+        const LATER_RETRY: bool = false;
+        const REPEATED_GAP_NS: u64 = 2_000_000_000;
+        let mut retries = Retries::default();
+        for distinct_gap_ns in 0..1_000 {
+            assert_eq!(retries.check_jitter(distinct_gap_ns, LATER_RETRY), None);
+        }
+        for _ in 0..Retries::BASE_EQUAL_GAPS {
+            assert_eq!(retries.check_jitter(REPEATED_GAP_NS, FIRST_RETRY), None);
+        }
+        assert!(retries.check_jitter(REPEATED_GAP_NS, FIRST_RETRY).is_some());
     }
 }
