@@ -72,9 +72,9 @@ impl GuardConfig {
 pub struct Connection {
     /// The peer's identity.
     pub peer: Did,
-    /// The kind of counter that the peer declares, or `None` if peers are not asked. This is only for
-    /// migrating from volatile to durable counters: a peer waits ten minutes when it first declares a durable
-    /// one.
+    /// The kind of counter that the peer declares (its *regime*), or `None` if peers are not asked. Ask only
+    /// while migrating from in-memory to durable counters, because a peer is quarantined when it first
+    /// declares a durable one, for ten minutes by default.
     pub shown: Option<Shown>,
 }
 
@@ -83,7 +83,7 @@ pub struct Connection {
 pub struct Message {
     /// The sender.
     pub from: Did,
-    /// The sender's number for it.
+    /// The message's number, from the sender's counter.
     pub sequence: Sequence,
     /// When it was signed, by the sender's clock.
     pub stamped: WallMs,
@@ -119,8 +119,8 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Opens the store in `root` and restores every peer's high-water mark. A damaged record quarantines only
-    /// its peer.
+    /// Opens the store in `root` and restores every peer's highest sequence. A damaged record quarantines
+    /// only its peer.
     ///
     /// # Errors
     /// See [`OpenError`]. The call can be retried.

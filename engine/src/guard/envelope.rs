@@ -17,7 +17,7 @@ pub struct Envelope {
     pub from: Box<str>,
     /// The sender's public key.
     pub key: PublicKey,
-    /// The sender's number for it.
+    /// The message's number, from the sender's counter.
     pub sequence: Sequence,
     /// When it was signed, by the sender's clock.
     pub stamped: WallMs,
@@ -108,8 +108,10 @@ impl Envelope {
         Work { verifications: 1, hashed_bytes: count(self.payload.len()), ..Work::default() }
     }
 
-    /// Verifies the signature and returns the sender. An envelope inside the payload of another needs only
-    /// this check, because the outer envelope's sequence number already prevents its replay.
+    /// Verifies the signature and returns the sender. It does not detect a replay; `Guard::receive` does.
+    ///
+    /// An envelope that is nested in the payload of another needs only this check, because the outer
+    /// envelope's sequence number already prevents its replay.
     ///
     /// # Errors
     /// If the signature is not the named sender's.

@@ -37,8 +37,10 @@ pub(super) fn verdict_line(verdict: &StyledCell, explanation: &str) -> Markup {
 }
 
 /// Renders failures, worst first, each with its name (`what`), description (`saw`) and sequence diagram
-/// (`story`). A timeline is a diagram together with the events that are hidden by default. If one of
-/// `timelines` has a failure's diagram, it is shown instead of the bare diagram.
+/// (`story`).
+///
+/// A diagram has only some events of its run. Each of `timelines` is a diagram plus further events, which are
+/// hidden by default. A failure is shown with the timeline of its diagram, if there is one.
 pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
     let sorted = worst_first(failures);
     // Only the first diagram starts expanded.

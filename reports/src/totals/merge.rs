@@ -13,13 +13,15 @@ use std::collections::BTreeMap;
 impl Totals {
     /// Adds other seeds of the same scenario.
     pub fn add(&mut self, mut other: Self) {
-        // Adjusted settings are stored among the metrics, but have their own way of merging.
+        // Adjustments are settings that were not applied as requested. They are stored among the metrics, but
+        // are merged separately.
         self.add_adjustments(other.adjustments());
         other.figures.shift_remove(adjusted::ADJUSTMENTS_ID);
         self.seeds += other.seeds;
         self.passed += other.passed;
         self.differ += other.differ;
         self.fingerprints.extend(other.fingerprints);
+        // Keep the fingerprints of the lowest seeds.
         while self.fingerprints.len() > MAX_FINGERPRINTS {
             self.fingerprints.pop_last();
         }
@@ -27,6 +29,7 @@ impl Totals {
         for (kind, seeds) in other.swarm {
             add_counts(self.swarm.entry(kind).or_default(), &seeds);
         }
+        // The totals claim real signatures only if every run used them.
         if other.signatures == Crypto::KeyedHash {
             self.signatures = other.signatures;
         }
@@ -39,8 +42,8 @@ impl Totals {
         self.lost += other.lost;
         self.unexplained += other.unexplained;
         add_violations(&mut self.broken, other.broken);
-        for (first, cause) in other.causes {
-            let existing = self.causes.entry(first).or_default();
+        for (first_violated_invariant, cause) in other.causes {
+            let existing = self.causes.entry(first_violated_invariant).or_default();
             existing.seeds += cause.seeds;
             add_violations(&mut existing.broken, cause.broken);
         }
@@ -97,6 +100,7 @@ impl FigureTotal {
                 }
             }
             (Shape::Limit { used, .. }, Shape::Limit { used: other, .. }) => {
+                // This is a gauge. Keep the peak that came closest to its limit.
                 if other.cmp_share_used(used).then(prefer_lower_seed).is_gt() {
                     *used = *other;
                     self.seed = other_seed;

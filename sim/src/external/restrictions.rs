@@ -69,8 +69,9 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     })
 }
 
-/// Checks the server's node and the faults of its gate. Returns the plan without those faults, or `None` if
-/// it has no server.
+/// Checks the server's node and the faults of its gate. Returns `None` if the plan has no server.
+/// Otherwise returns the plan without those faults, because the inner protection checks it next and does not
+/// know them.
 pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
     // `own` holds the fields that a protection adds to a plan.
     let PlanFields { server, call_latency_us, .. } =

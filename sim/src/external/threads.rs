@@ -70,7 +70,8 @@ impl Threads {
     /// of context switches differs.
     pub fn are_asleep(&mut self) -> bool {
         let Some(first_scan) = self.scan() else { return false };
-        // Skip the status of the leader, which may be strace.
+        // Skip the status of the leader, which may be strace. Without tracing, the leader is the program
+        // itself, and is listed again among the threads.
         self.processes = first_scan.iter().skip(1).map(|status| status.process).collect();
         !self.processes.is_empty() && self.scan().is_some_and(|second_scan| second_scan == first_scan)
     }
@@ -103,9 +104,10 @@ impl Threads {
         self.thread_ids().into_iter().filter_map(Status::read).map(|status| status.process).collect()
     }
 
-    /// Ends the wait of each process's event loop, which then runs the timers that are due. Otherwise real
-    /// time would decide whether they run before the next call or after it. SIGURG is ignored by default, but
-    /// still interrupts a traced process.
+    /// Wakes each process's event loop with a signal, so that it runs the timers that are due. Otherwise real
+    /// time would decide whether they run before or after the program's next input.
+    ///
+    /// SIGURG is harmless because it is ignored by default, but it still interrupts a traced process.
     pub fn interrupt_event_loops(&self) {
         for process in self.processes.iter().filter_map(|process| Pid::from_raw(process.cast_signed())) {
             // It may have ended.

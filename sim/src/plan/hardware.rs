@@ -14,7 +14,7 @@ pub struct NodePlan {
     pub id: NodeId,
     /// Processor cores.
     pub cores: u8,
-    /// Its clocks at boot.
+    /// The errors of its clocks.
     pub clock: ClockPlan,
 }
 

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 /// The generated actions use the keys below this one.
 const KEY_COUNT: u8 = 6;
 
-/// A key that no action uses. Setting it forces a batch to be written.
+/// An arbitrary key that no action uses. Setting it forces a batch to be written.
 const FINAL_KEY: u8 = 7;
 
 /// The disk operations that can be made to fail.

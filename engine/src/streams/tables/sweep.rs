@@ -57,8 +57,8 @@ impl Tables {
             return Some(*stream);
         }
         // `spent_index` orders the streams by spent time. It is updated lazily, so it may list a stream under
-        // an earlier time than its actual one. It calls `reindex` to get the actual time, and then lists the
-        // stream under that time.
+        // an earlier time than its actual one. `first_spent` therefore calls `reindex` to get the actual
+        // time, and lists the stream under that time.
         let receivers = &mut self.receivers;
         let mut reindex = |stream: &StreamKey| {
             let receiver = receivers.get_mut(stream).expect("an indexed stream is in the table");

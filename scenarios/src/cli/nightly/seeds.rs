@@ -5,8 +5,8 @@
 //! also measure the machine's [`Pace`]. The remaining seeds run in *batches* of a few seconds, and new
 //! failures are shrunk between two batches.
 //!
-//! A single run is written as a pair of its seed and the index of its scenario among the targets. `spec` is
-//! the seed list.
+//! The *targets* are the scenarios under test. The *seed list*, `spec`, specifies which seeds each of them
+//! runs. A single run is written as a pair of its seed and the index of its target.
 //!
 //! The *backlog* lists what earlier nightly runs had no time for. A scenario is *long* if one seed has so
 //! many events that it could take the time of many others. A *shard* is one machine's part of a nightly run.
@@ -30,8 +30,8 @@ const CHECKED_EVERY: u64 = 20;
 /// The maximum time between shrinking passes.
 const MAX_BATCH_TIME: Duration = Duration::from_secs(20);
 
-/// By default, random settings take the first fifth of each round and new seeds the rest, so that an
-/// interrupted run has both.
+/// The length of a *round*. By default, random settings take the first fifth of each round and new seeds the
+/// rest. They alternate so that an interrupted run has results of both.
 const ROUND: Duration = Duration::from_secs(300);
 
 /// The minimum time between shrinking passes, unless less time is left.
@@ -52,7 +52,7 @@ impl Worker<'_> {
         };
         let mut items: Vec<Item> = self.results.targets.iter().enumerate().map(item).collect();
         items.retain(|item| self.arguments.shard.contains_index(item.target));
-        // Without a time limit nothing is skipped, and the order of the seed list keeps the output
+        // With `--seeds`, every seed is meant to run, so keep the order of the seed list. The output is then
         // independent of earlier runs.
         if !self.has_seed_count() {
             costs::order(&mut items, &self.backlog, PHASE);

@@ -2,6 +2,9 @@
 //!
 //! `groundhog judge` applies each record to this node. Simulated time passes only up to the time of the next
 //! record, so an answer that needs time, such as that of a slow handler, arrives later through a channel.
+//!
+//! A *record* is one line of the log, with a time and an `Action`. Here `Judge` is the trait that applies
+//! actions to one protection's engine, not the simulator's trait for invariants.
 
 use super::lines::{Action, DEFAULT_NAME};
 use super::{Answer, Judge};

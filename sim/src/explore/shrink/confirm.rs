@@ -22,6 +22,7 @@ pub(super) fn confirm_failure(
         Some(fingerprint) => (fingerprint, true),
         None => {
             let result = run_to_end(plan, invariant, runner)?;
+            // A shrunk plan has already failed once, so if it passes now, it is reported as flaky below.
             if !result.breaks() && stage == Stage::Original {
                 return Err(ShrinkError::NotBroken { invariant: invariant.to_owned() });
             }

@@ -17,8 +17,8 @@ pub enum Address {
     /// A Unix socket in Linux's abstract namespace.
     Abstract(PathBuf),
     /// Netlink, `AF_UNSPEC` or port 0, none of which leads to a process. The C library uses such addresses to
-    /// list interfaces and to sort the results of a lookup. A socket also has this address while the port
-    /// that the kernel chose for it is unknown.
+    /// list interfaces and to sort the results of a lookup. It is also the placeholder for a socket that is
+    /// bound to port 0, as long as the port that the kernel chose for it is unknown.
     Kernel,
     /// Any other host.
     Elsewhere(String),

@@ -116,7 +116,8 @@ pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, ver
         return;
     };
     let copy = packet.copy + 1;
-    // The retry starts afresh: it echoes no challenge `token`, and is not asked to skip packet numbers.
+    // The sender's program gets the retry like a new message, so `first_copy` is its own copy number. The
+    // original's instructions to echo a challenge (`token`) or skip packet numbers (`skip_to`) are cleared.
     let retry = Message { copy, first_copy: copy, token: None, skip_to: None, is_repeat: true, ..message };
     let timer = retries.next_timer;
     retries.next_timer += 1;

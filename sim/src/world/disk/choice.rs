@@ -1,8 +1,9 @@
 //! Identifies the random decisions that a crash or a write-back makes about a disk, and describes their
 //! results.
 //!
-//! A choice's identity depends only on the operation that created it. A caller can therefore derive one
-//! random number from each identity and get the same disk in any order of evaluation.
+//! Each decision is named by a `Choice`, whose value depends only on the disk operation that made the change.
+//! A caller can therefore derive one random number from each `Choice`, and get the same disk in any order of
+//! evaluation.
 
 /// A change that survives or is lost as a unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

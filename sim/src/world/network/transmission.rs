@@ -174,7 +174,8 @@ impl Network {
         }
         let is_loop = link.is_loop();
         let again = transit.will_duplicate.then(|| self.put_duplicate_in_flight(now, &transit));
-        // From here on, the frame names its connection as the receiver knows it.
+        // From here on, the frame names its connection as the receiver knows it. That matters only on a link
+        // from a node to itself, whose two ends have different generations (connection numbers).
         let mut frame = transit.frame;
         frame.sent.generation = frame.sent.generation.at_other_end(is_loop);
         Delivery::Delivered { frame, duplicate: transit.duplicate, again }

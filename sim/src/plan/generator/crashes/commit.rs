@@ -3,6 +3,8 @@
 //! These crashes strike the *hubs*, the nodes on which the workload concentrates. An *open* is a node's
 //! reading of its store at boot. Each crash is sampled from its own random stream, a `Dice`. With steady
 //! traffic, its time and node are chosen in advance, and are in `dice.aim`.
+//!
+//! A crash waits for a trigger, an `Awaited`: the n-th occurrence of a step or of a disk operation.
 
 use super::{Awaited, CRASHES, sample_operation};
 use crate::plan::crash_model::Point;

@@ -2,6 +2,10 @@
 //!
 //! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
 //! Leases have the default length of 64 sequences, so the first one ends at sequence 63.
+//!
+//! A `Reservation` is the engine's report that it has reserved one sequence. Its `transition` numbers the
+//! operation in the group commit. A sequence is *exposed* once a transaction signed with it leaves the
+//! sender.
 
 use super::*;
 use crate::protections::streams::invariants::fake::{
@@ -24,7 +28,8 @@ fn ledger() -> Ledger {
 #[test]
 fn every_surviving_lease_must_cover_an_exposed_sequence() {
     let lease = |lease_end| Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end };
-    // Each case lists the versions of the record that could survive when sequence 4 is exposed.
+    // Each case lists the versions of the lease record that a power failure could leave at the time when
+    // sequence 4 is exposed.
     for (images, is_violation) in [
         (vec![lease(63)], false),
         (vec![lease(63), lease(127)], false),
@@ -99,8 +104,8 @@ fn a_reservation_must_not_exceed_its_lease() {
 
 #[test]
 fn a_write_for_every_sequence_is_a_violation() {
-    // Three sequences allow two writes: one because they fit in one lease, and one spare for their single
-    // `Period`. Only the third write is therefore a violation.
+    // The invariant allows one write for each lease that the sequences need, and one more for each period
+    // without a restart or a failed batch. Here that makes two, so only the third write is a violation.
     let mut too_many_writes = ledger();
     for sequence in 0..3 {
         too_many_writes.engine_reported(

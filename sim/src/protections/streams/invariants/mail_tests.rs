@@ -3,7 +3,8 @@
 //! Each test plays the history of one mail from `SENDER`, which is also its holder, to `RECEIVER`.
 //!
 //! A mail is accounted for if it was dispatched or taken, if a carrier still has it at the end of the run
-//! (`STORED`), or if it is gone for an acceptable reason. `Fetched` means that the receiver deleted it.
+//! (`STORED`), or if it is gone for an acceptable reason. The reason `MailGone::Fetched` means that the
+//! receiver deleted it from the carriers.
 
 use super::*;
 use crate::plan::{ClockPlan, Death, NodePlan};
@@ -38,7 +39,7 @@ use Action::{ArrivesDirectly, ClockAt, Delivered, Unanswered};
 const ONE_CARRIER: u8 = 1;
 const THREE_CARRIERS: u8 = 3;
 
-/// The holder has asked `asked` carriers to store the mail, and one has done so.
+/// The holder (`owner`) has asked `asked` carriers to store the mail, and one has done so.
 fn held(asked: u8) -> Action {
     Action::Mail(MailStep::Held { owner: NodeId(SENDER), copies: 1, asked })
 }

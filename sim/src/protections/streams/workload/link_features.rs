@@ -64,6 +64,8 @@ pub struct ChunksPlan {
     pub tombstones: u32,
 }
 
+// A key is declared as `name = default, range`. The suffix `=> "kind" x 3` names its kind of fault in swarm
+// testing, which may switch that kind off or multiply it by 3.
 section! {
     /// Link-local namespaces, delegation references, chunking and dropped connections.
     PEERS Peers peers {
@@ -144,8 +146,8 @@ pub(crate) fn sample_settings(draft: &plan::Draft) -> LinksPlan {
 
 /// Generates bursts of namespace payloads, direct or relayed, and bursts of chunked messages.
 pub(crate) fn generate_bursts(draft: &mut Draft<'_>) {
-    // Bursts start in the first three quarters of the fault period. Only their start has to be within it, so
-    // they pass `NO_DURATION` to `start_us`.
+    // A burst starts in the first three quarters of the fault period. It may outlast that period, so its
+    // start is sampled with `NO_DURATION`.
     let latest_us = draft.chaos_us * 3 / 4;
     add_namespace_bursts(draft, latest_us);
     add_chunked_bursts(draft, latest_us);

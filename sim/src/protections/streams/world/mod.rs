@@ -133,8 +133,9 @@ impl StreamsWorld<'_> {
 
     /// Checks that no node is stuck with work that nothing will wake it for.
     fn check_idle_nodes(&mut self) {
-        // An idle node waits for neither its disk nor its processor. It must have finished every pass over
-        // its relay inbox and every take of mail from custody, and its engine must hold no received frame.
+        // An idle node waits for neither its disk nor its processor. Its engine must hold no received
+        // frame. It must also have finished every mail call: each *drain pass*, which fetches its relay
+        // inbox, and each *take*, by which the application removes mail from custody.
         // `compare(subject, actual, expected)` reports a violation if the two values differ.
         for node in self.idle_nodes() {
             let volatile = self.volatile(node);

@@ -1,7 +1,8 @@
 //! Checks `guard/verdict` with a reference model that shares no logic with the engine.
 //!
-//! The model takes its inputs from the disk, the clocks and the node's calls. The engine's reports give the
-//! order of its state changes and the results to compare.
+//! The model's inputs are the disk, the clocks, and the calls that the node makes to its guard. It sees each
+//! call as a series of `Step` values. The engine also emits *reports* (`GuardEvent`), which give the order of
+//! its state changes and the results to compare with the model.
 //!
 //! This file routes each node's events to the model of its current [`Phase`]: `restore` while the guard opens
 //! its store, and `running` afterwards. After a mismatch, the node is not checked again until its next boot.
@@ -65,6 +66,7 @@ enum Phase {
     Unknown,
     /// The guard is opening its store.
     Starting(Startup),
+    /// The guard is open, and has matched the model so far.
     Running(Box<RunningGuard>),
 }
 
@@ -118,6 +120,7 @@ impl Phase {
         let tables = startup
             .finish(loaded, context.names, version, config.limits, context.monotonic_ns())
             .map_err(|(record, mismatch)| (Some(record), mismatch))?;
+        // A guard that could not read its lease still opens, and reads it again when it has to send.
         let lease = context.view.loaded_record(context.node, context.names.lease);
         let is_lease_unread = lease.damage.iter().any(|effect| effect.kind == EffectKind::Unreadable);
         Ok(Self::Running(Box::new(RunningGuard::new(tables, is_lease_unread))))
@@ -142,6 +145,7 @@ impl Verdicts {
             found.reached(DEFAULT_TABLE_FULL);
         }
         let phase = &self.phases[node.index()];
+        // Dormant peers do not count against `max_peers`, so a table that exceeds it can still accept.
         if let Phase::Running(guard) = phase
             && verdict.is_ok()
             && guard.exceeds_peer_limit()
@@ -208,6 +212,7 @@ impl Judge for Verdicts {
         }
     }
 
+    /// Checks one step of a call that the node makes to its guard.
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
         let Some(step) = value.downcast_ref::<Step>() else { return };
         if let Step::Decided(_, verdict) = step {

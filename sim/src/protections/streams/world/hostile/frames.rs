@@ -24,6 +24,9 @@ const PAYLOAD_NUMBERS: &[u64] = &[0, 1, 2, 63, 64, 65];
 /// The peer pretends to restart after this many payloads.
 const PAYLOADS_PER_INCARNATION: u64 = 12;
 
+/// The share of namespace payloads that end inside their header.
+const TRUNCATED_HEADER_PER_MILLE: u64 = 50;
+
 /// How a frame's encoding is damaged.
 #[derive(Clone, Copy)]
 enum Damage {
@@ -34,7 +37,7 @@ enum Damage {
     OverlongSequence,
     /// One bit of the last hop's signature is flipped.
     HopSignature,
-    /// Like `PayloadLength`, but in the format that can carry delegation references.
+    /// Like `PayloadLength`, but in a *link frame*, the format that can carry delegation references.
     LinkFrameLength,
 }
 
@@ -87,8 +90,7 @@ impl HostilePeer {
             content: &content,
         };
         let mut data = payload.encode();
-        if self.dice.per_mille(50) {
-            // Cut the payload off inside its header.
+        if self.dice.per_mille(TRUNCATED_HEADER_PER_MILLE) {
             let header_bytes = data.len() - content.len();
             data.truncate(header_bytes - 1);
         }
