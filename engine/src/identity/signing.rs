@@ -53,7 +53,8 @@ const TAG_MAX_BYTES: usize = 23;
 /// The length of the longest domain: a length byte, the tag and the network id.
 const DOMAIN_MAX_BYTES: usize = 1 + TAG_MAX_BYTES + size_of::<u32>();
 
-/// The bytes that are signed: a purpose, a network id, a 32-byte body and two numbers.
+/// The bytes that are signed: a purpose, a network id, a 32-byte body and two numbers. The purpose determines
+/// what the body and the numbers mean.
 ///
 /// The tag is length-prefixed and the other fields have fixed lengths, so different statements have different
 /// bytes.

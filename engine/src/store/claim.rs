@@ -9,6 +9,8 @@
 //! - It holds none of them, so it has nothing to lose. It is removed and recreated, along with each ancestor
 //!   below the host's root that is then empty. The new entries are written by the next flush.
 //!
+//! In this file, `root` is the store's directory. The *host's root* is the top of the host's whole disk.
+//!
 //! Limits: a directory that holds files of another program cannot be removed, so it and its ancestors are
 //! trusted, and that program must make the path durable. Two stores with a common ancestor must not be opened
 //! for the first time concurrently. The host's root belongs to the operator and is never removed.

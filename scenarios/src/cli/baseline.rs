@@ -116,6 +116,7 @@ fn check(arguments: &Check) -> Result<Exit> {
 fn measure(targets: &[Target], seeds_by_target: &[FixedSeeds], jobs: Jobs) -> Result<Measurements> {
     let monitor = Monitor::listen(Limits::NONE)?;
     let run_settings = RunSettings::stopped_by(&monitor.stop);
+    // If the runs ignore a request to stop, the monitor calls this and then exits the process.
     let on_forced_exit = || print_failures(&[interrupted("before completion")], /* json */ false);
     let mut measurements = monitor.enforce_limits(&on_forced_exit, || {
         slowdowns::measure(targets, seeds_by_target, jobs.threads(), &run_settings, &monitor)

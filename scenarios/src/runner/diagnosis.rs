@@ -1,4 +1,4 @@
-//! Explains runs that were aborted, and failures of an external program.
+//! Explains *aborted* runs, which ended without an outcome, and failures of an external program.
 //!
 //! An external program is one that runs under `groundhog exec`. Its [`Diagnosis`] lists the crashes before a
 //! violation, the unflushed writes that they lost, and the program's standard error. This module turns that
@@ -22,12 +22,12 @@ const NO_CRASH: &str = "the node did not crash between the two times, so no fsyn
 const UNREPEATABLE: &str = "the program's file operations or answers differ between two runs of one plan, so a seed may not \
     reproduce; the usual causes are background timers, the real clock and random data";
 
-/// What to blame for a run without an outcome.
+/// What to blame for an aborted run.
 pub fn abort_subject() -> &'static str {
     if external::is_active() { "external program" } else { "groundhog itself" }
 }
 
-/// The failure of a run without an outcome.
+/// The failure of an aborted run.
 pub fn abort_failure(error: &RunError) -> Failure {
     let reason = if let RunError::Simulator(reason) = error { reason.clone() } else { error.to_string() };
     // For an external program, the reason also carries the lines of its standard error.

@@ -55,7 +55,7 @@ pub async fn drop_killed_tasks() {
     }
 }
 
-/// Keeps `Instant` and `SystemTime` at true simulated time.
+/// Keeps `Instant` and `SystemTime`, which madsim intercepts, at simulated time without any node's skew.
 pub struct StdClocks {
     time: TimeHandle,
     /// madsim's elapsed time at the start of the run.

@@ -203,7 +203,8 @@ impl World {
         }
     }
 
-    /// Starts a link fault, first creating the link if it exists only on demand.
+    /// Starts a link fault. If the two nodes have no link yet, the protection may first supply one, as
+    /// streams does on a ring.
     pub(super) fn begin_link_fault(&mut self, fault: &Fault) {
         let FaultKind::Link { from, to, number, one_way, fault: kind } = fault.kind else {
             unreachable!("the fault is a link fault");

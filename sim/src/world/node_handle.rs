@@ -45,7 +45,10 @@ impl Node {
     }
 
     /// Inspects the node's disk without an event, a fault or simulated time. `inspect` must not call back
-    /// into the node. A node that does this before it is ready counts as having read all damage on the disk.
+    /// into the node.
+    ///
+    /// A node that does this before it is ready counts as having read all damage on the disk, because it may
+    /// load its state this way without any read operation.
     pub fn inspect_disk<T>(&self, inspect: impl FnOnce(&Disk) -> T) -> T {
         self.shared().with(|world| {
             world.record_inspection(self.id());
@@ -81,6 +84,7 @@ impl Node {
             state.status = Status::Ready;
             state.current_step = None;
             state.state_provider = state_provider;
+            // The check for leaked tasks allows those that the engine started while it opened.
             state.expected_engine_tasks = state.incarnation.engine_tasks();
             world.record(&Event::Ready { node, life });
             // The network returns the connections that open now that the node is ready.

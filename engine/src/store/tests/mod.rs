@@ -58,7 +58,8 @@ impl RealDisk {
         self.try_open(super::CAPACITY_BYTES).await.expect("the store opens")
     }
 
-    /// Opens the store and returns only its scan. The directory stays locked.
+    /// Opens the store and returns only its scan. The directory stays locked, because dropping a store does
+    /// not close it.
     async fn scan(&self) -> Scan {
         let (_, scan) = self.open().await;
         scan

@@ -1,8 +1,11 @@
 //! Turns the violations of a sweep into failures.
 //!
-//! The sweep's tally has the first failing crash point of each invariant, and its survey has the violations
-//! of the plan without added crashes. They are grouped into *findings*, and each finding is written as a
-//! plan, shrunk and explained.
+//! A sweep finds violations in two steps. Its *survey* runs the unchanged plan to list the crash points, and
+//! keeps that plan's violations. It then runs the plan with crashes at those points, and its *tally* keeps
+//! the first point at which each invariant was violated.
+//!
+//! One defect often violates several invariants, so the violations are grouped into *findings*. Each finding
+//! is written as a plan, shrunk and explained.
 //!
 //! In the simulator's types, `broken` holds violations, `deaths` are crashes, and `saw` is a description of
 //! what went wrong.
@@ -55,15 +58,18 @@ struct FailingPlan {
 }
 
 impl Sweep<'_> {
-    /// The failures of all findings. Their plans are shrunk only if `shrink_with` is set, which is the
-    /// handler for a shrinker that hangs.
+    /// The failures of all findings.
+    ///
+    /// Shrinking needs a callback that reports the partial results if the shrinker hangs. Pass it as
+    /// `shrink_with`, or pass `None` to leave the plans unshrunk.
     pub(super) fn report_findings(
         &self,
         state: &SweepState,
         shrink_with: Option<OnForcedExit<'_>>,
         write_errors: &mut WriteErrors,
     ) -> Vec<Failure> {
-        // The most severe finding has the number 1, but is reported last.
+        // The most severe finding has the number 1. It goes last, because a list of failures ends with its
+        // worst violation.
         let mut failures = Vec::new();
         for (index, finding) in self.findings(state).iter().enumerate().rev() {
             failures.extend(self.report_finding(index + 1, finding, shrink_with, write_errors));

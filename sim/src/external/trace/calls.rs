@@ -39,7 +39,8 @@ pub enum Subject {
 /// When a successful call makes the run incomplete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Condition {
-    /// If it changes this subject, unless that is an allowed path or a pipe other than standard output.
+    /// If it changes this subject. The exceptions are pipes other than standard output, and paths on which
+    /// the program may write freely, such as those given to `--allow`.
     Changes(Subject),
     Always,
 }

@@ -1,8 +1,9 @@
 //! Generates the temporary faults of links: the `[network]` section of a scenario.
 //!
 //! `Draft::each_fault` returns one random stream (a `Dice`) for each fault of a kind, and `Draft::roll`
-//! samples a key from it. With steady traffic, the fault's time and link are chosen in advance, and are in
-//! `dice.aim`.
+//! samples a key from it. If the scenario has *steady traffic* (a `[traffic]` section), the fault's time and
+//! link are chosen in advance, and are in `dice.aim`. Otherwise the load comes in bursts, and a *wave* is a
+//! time at which many bursts of one hub start together.
 
 use super::{Draft, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
@@ -128,8 +129,8 @@ fn stall_steady_traffic(draft: &Draft, lane: u8, dice: &mut Dice) -> Stall {
     Stall { ends, channel: lane % draft.channels(ends), span }
 }
 
-/// Picks a channel between a hub and one of its spokes, at a *wave*: a time at which many of the hub's bursts
-/// start together. Returns `None` if there is no hub, or the chosen hub has no spoke.
+/// Picks a channel between a hub and one of its spokes, at one of the hub's waves. Returns `None` if there is
+/// no hub, or the chosen hub has no spoke.
 fn stall_during_wave(draft: &Draft, dice: &mut Dice) -> Option<Stall> {
     let lasts_ms = draft.roll(&NETWORK.lasts_ms, dice);
     let hub = dice.pick(&draft.hubs)?;

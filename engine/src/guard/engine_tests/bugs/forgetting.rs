@@ -1,5 +1,6 @@
 //! Injected bugs in discarding old state: removing idle peers, and rotating the filter of accepted sequences.
 //!
+//! `assert_symptom` runs a closure with and without one bug, and checks both results.
 //! `node.receive(peer, sequence)` judges a fresh message, and returns "accept" or the id of the refusal.
 //! `verdict` converts the result of a direct call to the guard to the same strings.
 //! `receive_declaring_durable` is like `receive`, but the connection declares a durable counter. A peer's
@@ -40,6 +41,7 @@ async fn a_peer_that_is_forgotten_too_early_is_replayed() {
     let limits = Limits { max_peer_age_ms: 1_000, ..Limits::DEFAULT };
     let unchecked = config(Bugs::NONE.with(Bug::PeerAgeUnchecked));
     let mut node = Node::start_with(GuardConfig { limits, ..unchecked }).await;
+    // Alice's sequence 5 is dated as far ahead as allowed, so it stays fresh for the whole horizon.
     let captured = future_dated(&node, 5);
     assert_eq!(verdict(&node.guard.judge(captured).await), "accept");
     node.advance_ms(1_000);

@@ -1,12 +1,15 @@
 //! Checks `guard/true-refusal`: the observed history justifies the reason that a guard gives for each
 //! refusal.
 //!
-//! `TrueRefusal::assess` has the rule for each reason. Some false refusals cannot be avoided, and count as
-//! tolerated deviations. Refusals that depend on state which the history lacks are left to `guard/verdict`.
+//! The *history* follows every signature, arrival, crash and fault, without reading the engine's reports. For
+//! each verdict it returns a [`Decision`], which holds the facts about that message. `TrueRefusal::assess`
+//! compares those facts with the reason. Some false refusals cannot be avoided, and count as tolerated
+//! deviations. Refusals that depend on state which the history lacks are left to `guard/verdict`.
 //!
-//! A [`Decision`] is one verdict, with what the history knew about its message. A message is *overtaken* if
-//! a higher sequence of its sender came first. A *legacy* sender keeps its counter only in memory.
-//! *Inherited* records are those that the scenario puts in a node's store before it starts.
+//! A *copy* is one arrival of a message, and is *pending* until its verdict. A message is *overtaken* if a
+//! higher sequence of its sender came first. A *legacy* sender keeps its counter only in memory, and
+//! *upgrades* when it changes to a durable one. *Inherited* records are those that the scenario puts in a
+//! node's store before it starts.
 
 use super::history::{Decision, FILTER_CAPACITY, History};
 use super::records::GuardRecord;
@@ -19,6 +22,10 @@ use crate::protections::guard::inherited;
 /// How long a guard may hold a message before it judges its age, beyond the delays that its load and its
 /// clock explain.
 const SLACK_MS: u64 = 1_000;
+
+/// The deviation in which the filter causes the refusal of a new message: by a false positive, or by a
+/// rotation that raises the floor over it.
+const FILTER_REFUSED_NEW_MESSAGE: &str = "taken-for-copy";
 
 #[derive(Debug, Default)]
 pub(super) struct TrueRefusal {
@@ -126,6 +133,9 @@ impl Judge for TrueRefusal {
 
 /// Assesses a refusal whose `reason` is `replay` or `floor`. Both claim that the message may have been
 /// accepted before.
+///
+/// A message without an earlier acceptance may still have a pending copy, which the guard has entered in its
+/// filter but accepts only once it is durable. `is_accepted_or_pending` covers that case.
 fn assess_replay_refusal(decision: &Decision, reason: &str, found: &Found<'_>) -> Assessment {
     if decision.previous_acceptance.is_some() {
         return Assessment::Justified;
@@ -140,7 +150,7 @@ fn assess_replay_refusal(decision: &Decision, reason: &str, found: &Found<'_>) -
     if reason == "floor" {
         assess_floor(decision)
     } else if may_be_false_positive(decision) {
-        Assessment::Tolerated("taken-for-copy")
+        Assessment::Tolerated(FILTER_REFUSED_NEW_MESSAGE)
     } else {
         Assessment::justified_if(decision.is_accepted_or_pending)
     }
@@ -159,7 +169,7 @@ fn assess_floor(decision: &Decision) -> Assessment {
     if decision.is_accepted_or_pending {
         Assessment::Justified
     } else {
-        Assessment::Tolerated("taken-for-copy")
+        Assessment::Tolerated(FILTER_REFUSED_NEW_MESSAGE)
     }
 }
 
@@ -170,6 +180,7 @@ fn is_sequence_reused(decision: &Decision, found: &Found<'_>) -> bool {
     let lease = GuardRecord::lease(signed.sender);
     let has_durable_counter = signed.legacy_boot.is_none();
     let first_boot = Life(0);
+    // `CURRENT_VERSION` is the record format in which the versions of the lease are read.
     has_durable_counter && lease.has_lost(found.view, first_boot, signed.sequence, CURRENT_VERSION)
 }
 
@@ -194,7 +205,7 @@ fn report_unjustified(decision: &Decision, reason: &str, found: &mut Found<'_>) 
     };
     let sender = signed.sender;
     let sequence = signed.sequence;
-    let did =
+    let description =
         format!("refused message {message} (sequence {sequence} of {sender}) as {reason}, but {evidence}");
     // The subject selects the faults that the report lists as causes: those of the clocks for a refused
     // timestamp, and otherwise those of the sender's record.
@@ -203,5 +214,5 @@ fn report_unjustified(decision: &Decision, reason: &str, found: &mut Found<'_>) 
         "stale" | "future" => ViolationSubject::message(node, message).with_clocks(decision.arrived_at),
         _ => decision.record.subject(found.view, start_of_run),
     };
-    found.violation_about(subject, did);
+    found.violation_about(subject, description);
 }

@@ -93,6 +93,7 @@ impl Judge for AnsweredFirst {
         for ((node, message), CopyCounts { accepted, answered, last_accepted_at, finished, .. }) in
             &self.messages
         {
+            // If the receipt follows the handler, it is due only once the copy is finished.
             let receipts_due = if self.timing.is_receipt_after_handler() { finished } else { accepted };
             // The receipt of a copy from the last second of the run may still be about to be written.
             let is_overdue = last_accepted_at.plus_ns(SECOND_NS) < found.at;

@@ -97,12 +97,14 @@ impl Device {
             self.peer.withhold(&sent);
             return failure;
         }
+        // The packet starts with the sender that it claims, which the receiver passes to its engine.
         let bytes = [&self.peer.id().0.to_be_bytes()[..], frame].concat();
         self.peer.send(&sent, bytes.into());
         ready(Ok(())).boxed()
     }
 
-    /// Passes arriving receipts and notices to the engine.
+    /// Passes arriving control messages to the engine. Each is a receipt, or the notice that an opening has
+    /// arrived.
     pub(super) async fn receive_control_messages(self, receipts: Arc<ObservedReceipts>) {
         loop {
             let control = self.peer.next_control_message().await;

@@ -4,6 +4,9 @@
 //! Peers, ids and attempt numbers often differ from recent ones in a single bit, to find an engine that
 //! compares only a part of them. In a `match` on `dice.below(N)`, the width of an arm's range is its
 //! probability out of N.
+//!
+//! A frame's `Binding` is whether its connection proves its sender, and a message's *script* selects what its
+//! handler does. The message that opens an introduction gets no receipt, only a *notice* that it arrived.
 
 use super::device::{SCRIPTS, WrittenAttempt};
 use super::{Binding, Prober, kind_of};

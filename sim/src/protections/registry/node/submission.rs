@@ -24,8 +24,8 @@ pub(crate) struct Submission {
     pub signature: Signature,
     /// The client connection that carries this copy.
     pub connection: u64,
-    /// Selects the receiver's registry: true for the one that forgets the id of a message that its handler
-    /// rejects, so that the message can be submitted again.
+    /// Selects one of the receiver's registries, of which there are at most two. If true, it is the one that
+    /// releases the id of a message that its handler rejects. If false, it is the one that keeps the id.
     pub releases_rejected: bool,
 }
 

@@ -1,7 +1,5 @@
 //! `streams/chunks`: a chunked message is dispatched at most once and exactly as it was sent, and incomplete
 //! messages stay within their limits.
-//!
-//! A transaction is *exposed* once it is signed and leaves its sender.
 
 use super::prelude::*;
 use crate::protections::streams::ChunksPlan;
@@ -45,6 +43,7 @@ impl Chunks {
         findings.checked();
         if let Some((earlier_life, earlier_time)) = self.dispatched.insert((message, node), (life, time)) {
             let is_violation = !dispatch.may_repeat(earlier_life, now);
+            // A repeat is a case of its own. One that may be legal is not judged here, and counts as skipped.
             findings.checked_if(is_violation);
             if is_violation {
                 let description =
@@ -91,6 +90,7 @@ impl Monitor for Chunks {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match *event {
+            // A transaction is *exposed* once it is signed and leaves its sender.
             Event::Seen(Observed::Exposed { message, transaction, .. }) => {
                 self.sent_digests.entry(message).or_insert_with(|| DigestKey::of(&transaction.digest));
             }

@@ -1,6 +1,8 @@
-//! Tests of `streams/old-or-new`.
+//! Tests of `streams/old-or-new`: after a crash, each record is complete and no older than what its node had
+//! acknowledged.
 //!
 //! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
+//! An `Image` is the content of a record's file, in which `ends` are the stream's origin and destination.
 //! `short_lived` makes transactions that are spent after `SHORT_LIVED_SPENT_MS`.
 
 use super::*;
@@ -59,8 +61,8 @@ fn each_defect_of_a_window_is_a_violation() {
 }
 
 /// The receiver dispatches sequence 1 of a short-lived stream, reads `clock_ms` at another admission, and
-/// admits the sequences in `later_sequences`. It loses power and is left with `image`. Returns the
-/// violations.
+/// admits each of `later_sequences` as the start of a new window. It loses power and is left with `image`.
+/// Returns the violations.
 fn violations_of_short_lived_stream(clock_ms: u64, later_sequences: &[u8], image: Image) -> Vec<String> {
     let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
     ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);

@@ -10,6 +10,7 @@ use crate::protections::streams::invariants::fake::{
 };
 use groundhog_engine::streams::window::VerdictKind;
 
+/// With `records: 1`, the quota table has token buckets for only one stream per class.
 const LIMITS: Quota =
     Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
 
@@ -91,6 +92,7 @@ fn only_a_second_origin_can_find_a_table_of_one_record_full() {
 
 #[test]
 fn no_traffic_justifies_a_refusal_for_a_regressed_clock() {
+    // The quota uses the monotonic clock, which never goes back.
     assert_eq!(violations_after_refusal(Some(LIMITS), &[SENDER], 9, "quota-clock-regressed"), 1);
 }
 

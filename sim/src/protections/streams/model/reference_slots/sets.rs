@@ -1,15 +1,24 @@
-//! Maintains the sets of certainly and possibly charged streams, whose sizes are the lower and upper bounds.
+//! Maintains a lower and an upper bound on the number of streams that are charged to each introducer.
 //!
-//! The sets are ordered by *key*: a stream's spent time when it was inserted. A later admission can extend
-//! the real spent time, so an entry whose key has passed is first corrected, and dropped only if it is still
-//! spent. The parent module defines main and extra entries.
+//! The model cannot see when the engine retires a spent stream, so it cannot know the exact number. It keeps
+//! the *certainly* charged streams for the lower bound, and the *possibly* charged ones for the upper bound.
+//! A `stream` here is an index into `ReferenceSlots::streams`.
+//!
+//! Among the possible charges, a stream has one *main entry*, under the introducer that the results of its
+//! admissions show. If those leave the introducer or the spent time open, for example because two introducers
+//! delivered identical copies, it also has an *extra entry* for each alternative.
+//!
+//! The sets are ordered by *key*: a stream's spent time when it was inserted. A key has *passed* once it is
+//! below `highest_clock`, the highest wall clock reading at any admission. A later admission can extend the
+//! real spent time without updating the sets. An entry whose key has passed is therefore corrected first, and
+//! dropped only if it is still spent.
 
 use super::ReferenceSlots;
 use crate::protections::streams::model::prelude::*;
 use std::collections::BTreeMap;
 
-/// How long a spent stream may remain in the table. Each admission retires only a few, and clocks can be set
-/// back.
+/// How long a spent stream still counts as possibly charged. The engine need not retire it at once, because
+/// each admission retires only a limited number of streams, and clocks can be set back.
 const MAY_LINGER_MS: u64 = 600_000;
 
 impl ReferenceSlots {
@@ -19,7 +28,8 @@ impl ReferenceSlots {
         &self.certain_counts
     }
 
-    /// An upper bound on the streams charged to each introducer seen so far, in no particular order.
+    /// An upper bound on the streams charged to each introducer seen so far, in no particular order. It
+    /// includes the admissions that are still pending, because each may start a stream.
     pub(crate) fn upper_bounds(&self) -> impl Iterator<Item = (Introducer, u64)> {
         let pending_of = |introducer| self.pending_counts.get(introducer).copied().unwrap_or(0);
         let with_streams = self
