@@ -74,7 +74,7 @@ impl Batch {
         }
     }
 
-    /// Waits until a caller drops its ticket, and returns all transitions cancelled so far.
+    /// Waits until a caller drops its ticket, and returns the transitions cancelled since the last call.
     #[cfg(feature = "bugs")]
     pub(super) async fn wait_for_cancellation(&self) -> Vec<TransitionNumber> {
         loop {
@@ -143,7 +143,8 @@ impl<T> Future for Ticket<T> {
 }
 
 impl<T> PendingResult<T> {
-    /// Converts the outcome of the resolved batch into the caller's result, and reports a successful release.
+    /// Converts the outcome of the resolved batch into the caller's result. If the batch is durable, also
+    /// reports to the host that the value is *released* (returned), and which records it depends on.
     fn into_result(mut self) -> Result<T, CommitError> {
         match self.batch.outcome.get().expect("polled ready") {
             Outcome::Durable { removed } => {

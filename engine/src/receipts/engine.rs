@@ -375,7 +375,8 @@ impl Inner {
         deferred.again_after(held, now)
     }
 
-    /// Counts and audits a deferred message that is abandoned.
+    /// Counts and audits a message that is abandoned, by its handler or because it cannot be deferred
+    /// further.
     async fn give_up(&self, attempt: Attempt, reason: GaveUp) {
         if !self.config.bugs.has(Bug::GiveUpNotCounted) {
             let total = &mut self.locked().counters.given_up;

@@ -4,7 +4,8 @@
 //! Each is a `Seal`: a signature, with the delegation from an account to the key that made it. Admission
 //! accepts only a [`Verified`] payload.
 //!
-//! A signature is made over a `Statement`: a hash and two numbers, tagged with the network and a purpose.
+//! Both signatures are made over a `Statement`: the transaction's hash, issue time and lifetime, tagged with
+//! the network and a purpose.
 //!
 //! The verifier also adds up its hashing and signature checks as `Work`, which the simulator turns into
 //! processor time.

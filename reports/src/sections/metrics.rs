@@ -137,8 +137,8 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
     })
 }
 
-/// Whether a metric is one of the built-in tables with a single row, whose key is not worth a column. The
-/// unit of a table is the heading of its keys, so a `RECOVERY` table with a unit has keys to show.
+/// Whether a metric is a built-in table with a single row, which is shown without its key column. A table's
+/// `unit` is the heading of that column, so a `RECOVERY` table that has a unit keeps the column.
 fn is_single_row_table(id: &str, unit: &str) -> bool {
     id == FOOTPRINT || (id == RECOVERY && unit.is_empty())
 }

@@ -9,7 +9,8 @@ use crate::sections::{Section, counts_with_shares};
 use crate::text::{LABEL_WIDTH, labelled, table, wrapped};
 use std::collections::BTreeMap;
 
-/// Column widths of the verdict table: name, verdict and minimum description.
+/// Column widths of the verdict table: the name with its indent, the verdict, and the minimum for the
+/// description.
 const NAME_WIDTH: usize = 26;
 const VERDICT_WIDTH: usize = 17;
 const DESCRIPTION_WIDTH: usize = 17;

@@ -49,8 +49,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
     }
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
-    // Archive the previous report first, so that a merge that fails does not leave an old verdict in place.
-    let out = claim_folder(&arguments.out, /* kept file */ None)?;
+    // Claiming the folder locks it and archives the previous report. Do that before reading the shards, so
+    // that a merge that fails does not leave an old verdict in place.
+    let out = claim_folder(&arguments.out, /* resume_file */ None)?;
     // Unlike the check above, this one opens the history file, and needs the output folder to exist.
     history::check(arguments.history.as_deref(), &arguments.out)?;
 
@@ -94,7 +95,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             results.add_saved(saved, folder);
         }
         for (folder, error) in read_errors {
-            // A shard that never started leaves an empty folder or none, and is reported as missing.
+            // A shard that never started leaves an empty folder or none. It is reported below as missing, so
+            // its read error is not reported as well.
             let is_absent = matches!(folder.join(saved::FILE).try_exists(), Ok(false));
             // If no shard is missing, a path that is not a folder must be a wrong argument.
             let is_wrong_path = is_absent && missing_shards.is_empty() && !folder.is_dir();

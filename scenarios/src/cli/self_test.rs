@@ -1,9 +1,12 @@
 //! `groundhog self-test`: checks that each injected bug is detected.
 //!
-//! A *search* runs consecutive seeds of the bug's scenario until the expected invariants are violated. A bug
-//! passes if every search detects it, the same seeds pass without the bug, and a failing seed can be shrunk.
-//! A [`Case`] holds these results for one bug, with one *trial* for each invariant that is expected to detect
-//! it.
+//! Each bug is expected to violate one *outcome* invariant, which uses only what the simulator observes. Some
+//! must also violate a *mechanism* invariant, which also reads the engine's reports.
+//!
+//! A *search* runs consecutive seeds of the bug's scenario until these expected invariants are violated. A
+//! bug passes if every search detects it, the same seeds pass without the bug, and a failing seed can be
+//! shrunk. A [`Case`] holds these results for one bug, with one *trial* for each expected invariant. A trial
+//! lists how many seeds each search needed.
 
 use crate::runner::campaign::monitor::run_with_watcher;
 use crate::runner::campaign::{pool, signals};
@@ -203,7 +206,8 @@ fn describe_case(case: &Case, width: usize) -> String {
         lines.push(format!("{} after {} {unit}", trial.invariant, seeds.collect::<Vec<_>>().join(", ")));
     }
     if let Some(shrunk) = &case.shrunk {
-        lines.push(format!("shrunk to {}", shrunk.words));
+        let size_and_time = &shrunk.words;
+        lines.push(format!("shrunk to {size_and_time}"));
     }
     if !other_invariants.is_empty() {
         lines.push(format!("also violates {}", other_invariants.join(", ")));
@@ -215,8 +219,7 @@ fn describe_case(case: &Case, width: usize) -> String {
 /// Reports the bug that needed the most seeds, and the sizes of the minimal cases.
 fn summary(cases: &[Case], allowed_seeds: u64) -> String {
     let mut text = String::new();
-    // `outcome` is the trial of the invariant that detects the bug from observed events and the disk. A
-    // second, optional trial is left out here.
+    // Only the trial of the outcome invariant counts here, not that of a mechanism invariant.
     let most_seeds_needed = |case: &Case| case.outcome.seeds.iter().flatten().max().copied();
     let slowest = cases.iter().filter_map(|case| Some((most_seeds_needed(case)?, case.bug))).max();
     if let Some((seeds, bug)) = slowest {

@@ -13,8 +13,8 @@
 //! });
 //! ```
 //!
-//! The sequences come from fixed seeds. Real time is used only to skip long jumps if the filter is slow to
-//! process them.
+//! The sequences come from fixed seeds. Real time is used only to skip long jumps in the item number if the
+//! filter is slow to process them.
 
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]

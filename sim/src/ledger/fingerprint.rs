@@ -40,7 +40,7 @@ impl Fingerprint {
         self.events += 1;
     }
 
-    /// Counts an event without hashing it.
+    /// Counts an event without hashing it, for a run that does not compute its fingerprint.
     pub fn skip(&mut self) {
         self.events += 1;
     }

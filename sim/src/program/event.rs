@@ -12,8 +12,9 @@ use crate::units::{Lane, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::{NodeLookup, Reported};
 use std::fmt;
 
-/// The note that a packet was handed to the program. It is recorded only if the guarantee has a *horizon*: a
-/// limited time for which a message must not be acted on again.
+/// The note that a packet was handed to the program. A guarantee may have a *horizon*: a limited time for
+/// which a message must not be acted on again. The checker needs this note to know when the horizon starts,
+/// so it is recorded only for such a guarantee.
 pub(super) const TAKEN: &str = "packet-taken";
 
 /// The note that a *challenge* has asked the sender for a retry. A challenge refuses a packet and sends a

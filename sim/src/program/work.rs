@@ -40,7 +40,8 @@ pub struct Message {
     pub copy: u32,
     /// When the workload requested it.
     pub(super) intended: SimTime,
-    /// The value of `copy` when the program received this message.
+    /// The value of `copy` when the program received this message. A packet with another copy number is a
+    /// retransmission or a replay.
     pub(super) first_copy: u32,
     /// See [`challenge`](Self::challenge).
     pub(super) token: Option<u64>,
@@ -87,7 +88,8 @@ pub struct Packet {
     /// The [`Message::copy`] that was sent, or [`REPLAYED`] if an attacker sent the packet.
     pub copy: u32,
     pub(super) sent: Arc<Sent>,
-    /// Whether it is new, and no later packet from its sender arrived before it.
+    /// Whether it is the original or the retry after a challenge, and no later packet from its sender arrived
+    /// before it.
     pub(super) in_order: bool,
     /// The node at the other end of the connection. For a replay, this need not be the original sender.
     pub from: NodeId,

@@ -1,12 +1,14 @@
 //! Finds the attacks and faults that a passing run left untested, for the `not tested` line of reports.
 //!
-//! A [`Topic`] is one kind of attack or fault, and a remedy is the advice on how to enable it. A run counts
-//! how often each topic really reached the program. It also marks topics as unavailable if the program, or
-//! the way in which it is run, rules them out. The counts are metrics, so reports add them up over seeds, and
-//! [`Tested::untested`] lists the topics that no seed tried.
+//! A [`Topic`] is something that a run may leave untested, and its *remedy* is the advice on how to test it.
+//! Most topics are a kind of attack or fault. A run counts how often each of these really reached the
+//! program, and marks it as *unavailable* if the program, or the way in which it is run, rules it out. The
+//! counts are metrics, so reports add them up over seeds, and [`Tested::untested`] lists the topics that no
+//! seed tried.
 //!
-//! Some topics are *caveats*: gaps that only certain programs have, such as a clock that is not simulated.
-//! A caveat is never counted. A run to which it applies marks it as unavailable, and it is listed only then.
+//! The other topics are *caveats*: gaps that only certain programs have, such as a clock that is not
+//! simulated. No run can try a caveat, so it has no count. The mark *unavailable* instead means that the
+//! program has this gap, and a caveat is listed only if it has that mark.
 
 mod remedy;
 mod topic;
@@ -127,7 +129,8 @@ impl Tested {
         }
     }
 
-    /// Lists the topics that were not tried, with remedies for this caller.
+    /// Lists the topics that were not tried. `caller` is the command or test that ran the program, and
+    /// selects the wording of the remedies.
     pub fn untested(&self, caller: Caller) -> Vec<Untested> {
         let mut untested = Vec::new();
         for &topic in Topic::ALL {
@@ -155,8 +158,9 @@ impl Tested {
 
     fn is_untried(&self, topic: Topic) -> bool {
         match topic {
-            // No run tests every replay distance. Until a replay reaches `LONG_RUN_MESSAGES`, the report
-            // lists `LongRuns`. From then on, it lists `LongerRuns` with the greatest distance reached.
+            // A longer replay distance is always left untested, so the report lists one of two topics. It
+            // lists `LongRuns` while no replay has reached the distance `LONG_RUN_MESSAGES`. Once one has,
+            // `LongRuns` counts as tried, and `LongerRuns` takes its place.
             Topic::LongerRuns => self.tried.get(&Topic::LongRuns).is_some_and(|count| *count > 0),
             _ if topic.is_counted() => self.tried.get(&topic) == Some(&0),
             // The remaining topics are caveats. A run marks a caveat that applies as unavailable.

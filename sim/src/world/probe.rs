@@ -1,5 +1,6 @@
 //! The request and the results of a *probe*, which lists the crash points of one incarnation and the disk
-//! states that each can leave. Crash sweeps are built on probes.
+//! states that each can leave. Crash sweeps are built on probes. They are unrelated to the probes that call a
+//! protection's engine with edge-case input.
 //!
 //! An incarnation (`Life`) is the time from one boot of a node to its next crash. Its crash points are the
 //! phases of its disk operations, and the steps that the engine reports while it commits or opens its store.
@@ -7,7 +8,8 @@
 //! changes that the crash keeps.
 //!
 //! Each point also has a digest of the node's *externally visible* events so far, such as passing a message
-//! to the application. Two crashes that leave the same image can still differ in what the node must honour.
+//! to the application. Two crashes that leave the same image are not equivalent if these events differ: after
+//! only one of them, acting on that message would be a repeat.
 //!
 //! *Quiescence* is the time at which all faults end. Probing changes no event, and a plan can reproduce every
 //! listed point and state.
@@ -36,7 +38,8 @@ pub struct ProbedIncarnation {
     pub node: NodeId,
     /// The incarnation.
     pub life: Life,
-    /// Whether to stop once its engines are open. Otherwise probing continues until quiescence.
+    /// Whether to probe only the startup, until the node's engines are open. Otherwise probing continues
+    /// until quiescence.
     pub opening: bool,
     /// The indices of the points at which to compute the possible disk states.
     pub images_of: Range<u64>,

@@ -30,8 +30,8 @@ impl World {
         }
         let nodes = self.plan.nodes.iter().map(|node| node.id);
         let mut idle: SortedSet<NodeId> = nodes.filter(|node| self.is_ready(*node)).collect();
-        // `open_slots` lists the calls or timers that are still pending. A timer that is not a sleep stands
-        // for work in progress, such as a computation.
+        // A pending disk call makes its node busy. So does a pending timer that is not a sleep, because it
+        // represents work in progress, such as a computation.
         for (_, call) in self.disk_calls.open_slots() {
             idle.remove(&call.node);
         }
@@ -84,7 +84,8 @@ impl World {
         }
         let state = &self.nodes[node.index()];
         let extra_tasks = state.incarnation.engine_tasks().saturating_sub(state.expected_engine_tasks);
-        // A task that sleeps will go on by itself, and others may be queued behind it.
+        // Extra tasks are no leak while any task sleeps: it will wake by itself, and the others may be
+        // waiting for it.
         (extra_tasks > 0 && sleeps == 0)
             .then(|| format!("has {} more than when it became ready", counted(extra_tasks, "task")))
     }

@@ -6,8 +6,8 @@
 //! `world.events(kinds)` lists events as `(time in ms, kind, attempt number)`.
 //!
 //! The receiver reports `Answered` when it writes a receipt, and the sender reports `Acknowledged` when one
-//! arrives in time. A `Reply` is an *introduction*, so its sender need only be `Claimed`. An `Ordinary`
-//! message needs a `Bound` (authenticated) sender.
+//! arrives in time. A `Reply` is part of an *introduction*, which establishes identity, so its sender may be
+//! `Claimed` (unproven). An `Ordinary` message needs a `Bound` (authenticated) sender.
 
 use super::*;
 use crate::bugs::{Bug, Bugs};

@@ -74,8 +74,8 @@ impl SlotLease {
         self.link.peer()
     }
 
-    /// The connection's link. Do not keep it longer than the lease, because its volatile window must end with
-    /// the connection.
+    /// The connection's link. Do not keep it longer than the lease, because it holds the in-memory window for
+    /// link-local traffic, which must end with the connection.
     pub const fn link(&self) -> &Arc<Link> {
         &self.link
     }

@@ -1,6 +1,6 @@
 //! Tests how `Checkers` adds up counts and enforces the plan's ceilings on deviations.
 //!
-//! The fake `Ledger` of streams only supplies a valid plan, and the view has no nodes.
+//! The tests need a valid plan, which they borrow from the streams fixture `Ledger`. They use no nodes.
 
 use super::Checkers;
 use crate::cases;
@@ -31,7 +31,7 @@ impl Judge for Lenient {
     }
 }
 
-/// Runs two [`Lenient`] checkers over `events` events.
+/// Runs two [`Lenient`] checkers over `events` events. `is_complete` is false for a run that is cut short.
 fn run_two_checkers(events: u64, is_complete: bool) -> Outcome {
     let mut plan = Ledger::plan();
     plan.deviations.insert("deviation".to_owned(), CEILING);

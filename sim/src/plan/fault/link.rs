@@ -40,8 +40,7 @@ pub enum LinkFault {
         /// The channel.
         channel: u8,
     },
-    /// The connection is closed while both ends stay up. When this ends, it reopens as a new generation of
-    /// the link.
+    /// The connection is closed while both ends stay up. When the fault ends, a new connection opens.
     DropConnection,
 }
 

@@ -85,8 +85,8 @@ pub struct Found {
     pub(super) deviations: BTreeMap<&'static str, u64>,
     /// The numbers of checked and skipped cases.
     pub(super) cases: CaseCounts,
-    /// How often each coverage point was reached. It is boxed, so that the fields that every event touches
-    /// share cache lines with those of the other monitors.
+    /// How often each coverage point was reached. Boxing this array keeps `Found` small, so that the `Found`s
+    /// of all monitors, which every event touches, fit into few cache lines.
     reached: Box<[u64; COVERAGE_POINTS.len()]>,
 }
 

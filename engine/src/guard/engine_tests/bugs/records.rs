@@ -11,7 +11,8 @@ use super::*;
 /// A stored regime that no release writes.
 const UNKNOWN_REGIME: u8 = 3;
 
-/// Accepts a future-dated message, damages its sender's record and restarts. Returns that message too.
+/// Accepts Alice's message 5, damages her record and restarts. Returns that message too. It is dated ahead by
+/// the maximum skew, so it stays fresh for the whole `HORIZON_MS`.
 async fn restart_with_damaged_record(bugs: Bugs) -> (Node, Message) {
     let mut node = start(bugs).await;
     let captured = future_dated(&node, 5);

@@ -74,6 +74,7 @@ async fn full_custody_is_reported_and_admits_mail_again_once_its_earliest_entry_
         let lifetime_ms = if sequence == 9 { SHORT_MS } else { MEDIUM_MS };
         node.deliver_new(mail_with_lifetime(ALICE, sequence, lifetime_ms)).await;
     }
+    // Custody stays full up to and including this time.
     let until = spent(&mail_with_lifetime(ALICE, 9, SHORT_MS));
     assert_eq!(
         take_stall_reports(&node),

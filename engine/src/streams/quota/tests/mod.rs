@@ -201,10 +201,10 @@ fn a_full_table_evicts_the_least_recently_refilled_full_bucket() {
         origins
     };
     assert_eq!(charge(&mut quota, Origin(4), DataBytes(0), at_ms(1_125)), "admitted");
-    assert_eq!(origins_in_table(&quota), [1, 3, 4], "origin 1 is not full yet, and 2 has a lower key than 3");
+    assert_eq!(origins_in_table(&quota), [1, 3, 4], "origin 1 has not refilled, and 2 sorts before 3");
     // After 16 s, even the byte bucket of origin 1 has refilled.
     assert_eq!(charge(&mut quota, Origin(5), DataBytes(0), at_ms(16_000)), "admitted");
-    assert_eq!(origins_in_table(&quota), [3, 4, 5], "origin 1 is now the oldest that is full");
+    assert_eq!(origins_in_table(&quota), [3, 4, 5], "origin 1 is now the oldest that has refilled");
 }
 
 #[test]
@@ -214,13 +214,13 @@ fn a_flooded_table_admits_a_new_origin_within_one_refill_time() {
         assert_eq!(charge(&mut quota, Origin(origin), LARGEST_MESSAGE, at_ms(1_000)), "admitted");
     }
     // The time that an empty byte bucket takes to refill, which is longer than for the message bucket.
-    let outage_ns = 16 * SECOND_NS;
+    let refill_ns = 16 * SECOND_NS;
     assert_eq!(
         charge(&mut quota, Origin(5_000), DataBytes(1), at_ms(1_000)),
         "quota-table-capacity-exhausted"
     );
     assert_eq!(
-        charge(&mut quota, Origin(5_000), DataBytes(1), MonotonicNs(SECOND_NS + outage_ns)),
+        charge(&mut quota, Origin(5_000), DataBytes(1), MonotonicNs(SECOND_NS + refill_ns)),
         "admitted"
     );
     assert_eq!(quota.records(Class::Application), 1_024);

@@ -96,7 +96,8 @@ fn a_miss_drops_the_frame_but_the_other_delegation_is_learned() {
     let payload = relayed_payload();
     let origin = payload.transaction.seal.delegation;
     let mut sender = SentReferences::default();
-    // Give the sender a lease for the origin's delegation, which the receiver has never seen.
+    // Make the sender use a reference for the origin's delegation, which the receiver has never seen. `slot`
+    // records the delegation as sent inline, and the test then fakes the receiver's answer.
     sender.slot(&origin, at_ms(1));
     sender.answered(&Answer::Known { digest: DelegationDigest::of(&origin), stamp: at_ms(1) }, at_ms(1));
     let mut receiver = ReceivedReferences::default();

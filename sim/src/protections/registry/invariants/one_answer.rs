@@ -46,7 +46,8 @@ struct HandlerResults {
 const SLACK_NS: u64 = 2_000_000_000;
 
 impl OneAnswer {
-    /// Checks that an answer belongs to a submission that has none yet.
+    /// Checks that an answer belongs to a submission that has none yet. Submissions of one message to one
+    /// server are not told apart, so the answer is assigned to the latest.
     fn check_answer(&mut self, node: NodeId, message: MessageId, answer: &str, found: &mut Found<'_>) {
         found.checked();
         let answered_submission = self.unanswered.get_mut(&(node, message)).and_then(Vec::pop);

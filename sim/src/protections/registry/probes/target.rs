@@ -40,7 +40,8 @@ impl Target {
     }
 
     pub fn with_random_limits(peer: &Peer, number: u32, dice: &mut Dice) -> Self {
-        // Negative limits, 0 for the default, and values that a narrower integer type would truncate.
+        // The extremes are negative limits, 0 for the default, and values that a narrower integer type would
+        // truncate. Two in five registries get one.
         let extreme = one_of(dice, &[i64::MIN, -2, 0, 1 << 16, 1 << 32, (1 << 32) + 1, i64::MAX]);
         let max_entries = one_of(dice, &[1, 2, 5, extreme, extreme]);
         let max_lifetime_s = one_of(dice, &[0, 1, 3, (1 << 16) + 1, u32::MAX]);

@@ -1,7 +1,7 @@
 //! Tracks the use of each limit of the receiver's table over time.
 //!
-//! A node's last report applies until its next report or crash. Each time slice holds the peak use of each
-//! limit over all nodes.
+//! Each node's engine reports its use in `TableUse` events. A report applies until the node's next report or
+//! crash. The run is divided into time slices, and each holds the peak use of each limit over all nodes.
 
 use super::*;
 use crate::sorted::SortedMap;

@@ -1,15 +1,18 @@
-//! Pairs the answers of one stream with its arrivals, and checks them in admission order.
+//! Checks the verdicts of one stream against a model of its replay window.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! Answers can come in another order than arrivals, so the arrivals wait in a queue and are checked from the
-//! front as their answers become known. An admission is *abandoned* if its caller stops waiting for the
-//! result.
+//! The model must apply transactions in order of arrival, but answers can come in another order. The arrivals
+//! therefore wait in a queue, and are checked from the front as their answers become known.
+//!
+//! The window's state is not always certain. For example, an admission is *abandoned* if its caller stops
+//! waiting for the result, and it then takes effect unless its batch fails. The model keeps every state that
+//! is still possible as a *candidate*. A verdict that no candidate gives is a *mismatch*.
 
 use super::candidates::{Candidates, Mismatch};
 use crate::protections::streams::invariants::prelude::*;
 use std::collections::VecDeque;
 
-/// An arrival that the reference window has not processed yet.
+/// An arrival that has not been applied to the candidates yet.
 pub(super) struct Arrival {
     pub(super) sequence: u64,
     /// The first 64 bits of its digest.
@@ -18,7 +21,8 @@ pub(super) struct Arrival {
     pub(super) spent: WallMs,
     /// The wall clock at its admission.
     pub(super) wall: WallMs,
-    /// The highest clock reading at any admission of this boot so far.
+    /// The highest clock reading at any admission of this boot so far. If the clock has been set back since,
+    /// that admission may have retired the stream although `wall` would not.
     pub(super) highest_wall: WallMs,
     /// Which copy of the message it is, and how it was delivered.
     pub(super) passage: Passage,
@@ -114,6 +118,8 @@ impl WindowModel {
                 // These leave the window unchanged.
                 Answer::FailedBatch | Answer::Refused(_) => {}
                 Answer::Unscheduled => {
+                    // The admission was abandoned. Only the error count shows whether its batch may have
+                    // failed, so wait until that batch has ended.
                     if !self.has_front_batch_ended() {
                         return None;
                     }
@@ -130,6 +136,8 @@ impl WindowModel {
                             CopySearch::NotFound => {}
                         }
                     }
+                    // The verdict counts as skipped if the model has lost track of the window, after a
+                    // mismatch or too many candidates.
                     findings.checked_if(self.candidates.is_being_checked());
                     if let Some(mismatch) = self.candidates.apply_verdict(&self.queue[0], actual) {
                         self.queue.pop_front();

@@ -1,4 +1,11 @@
 //! Applies the actions of a property test to the disk under test and to the reference model.
+//!
+//! A *choice* is an unflushed change that a crash keeps or loses as a unit. It is identified by the number of
+//! its operation, so both disks must number their operations alike.
+//!
+//! All paths are below the directory `d`, which always exists. `record(generation, length)` builds file
+//! content that is filled with the byte `generation`. Each `_GEN` constant is a generation that only one kind
+//! of write uses, so that its data can be recognised after a crash.
 
 use super::actions::{Action, DIRECTORIES, FAULTY_GEN, INTERRUPTED_GEN, INTERRUPTED_LEN, NAMES};
 use crate::plan::DiskProfile;
@@ -8,10 +15,11 @@ use crate::world::disk::{Choice, Disk, OpFault};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskRequest, FileHandle};
 
-/// The tests stop adding operations once more choices than this are pending, to keep enumeration feasible.
+/// The tests stop adding operations once more choices than this are pending, because each choice can double
+/// the number of crash outcomes to enumerate.
 pub(super) const CHOICES_MAX: usize = 10;
 
-/// A pseudo-random decision that depends only on `bits` and the choice's identity.
+/// Whether a choice is kept. The answer is pseudo-random, and depends only on `bits` and the choice.
 pub(super) fn coin(bits: u64, choice: Choice) -> bool {
     // The arbitrary offsets make the choices of one operation use different bits.
     let index = match choice {
@@ -103,6 +111,7 @@ impl DiskPair {
         if answer.is_ok() {
             self.reference.remove(name);
         } else {
+            // The disk under test numbers failed operations too.
             self.reference.skip_operation();
         }
     }

@@ -205,7 +205,7 @@ fn a_torn_append_holds_garbage_only_if_enabled() {
     for profile in PROFILES {
         let bytes = torn(profile, &with_garbage);
         assert_eq!(bytes[..INITIAL_LEN], [OLD; INITIAL_LEN]);
-        // Nearly all random bytes differ from zero and from both written values.
+        // Without garbage, every byte would be 0, `OLD` or `NEW`. About 99% of random bytes are higher.
         assert!(bytes[INITIAL_LEN..].iter().filter(|byte| **byte > NEW).count() > 850);
         assert_eq!(bytes, torn(profile, &with_garbage), "the garbage is deterministic");
     }
