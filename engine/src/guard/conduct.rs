@@ -73,7 +73,8 @@ impl Score {
     fn advance_to(&mut self, now: MonotonicNs) -> Standing {
         self.penalty = self.penalty.saturating_sub(now.since(self.updated_at));
         self.updated_at = now;
-        // A ban is permanent. A quarantine ends at a lower penalty than it starts at, so it does not flap.
+        // Recovery never lifts a ban. A quarantine ends at a lower penalty than it starts at, so it does not
+        // flap.
         self.standing = match self.standing {
             Standing::Banned => Standing::Banned,
             _ if self.penalty >= BAN_PENALTY => Standing::Banned,

@@ -1,15 +1,21 @@
 //! The guard's state for one peer, and the verdict on each of its messages.
 //!
-//! A peer's *regime* is the kind of counter that it is known to have: `Unproven` (it may reset), `Durable`,
-//! or `Migrates` (changing to a durable one). A message's `shown` is the kind that its connection declares.
-//! It is `None` if peers are not asked for their kind of counter.
+//! The peer's replay window normally gives the verdict. That is only safe if the window's history is complete
+//! and the peer's counter has not restarted, so the guard also tracks the peer's *regime*:
 //!
-//! A quarantine ends strictly after every message previously accepted from the peer is stale, measured on
-//! this node's monotonic clock. A peer with an unsupported record stays blocked. Only an accepted message
-//! resets the idle time.
+//! - `Unproven`: its counter may reset.
+//! - `Migrates`: it has declared a durable counter, but no message from that counter has been accepted yet.
+//! - `Durable`: a message from its durable counter has been accepted.
 //!
-//! An idle peer that has declared a durable counter becomes *dormant*: only its regime is kept, and it no
-//! longer counts against the limit on peers.
+//! A message's `shown` is the kind of counter that its connection declares, or `None` if peers are not asked.
+//!
+//! A peer is *quarantined* if its record is damaged or it starts to migrate. Its messages are then refused
+//! until all that were accepted earlier are stale, measured on this node's monotonic clock. A peer whose
+//! record has an unknown version is *unsupported*, and stays blocked.
+//!
+//! A peer is *idle*, and is removed, once none of its messages has been accepted for `max_peer_age_ms`. If it
+//! has declared a durable counter, it becomes *dormant* instead: only its regime is kept, and it no longer
+//! counts against the limit on peers.
 
 use super::peers::Arriving;
 use super::record::Remembered;
@@ -133,7 +139,8 @@ impl Peer {
         keeps_regime.then(|| Self { is_dormant: true, ..self.with_empty_window() })
     }
 
-    /// Whether nothing but a declared durable counter is known of this peer.
+    /// Whether nothing but a declared durable counter is known of this peer. Records do not store whether a
+    /// peer was dormant, so a boot infers it from this.
     pub(super) fn has_only_regime(&self) -> bool {
         self.regime != Regime::Unproven && self.window.highest() == Sequence(0) && !self.is_unsupported
     }

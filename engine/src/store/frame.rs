@@ -31,7 +31,8 @@ pub const STORAGE_KEY_MAX_BYTES: usize = u16::MAX as usize;
 pub struct Header {
     /// The batch that wrote this value.
     pub generation: BatchNumber,
-    /// The last batch that was durable when this value was written; zero when there was none.
+    /// The last batch that was durable when this value was written; zero when there was none. An open
+    /// rewrites the records that are newer than the highest such batch, because they may not be durable.
     pub durable: BatchNumber,
     /// Length of the storage key in bytes.
     pub key_bytes: u16,

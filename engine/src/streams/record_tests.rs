@@ -59,6 +59,7 @@ fn the_longest_time_of_the_format_takes_19_bytes() {
 #[test]
 fn the_widest_key_matches_its_constant() {
     let network_bytes = 5;
+    // An account is encoded as a length byte, `0x` and 40 hex digits.
     let account_bytes = 43;
     let class_bytes = 1;
     let mut key = Vec::new();
@@ -108,6 +109,7 @@ fn the_widest_receiver_record_matches_its_constant() {
     // Each custody entry has a time, and so does the charge.
     let times = custody_entries + 1;
     let widest = widest_receiver_bytes(&full_window(), custody_entries) + times * TIME_SLACK_BYTES;
+    // The constant also counts the length that precedes the value, which the encoder does not write.
     let length_prefix_bytes = 2;
     assert_eq!(RECEIVER_RECORD_MAX_BYTES, widest + length_prefix_bytes);
     assert_eq!(RECEIVER_RECORD_MAX_BYTES, 5_089);

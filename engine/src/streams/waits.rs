@@ -1,6 +1,7 @@
 //! Futures that wait until a reservation or admission, which has already taken effect, is durable.
 //!
-//! Dropping one only abandons the wait. Fork evidence is signed when the result is polled, outside the lock.
+//! Dropping one only abandons the wait. Fork evidence is signed when the result is polled, outside the lock
+//! on the engine's tables.
 
 use super::engine::StreamsConfig;
 use super::error::{AdmitError, Refusal, ReserveError, TakeError};
@@ -97,8 +98,8 @@ impl PendingVerdict {
     }
 }
 
-/// Waits for an admission that has already taken effect. On success it yields `First`, `Advance`, `Late` or
-/// `Redelivered`.
+/// Waits for an admission that has already taken effect. On success it yields `First`, `Advance`, `Late` or,
+/// for mail that is still in custody, `Redelivered`.
 #[must_use = "the transaction is lost if its admission is not awaited"]
 pub struct Admitting {
     pub(super) record: Option<RecordName>,

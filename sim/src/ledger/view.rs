@@ -61,7 +61,7 @@ pub trait View {
     fn store_use(&self, node: NodeId) -> StoreUse;
     /// The state that the node publishes with
     /// [`Peer::ready_with_state`](crate::program::Peer::ready_with_state), such as counters. It is still
-    /// available at the crash event. `None` before the node is ready or while it cannot answer.
+    /// available at the crash event. `None` before the node is ready or if it has no state to give.
     fn published_state(&self, node: NodeId) -> Option<Box<dyn Any>> {
         self.asked(node)
     }

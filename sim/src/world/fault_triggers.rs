@@ -3,6 +3,9 @@
 //! Such a fault names a node, one of its incarnations (one boot, `Life`) and a [`TriggerPoint`]. The world
 //! calls a `begin_faults_at_*` method when a node reaches a point. Faults are identified by their index in
 //! the plan.
+//!
+//! A timed crash can also wait for such a point, but it counts from its start time instead of from a boot.
+//! `crash_triggers` counts the operations and steps for these crashes, and `wait_for_polls` the polls.
 
 use super::World;
 use super::crash_triggers::CrashAtOperation;
@@ -114,7 +117,7 @@ impl World {
                 _ => self.begin_fault(index),
             }
         }
-        // A crash that has counted operations since its start time can be due at this one too.
+        // A timed crash that waits for an operation can be due at this one too.
         crash.or(self.faults.crashes.at_operation(call))
     }
 

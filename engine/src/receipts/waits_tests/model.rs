@@ -15,7 +15,11 @@ const CAPACITY: usize = 3;
 #[derive(Clone, Copy, Debug)]
 enum Action {
     Begin(u8),
-    Receipt { message: u8, number: u32 },
+    Receipt {
+        message: u8,
+        number: u32,
+    },
+    /// The send checks whether its attempt has timed out or its retry must start.
     Due(u8),
     Cancel(u8),
     AdvanceMs(u64),

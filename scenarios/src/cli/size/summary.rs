@@ -19,6 +19,7 @@ pub fn to_json(results: &Results<'_>) -> Value {
     let single_search = if let [search] = &searches[..] { search } else { &Value::Null };
     let units = results.columns.iter().map(|column| (column.label.clone(), json!(column.unit)));
     let body = json!({
+        // The name that the command line gives for the scenario or question.
         "question": experiment.name,
         "answer": results.answer(),
         "vary": experiment.varied.path(),
@@ -66,6 +67,7 @@ fn trial_json(results: &Results<'_>, trial: &Trial) -> Value {
         "seeds": trial.seeds,
         "passed": trial.passed(),
         "metrics": Map::from_iter(metrics),
+        // The `run` command that repeats the trial.
         "repeat": trial.repeat,
     })
 }

@@ -12,7 +12,8 @@ const ACCEPTING: [&str; 8] =
 /// A verdict and its details.
 #[derive(Clone, Debug, Serialize)]
 pub struct Answer {
-    /// The position of the record. Absent from the answers in `also`.
+    /// The record's line in the log, or its number if the log is an array or has indented objects. Absent
+    /// from the answers in `also`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<u64>,
     /// The engine's decision in kebab case, such as `accept` or `already-received`.

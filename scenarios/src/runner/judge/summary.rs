@@ -25,7 +25,7 @@ pub struct Summary {
 impl Summary {
     /// Counts an answer, unless its verdict is `done`, which means that the record needed no decision.
     /// `answer.also` lists the retries and timeouts that became due since the previous record. They are
-    /// counted without an origin.
+    /// counted in the row `-`, like any answer without an origin.
     pub fn count(&mut self, origin: Option<String>, answer: &Answer) {
         if answer.verdict != Answer::DONE {
             let origin = origin.unwrap_or_else(|| "-".to_owned());

@@ -6,7 +6,8 @@
 //!
 //! The *promise* describes the filter under test. The filter remembers items either in a *window* of recent
 //! positions, or in a *log* of individual items. A log with a capacity either forgets old items or refuses
-//! new ones when it is full.
+//! new ones when it is full. A promise can also state that a duplicate *renews* its item, which the filter
+//! must then remember for another lifetime.
 //!
 //! A sender starts a new *epoch* whenever it restarts its numbering. An item's *position* is its sequence
 //! number within the epoch, without wrapping. An item is *authentic* if its signature is valid.
@@ -43,7 +44,7 @@ pub(crate) struct Reference<'a> {
     /// One count for each offer: 1 if it is the latest offer of its item, and otherwise 0. The sum over a
     /// range of offers therefore counts distinct items. It is maintained only for a log that forgets.
     latest_offers: FenwickTree,
-    /// The number of authentic offers so far. They are numbered from 1.
+    /// The number of authentic offers so far. They are numbered from 1, so an offer number of 0 means none.
     offer_count: usize,
     /// The items that may still occupy the filter's log, oldest first.
     log: VecDeque<LogEntry>,

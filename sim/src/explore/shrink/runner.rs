@@ -42,8 +42,8 @@ pub struct OutOfTime;
 /// What the shrinker needs to know of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CandidateResult {
-    /// SHA-256 over all events. Runs in a batch may skip hashing, and then have the fingerprint of an empty
-    /// run.
+    /// SHA-256 over all events. `first_broken` may skip hashing, and then returns the fingerprint of an
+    /// empty run.
     pub fingerprint: [u8; 32],
     /// The first violation of the target invariant.
     pub broken: Option<Violation>,

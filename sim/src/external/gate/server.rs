@@ -2,8 +2,14 @@
 //!
 //! The *gate* is the proxy between the replicas and the server. It opens a real connection to the server for
 //! each connection of a replica, and passes on one *call* (the bytes of a request) at a time. The server then
-//! runs for one *turn*, until all of its threads are blocked. A reply leaves once the simulated disk has
-//! completed the file operations that preceded it.
+//! runs for one *turn*, until all of its threads are blocked.
+//!
+//! The server's *trace*, the log of its system calls, gives the file operations of each turn as a `Batch`.
+//! They are repeated on the simulated disk, and a reply leaves once those that preceded it have completed.
+//! The replica thus waits for the simulated disk as it would for a real one.
+//!
+//! A connection is *intact* until a fault breaks it or both sides have closed it. On a call or a reply,
+//! `is_last` means that its sender has closed its side.
 
 use super::socket::{Received, Socket};
 use super::{Call, ConnectionId, ToReplica, ToServer, faults, mailbox, with_peer_gate};
@@ -175,7 +181,7 @@ impl Server {
             let operations = batch.operations.drain(..position - applied_count).collect();
             applied_count = position;
             // `mirror` applies the operations to the simulated disk. `is_answered` tells it that a reply
-            // follows them.
+            // follows them, so that a report can name the answered request whose work a crash has lost.
             let is_answered = !bytes.is_empty();
             self.boot.mirror.apply(&Batch { operations, ..Batch::default() }, is_answered).await?;
             self.reply(connection, bytes, is_last);

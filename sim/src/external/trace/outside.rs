@@ -1,7 +1,8 @@
 //! Decides what a program may touch outside its disk. State kept there would survive every simulated crash.
 //!
 //! Each check returns an error, which ends the run as INCOMPLETE, unless the path is allowed or is shared
-//! memory that the node owns.
+//! memory that the node owns. A node comes to own shared memory by creating it, unless it existed before
+//! Groundhog started or another node owns it.
 
 use super::Recorder;
 use super::parse::Call;
@@ -29,7 +30,7 @@ const CACHES: &[&str] = &["__pycache__", "node-compile-cache", "v8-compile-cache
 const NOT_ITS_OWN: &str =
     "which is shared memory of another node or program; give each node its own, for example with {port}";
 
-/// Absolute paths that the program may change, in addition to the defaults.
+/// Absolute paths that the program may change, in addition to `STATELESS` and `CACHES`.
 pub struct AllowedPaths {
     /// The paths of `--allow`, and those that Groundhog provides, such as `TMPDIR`.
     pub listed: Vec<PathBuf>,
@@ -44,7 +45,7 @@ impl AllowedPaths {
             || path.iter().any(|name| is_cache(&name.to_string_lossy()))
     }
 
-    /// Whether the path is at or below a listed one. The defaults do not count.
+    /// Whether the path is at or below a listed one. `STATELESS` and `CACHES` do not count.
     pub(super) fn is_listed(&self, path: &Path) -> bool {
         self.listed.iter().any(|allowed| path.starts_with(allowed))
     }

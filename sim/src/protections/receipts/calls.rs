@@ -170,8 +170,8 @@ pub(super) enum WriteResult {
     Dropped,
 }
 
-/// Identifies one received copy of a message. It travels at the end of the payload, because nothing else in a
-/// handler's arguments distinguishes the copies.
+/// Identifies one received copy of a message. The simulator appends it to the payload before the engine sees
+/// the frame, because nothing else in a handler's arguments distinguishes the copies.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CopyTag(pub u64);
 

@@ -132,7 +132,9 @@ impl Disk {
     pub(super) fn record_lying_flush(&mut self, inode: InodeId, scope: FlushScope) {
         let content = self.content(inode);
         let is_covered = |change: &&ContentChange| match scope {
+            // Even an honest flush skips the pages that a failed flush has marked clean.
             FlushScope::All | FlushScope::Data => !change.flush_failed,
+            // A write through a `dsync` handle flushes only itself.
             FlushScope::LastWrite => change.operation == self.latest_operation,
         };
         let writes = content.changes.iter().filter(is_covered);

@@ -23,9 +23,9 @@ pub enum Line {
     Reserve { destination: String, class: Class, count: NonZeroU64 },
     /// The next flush of a file fails.
     FailFlush {},
-    /// A record is damaged. As with `LoseRecord` and `Clear`, the node notices at its next start.
+    /// A stream's file is damaged. As with `LoseRecord` and `Clear`, the node notices at its next start.
     Corrupt(RecordKey),
-    /// A record disappears from the disk.
+    /// A stream's file disappears from the disk.
     LoseRecord(RecordKey),
     /// An operator clears a stream.
     Clear(RecordKey),
@@ -59,7 +59,7 @@ const fn default_ttl_ms() -> u64 {
     DEFAULT_LIFETIME_MS
 }
 
-/// Identifies a stored record.
+/// Identifies a stream's file in the node's store.
 #[derive(Deserialize)]
 pub struct RecordKey {
     pub origin: String,

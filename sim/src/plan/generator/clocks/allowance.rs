@@ -41,7 +41,8 @@ impl Allowance {
         }
     }
 
-    /// Gives `node` the allowance that `original` has left, because it starts with the same clock errors.
+    /// Gives `node`, which the plan adds as a copy of `original`, the allowance that `original` has left. The
+    /// copy starts with the same clock errors.
     pub(super) fn copy_from(&mut self, original: NodeId, node: NodeId) {
         self.left_ms[node.index()] = self.left_ms[original.index()];
     }

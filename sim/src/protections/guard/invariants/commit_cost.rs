@@ -67,6 +67,7 @@ impl CommitCost {
         // The wait is measured on the node's clock, so the bounds in true time are scaled by its fastest
         // rate.
         let waited_ns = now.0 - call.started.0;
+        // At worst, each of the node's other busy tasks makes or verifies a signature before this call does.
         let processor_ns = call.max_signature_operations * self.signature_ns * MAX_CLOCK_RATE;
         // Look up the node's pauses only if the processor time does not explain the wait.
         let paused_ns = || found.view.clock_span(node, SimTime(0), found.at).paused_ns * MAX_CLOCK_RATE;

@@ -202,7 +202,8 @@ fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
 
 #[test]
 fn a_pending_arrival_can_justify_a_refusal() {
-    // The first slot has half of the pool, and the second is exactly at its floor.
+    // Slot 0 has half of the pool, and slot 1 is exactly at its floor. If an unanswered arrival has already
+    // taken slot 1 above its floor, the claim of slot 0 is halved and used up.
     let streams = [4, 2];
     let none_pending = 0;
     let one_pending = 1;
@@ -210,11 +211,11 @@ fn a_pending_arrival_can_justify_a_refusal() {
     assert_eq!(
         violations_of_next_stream(streams, one_pending, Answer::Refused(CAPACITY)),
         0,
-        "the other may be above its floor by now"
+        "slot 1 may be above its floor by now"
     );
     assert_eq!(
         violations_of_next_stream(streams, one_pending, Answer::Verdict(VerdictKind::First)),
         0,
-        "the other slot may also still be at its floor"
+        "slot 1 may also still be at its floor"
     );
 }

@@ -1,4 +1,8 @@
-//! Tests of `commit/undo-digest`.
+//! Tests of `commit/undo-digest`, which checks that the engine rolls a failed batch back correctly.
+//!
+//! With each failed batch, the engine reports a digest of its in-memory tables and quota. The invariant
+//! computes the expected digest from the durable records and from a reference model of the quota. A record's
+//! *generation* is the number of the batch that wrote it.
 //!
 //! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
 
@@ -51,6 +55,7 @@ fn tables_must_match_the_durable_records_after_a_rollback() {
             records[1],
             Image::Lease { generation: 1, ends: (RECEIVER, SENDER), lease_end: 63 },
         );
+        // The digest is computed from the disk, so compute it before the second record is torn.
         let state_digest = digest_of(&ledger, records_in_tables);
         if !is_second_intact {
             ledger.view.set_durable(RECEIVER, records[1], Image::Torn);
@@ -83,8 +88,9 @@ fn a_rollback_must_keep_the_charges_of_released_results() {
         let limit = MessageLimit::Enforced;
         let charge = QuotaCharge { at, data_bytes: 10, limit, refused: None };
         let decision = Decision::Refused { reason: "any" };
-        // The charge is made while no batch is unfinished, so its result is released at once and no
-        // rollback may undo it. The `LinkLocal` event completes the call without writing a record.
+        // A call charges a message to its origin's quota, and the `LinkLocal` event completes the call
+        // without writing a record. No batch is unfinished, so the result is released to the caller at once.
+        // The rollback of a later batch must therefore keep the charge.
         let mut quota = ReferenceQuota::default();
         for event in [
             opened(),

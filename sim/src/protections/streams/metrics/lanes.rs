@@ -127,8 +127,8 @@ mod tests {
     fn only_a_frame_overtaken_within_its_lane_counts_as_reordered() {
         let frames = [(0, Class::E2e), (1, Class::E2e), (2, Class::Control), (3, Class::E2e)];
         let mut events = frames.map(|(frame, class)| sent(frame, class)).to_vec();
-        // Frame 2 is in another lane, so only frame 0 is overtaken, by frame 1. Its second delivery is not
-        // counted.
+        // Frame 2 is in another lane, so only frame 0 is overtaken, by frame 1. Delivering frame 0 again
+        // changes nothing, because it is no longer in flight.
         // Each pair is a frame to deliver, and the number of overtaken frames after its delivery.
         for (frame, overtaken) in [(2, 0), (1, 0), (0, 1), (3, 1), (0, 1)] {
             events.push(delivered(frame, ORIGINAL));

@@ -1,14 +1,13 @@
 //! The ring in a plan: its settings, its links, and the generation of joins and departures.
 //!
+//! The ring is a Chord overlay: each member knows its predecessor, a list of successors, and distant members
+//! called *fingers*.
+//!
 //! Any two members of a ring can connect, so the plan does not list their links. It holds a [`LinkTemplate`],
 //! from which a link's properties are sampled using only the seed and its two nodes.
 //!
-//! The generators add to a `Draft`, the plan under construction. `draft.roll` samples a scenario key from
-//! `dice`, a seeded random stream.
-//!
-//! The ring is a Chord overlay: each member knows its predecessor, a list of successors, and distant members
-//! called *fingers*. `Draft` is the draft of a streams plan, and `plan::Draft` is the part that all
-//! protections share.
+//! The generators add to a `Draft`, the streams plan under construction. `plan::Draft` is the part of it that
+//! all protections share. `draft.roll` samples a scenario key from `dice`, a seeded random stream.
 
 use super::draft::prelude::*;
 use crate::accounts::account;
@@ -74,6 +73,7 @@ impl LinkTemplate {
         LinkPlan {
             a,
             b,
+            // This distinguishes links between the same two nodes, and the ring has only one.
             number: 0,
             latency_us: sample_between(self.latency_us),
             jitter_us: sample_between(self.jitter_us),

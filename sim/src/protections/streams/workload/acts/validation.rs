@@ -108,7 +108,8 @@ impl ActionContext<'_> {
         self.ensure(via.is_none(), "`via` is not allowed here: the ring finds its own relays")
     }
 
-    /// Checks that the action's node can start as a second runtime of `original`.
+    /// Checks that the action's node can start as a *second runtime* of `original`: a copy that runs beside
+    /// it, with the same account key and a copy of its durable data.
     fn check_second_runtime(&self, original: NodeId) -> Result<(), PlanError> {
         let plan = self.plan;
         let node = self.action.node;

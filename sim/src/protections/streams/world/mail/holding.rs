@@ -1,7 +1,7 @@
 //! Turns a message for an absent node into mail.
 //!
 //! A node that cannot route the message gives it to a *holder*. The holder's engine admits the message. The
-//! holder then signs it, and stores it on itself and on the next carriers of the ring.
+//! holder then signs it, and stores it on several *carriers*: itself and the next available nodes.
 
 use super::{KnownMail, MailId};
 use crate::protections::streams::event::transaction::{MailGone, MailStep};
@@ -10,7 +10,8 @@ use crate::protections::streams::world::sending::QueuedFrame;
 use groundhog_engine::streams::inbox::{HeldMail, copies};
 use groundhog_engine::streams::window::Digest;
 
-/// Mail does not cross a link, so its frame numbers start above those of the network.
+/// Mail does not cross a link, so the network does not number its frames. Their numbers start here, far above
+/// any that the network uses.
 const FIRST_MAIL_FRAME: u64 = 1 << 61;
 
 /// The result of storing one mail on its carriers.
@@ -79,7 +80,7 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Signs mail and stores it on the holder and its successors, unless the holder is full.
+    /// Signs mail and stores it on the holder and the next carriers, unless the holder is full.
     fn replicate_mail(
         &mut self,
         holder: NodeId,

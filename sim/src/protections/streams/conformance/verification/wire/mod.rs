@@ -32,7 +32,8 @@ pub const EVIDENCE_MARKER: &[u8] = b"GROUNDHOG-FORK";
 pub const CUSTOM: u8 = 12;
 /// The kind of an *envelope*: a transaction that carries one chunk of a longer message.
 pub const CHUNK: u8 = 18;
-/// The kinds of lookup. These are signed for their first hop, and end wherever their route does.
+/// The kinds of lookup. A lookup names only its first hop as its destination, so it is admitted by whichever
+/// node its route ends at.
 pub const LOOKUPS: [u8; 2] = [2, 7];
 
 /// The class of a message whose first byte is `kind`, or `None` if the kind is unknown.
