@@ -98,6 +98,7 @@ pub const REPLAYED: u32 = u32::MAX;
 #[doc(hidden)]
 pub const EPOCH_MS: u64 = 1_767_225_600_000;
 
-/// The maximum total error of an oscillator, in parts per million.
+/// The most that a clock can run fast or slow, in parts per million. It limits the sum of the clock's planned
+/// drift and its drift faults.
 #[doc(hidden)]
 pub const MAX_DRIFT_PPM: i64 = 500_000;

@@ -52,6 +52,8 @@ struct Slowdown {
 impl SlowedWork {
     /// The remaining time at normal speed, rounded up.
     fn remaining_ns(&self, now: SimTime) -> u64 {
+        // All of it remains if it has not started. The same is assumed if it has no duration, as when both
+        // times have saturated.
         if self.starts_at >= now || self.ends_at <= self.starts_at {
             return self.cost_ns;
         }
@@ -160,8 +162,8 @@ mod tests {
 
     #[test]
     fn costs_add_up_and_round_up() {
-        // Each row is some work and its cost in nanoseconds. The second costs 20,000 + 2 * 50,000 + 1,000 + 2
-        // * 500. Hashing costs just under 1 ns per byte, which is rounded up.
+        // Each row is some work and its cost in nanoseconds. The second costs
+        // 20,000 + 2 * 50,000 + 1,000 + 2 * 500. Hashing costs just under 1 ns per byte, which is rounded up.
         let table = [
             (Work::default(), 0),
             (Work { signatures: 1, verifications: 2, hashed_bytes: 1_024, coded_bytes: 2_048 }, 122_000),

@@ -175,7 +175,7 @@ async fn a_delegated_limit_applies_only_on_the_origins_link_and_only_to_the_mess
     let node = start_node(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
     let alice = signer_of(ALICE);
     let bob = signer_of(BOB);
-    // Carol relays Bob's transactions.
+    // Carol relays Bob's transactions. The second argument is an arbitrary seed for her signing key.
     let relay_peer = signer(CAROL, DELEGATEE + 4);
     let mut sender = namespace_sender();
     let direct = connect(&node, &alice);

@@ -3,9 +3,10 @@
 //! Each change to the tables stages an [`Undo`]. If a batch fails, group commit applies them in reverse
 //! order. The [`StateDigest`] lets a checker confirm that this restored the previous state exactly.
 //!
+//! A receiver stream's *spent time* is when all its transactions are spent, so that it can be retired.
 //! Three structures are derived from the receiver streams, and must stay consistent with them: the *charges*
-//! count each introducer's streams, the *spent index* orders streams by when they can be retired, and the
-//! *custody index* lists the mail in custody across all streams.
+//! count each introducer's streams, the *spent index* orders streams by spent time, and the *custody index*
+//! lists the mail in custody across all streams.
 
 use super::counters::CounterSelector;
 use super::custody::DepartureCounter;
@@ -27,8 +28,8 @@ use std::sync::Arc;
 
 /// Undoes one effect on the tables.
 pub enum Undo {
-    /// A stream was created. `newest_before` is the previous value of its table's entry in
-    /// `Tables::newest_streams`.
+    /// A stream was created. `newest_before` was the newest stream of its table until then. The tables track
+    /// that stream because a refusal for lack of room must wait until its record is durable.
     Created { key: RecordKey, newest_before: Option<RecordKey> },
     /// Sequence numbers were reserved.
     Reserved { stream: StreamKey, counter_before: Counter },
@@ -43,17 +44,18 @@ pub enum Undo {
     /// An origin's quota was checked. Even a check that refuses the message can change the token buckets,
     /// because it first refills them for the time that has passed.
     Quota(QuotaUndo),
-    /// A link's volatile window accepted a transaction.
+    /// A connection's in-memory window accepted a link-local transaction.
     LinkLocal(LinkUndo),
     /// A refusal or a redelivery was counted.
     Counted(CounterSelector),
 }
 
-/// An order-independent digest of the tables. Barring SHA-256 collisions, two states have the same digest if
-/// and only if they would write the same records.
+/// An order-independent digest of the tables. Barring SHA-256 collisions, two sets of records have the same
+/// digest if and only if they are equal.
 ///
 /// It is the sum of the SHA-256 hashes of all record values, taken as four little-endian 64-bit words that
 /// wrap independently. A value is encoded by [`crate::streams::record`], and includes its table and stream.
+/// The tables add the token buckets of the quota in the same way.
 ///
 /// A sender stream contributes its lease, not how much of it is used, because the lease is what a failed
 /// batch must restore.
@@ -156,8 +158,8 @@ impl State for Tables {
         }
     }
 
-    /// The digest excludes links' volatile windows, which no stored state could reproduce, and the counters,
-    /// which restart at each open.
+    /// The digest excludes link-local windows, which no stored state could reproduce, and the counters, which
+    /// restart at each open.
     ///
     /// Introducers, spent times and custody are covered by the records. The charges and indexes derived from
     /// them affect the digest only if they are inconsistent with the records.

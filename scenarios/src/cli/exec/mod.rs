@@ -151,6 +151,7 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     if matches.subcommand_name() == Some("size") {
         text::err(format_args!("note: {CPU_ASSUMPTION}\n"));
     }
+    // With a server and the default number of seeds, `exec` stops at the first violation.
     let has_default_seeds = matches
         .subcommand_matches("exec")
         .is_some_and(|exec| exec.value_source("seeds") == Some(ValueSource::DefaultValue));
@@ -159,7 +160,7 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
         matches = inner;
     }
     let options = ProgramOptions::from_arg_matches(matches)?;
-    // Store the options for repeat commands and child processes.
+    // Store the options for the printed commands that reproduce a failure, and for child processes.
     external::record(options.to_arguments());
     let is_traced = !options.no_trace;
     let program = options.into_program(has_default_seeds)?;

@@ -35,7 +35,7 @@ pub struct Printer {
     pending_logs: String,
     /// Whether the violation that ends the listing has occurred.
     is_finished: bool,
-    /// The violations that events have reported so far.
+    /// The violations that events have caused so far. `finish` adds only the others, from end-of-run checks.
     reported_violations: Vec<Violation>,
     /// The number of events that passed the filter.
     pub matching_events: u64,

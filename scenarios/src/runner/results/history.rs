@@ -37,7 +37,7 @@ pub fn check_location(file: Option<&Path>, out: &Path) -> Result<()> {
     Err(format!("{problem}; use a different location").into())
 }
 
-/// Checks at the start of a run that its entry can be added at the end. `out` must exist.
+/// Checks at the start of a run that its entry can be added at the end. The output folder `out` must exist.
 pub fn check(file: Option<&Path>, out: &Path) -> Result<()> {
     check_location(file, out)?;
     file.map(HistoryWriter::open).transpose()?;
@@ -79,7 +79,7 @@ impl Results<'_> {
     }
 
     /// The seed after the highest one that this run used. A later run on the same day starts there.
-    /// `after_scenarios` is the seed after those of the scenarios.
+    /// `after_scenarios` is the first seed that no scenario has used.
     fn next_unused_seed(&self, after_scenarios: u64, random_runs: u64) -> u64 {
         match &self.shard_set {
             // Each run with random settings takes a new seed, counted from the first seed of the nightly run.
@@ -106,6 +106,7 @@ impl Results<'_> {
             ..NightlyRun::default()
         };
         let backlog = other_results.backlog.clone();
+        // `other_results` holds a lock.
         drop(other_results);
         // `of` fills in the results of the scenarios, the failures and the verdict.
         let mut night = nightly_run.of(scenarios, failures, exit(failures));

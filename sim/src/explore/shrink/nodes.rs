@@ -3,6 +3,8 @@
 //! A node's id is its index, so the remaining nodes are renumbered. A node's random values depend on its id,
 //! so renumbering can make the failure disappear. The passes therefore try several orders of the nodes, and
 //! other seeds. Every pass starts from `search.best`, the simplest failing plan so far.
+//!
+//! An *order* lists the nodes to keep: `order[id]` becomes node `id`.
 
 use super::OutOfTime;
 use super::node_ids::{lower_first, rename_in_actions_and_faults, renumbered, used_node_sets, without_node};
@@ -27,6 +29,7 @@ const MAX_RESEEDED_PLANS: usize = MAX_PERMUTATIONS * 4;
 
 /// Removes the links and nodes to which no action or fault refers.
 pub(super) fn remove_unused(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+    // There is one set of nodes for each action and each fault, and one for a shared server.
     let node_sets = used_node_sets(&search.best);
     let fewer_links = without_unused_links(&search.best, &node_sets);
     let used: SortedSet<NodeId> = node_sets.into_iter().flatten().collect();

@@ -27,7 +27,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 /// A broken connection is normally closed when the replica makes a call on it. A replica that only reads from
-/// one would wait forever, so they are also closed once it has been blocked for this long.
+/// one would wait forever, so broken connections are also closed once the replica is blocked for this long.
 const BLOCKED_BEFORE_RESET: Duration = Duration::from_millis(100);
 
 /// How much faster than real time a replica's sleep passes. It is not skipped, because other threads may be
@@ -200,7 +200,8 @@ impl Replica {
         Ok(receive_within(&self.peer, step).await)
     }
 
-    /// Brings the listener, the sockets and the clocks up to date before the program runs.
+    /// Updates the listener and the clocks before the program runs, and writes the bytes of earlier replies
+    /// that its sockets could not take yet.
     fn prepare_turn(&mut self, boot: &Boot) -> Result<(), String> {
         self.update_listener()?;
         self.connections.flush();
@@ -219,8 +220,9 @@ impl Replica {
                 self.connections.write_reply(connection, &bytes, is_last);
             }
             ToReplica::Broken(connection) => {
-                let is_noticed = self.connections.mark_broken(connection);
-                if is_noticed {
+                // A replica notices the break at once only if it waits for a reply on that connection.
+                let was_awaiting_reply = self.connections.mark_broken(connection);
+                if was_awaiting_reply {
                     self.report_connection_fault(boot, Step::Disconnected);
                 }
             }
@@ -233,7 +235,8 @@ impl Replica {
         loop {
             let turn = boot.with_process(Process::take_turn)?;
             let is_answered = matches!(turn.end, TurnEnd::Answered(_));
-            // Apply the turn's file operations to the simulated disk.
+            // Apply the turn's file operations to the simulated disk. An answer also reports the request's
+            // work on that disk.
             boot.mirror.apply(&turn.batch, is_answered).await?;
             let connection_attempts = boot.with_process(|process| Ok(process.take_connection_attempts()))?;
             if connection_attempts > 0 && !self.connections.is_listening() {

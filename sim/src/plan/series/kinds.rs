@@ -42,7 +42,7 @@ pub(super) struct KindGroup {
 /// [`FLOOD_PARTIES_KEY`].
 pub(super) const FLOOD_WAVES_KEY: &str = "adversaries.flood_waves";
 
-/// The key that enables floods.
+/// The key that counts the attackers that flood, and so enables floods.
 pub(super) const FLOOD_PARTIES_KEY: &str = "adversaries.parties";
 
 /// The key of the downtime after a crash. It is part of the duration of every fault that restarts its node.

@@ -33,7 +33,7 @@ pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
         let (_, max) = scenario.distribution(key).bounds();
         max.unsigned_abs()
     };
-    let mut fault_period_us = max_value(&TIME.chaos_ms) * 1_000;
+    let mut faults_end_us = max_value(&TIME.chaos_ms) * 1_000;
     let mut sender_count = 1;
     if traffic::is_used(scenario) {
         let measured_us = needed_duration_us(scenario, max_value(&TRAFFIC.duration_ms) * 1_000);
@@ -45,11 +45,11 @@ pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
             return Some((TRAFFIC.duration_ms.path, problem));
         }
         let measured_from_us = (max_value(&TRAFFIC.start_ms) + max_value(&TRAFFIC.warmup_ms)) * 1_000;
-        fault_period_us = fault_period_us.max(measured_from_us + measured_us);
+        faults_end_us = faults_end_us.max(measured_from_us + measured_us);
         sender_count = max_value(&TRAFFIC.senders);
     }
     for series in Series::all(scenario) {
-        if let Some(problem) = excess_occurrences(&series, fault_period_us, sender_count) {
+        if let Some(problem) = excess_occurrences(&series, faults_end_us, sender_count) {
             return Some((series.count_key.path, problem));
         }
     }
@@ -57,8 +57,8 @@ pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
 }
 
 /// Returns an explanation if a series can have more occurrences than a run may hold.
-fn excess_occurrences(series: &Series<'_>, fault_period_us: u64, sender_count: u64) -> Option<String> {
-    let total = series.count_in(series.max_count(), fault_period_us);
+fn excess_occurrences(series: &Series<'_>, faults_end_us: u64, sender_count: u64) -> Option<String> {
+    let total = series.count_in(series.max_count(), faults_end_us);
     let can_strike_every_sender =
         series.target() == Target::AllSenders || series.group.subject == Subject::Link;
     let strikes_per_occurrence = if can_strike_every_sender { sender_count } else { 1 };

@@ -66,14 +66,17 @@ struct NewMessage {
 
 /// New traffic is delivered once all faults have ended.
 pub(in crate::program) struct Delivers {
+    /// The reasons for which the program may refuse a new message on any node.
     expected_refusals: &'static [&'static str],
-    /// The stored record without which a sender withholds its messages, if the program has one.
+    /// The record that a sender needs in order to send, if the program declares one. Only a fault's damage to
+    /// that record then excuses a withheld message.
     lease: Option<RecordName>,
     /// The time of quiescence, and each node's readiness and restarts since then.
     recovery: Recovery,
     /// For this long after quiescence, a message may still fail because of an earlier disk error.
     settling_ns: u64,
     messages: SortedMap<MessageId, NewMessage>,
+    /// The forgeries sent to each node. `routes` reports them as a possible cause of a refusal.
     forgeries: ForgeryLog,
     /// Excuses the refusals of replicas whose calls to a shared server met a fault.
     server_requests: ServerRequests,
@@ -92,7 +95,8 @@ impl Delivers {
         }
     }
 
-    /// Whether the node is ready, or has restarted too often to be still recovering.
+    /// Whether the node must deliver messages by now. A node that is not ready gets time to recover, but only
+    /// within `TOLERATED_RESTARTS`, so that endless restarts do not excuse it.
     fn should_have_recovered(&self, node: NodeId) -> bool {
         let node = self.recovery.node(node);
         node.ready_since.is_some() || node.restarts > TOLERATED_RESTARTS
@@ -126,6 +130,7 @@ impl Delivers {
 
     /// The fate of a message that `node` refused for this reason.
     fn fate_of_refusal(&self, node: NodeId, reason: &'static str, found: &Found<'_>) -> Fate {
+        // Besides the program's fixed list, a node can declare expected reasons during the run.
         let is_expected = self.expected_refusals.contains(&reason) || found.is_expected(node, reason);
         if is_expected { Fate::Excused } else { Fate::Refused { reason } }
     }
@@ -136,6 +141,7 @@ impl Delivers {
         | Event::FrameLost { message: Some(message), cause, .. } = *event
         {
             let fate = match cause {
+                // A lossy link, a full lane and a sender that is out of numbers are not failures to recover.
                 LossCause::LINK_LOSS | LossCause::LANE_FULL | NUMBERS_USED_UP => Fate::Excused,
                 // The sender withheld the message.
                 LossCause::REFUSED => {

@@ -20,7 +20,7 @@ type AttemptKey = (MessageId, u32);
 pub struct Proven {
     timing: Timing,
     sent_at: FxHashMap<AttemptKey, SimTime>,
-    /// The attempts that their receivers have accepted.
+    /// The attempts that count as arrived: the receiver's engine has accepted them (`note::TAKEN`).
     accepted: FxHashSet<AttemptKey>,
     acknowledged: FxHashSet<MessageId>,
     /// When each running handler started, by node, message and copy. Only needed for the coverage point.
@@ -42,6 +42,7 @@ impl Proven {
         found.checked();
         if is_overdue(found, node, sent_at, self.timing.longest_window_ns()) {
             let elapsed_ms = (now.0 - sent_at.0) / 1_000_000;
+            // The node's clock errors since the send are reported as possible causes.
             found.violation_about(subject.with_clocks(sent_at), format!("{claim} after {elapsed_ms} ms"));
         }
     }

@@ -19,7 +19,8 @@ const CONTROL_BURST: u32 = 4;
 struct LaneModel {
     /// The number of transfers queued so far, which is also the number of the next one.
     pushed_transfers: u64,
-    /// The number of transfers whose last frame has been sent.
+    /// The number of transfers whose last frame has been sent. Transfers are sent in order, so this is also
+    /// the number of the one that the next frame belongs to.
     sent_transfers: u64,
     /// Sent transfers that are not acknowledged, oldest first.
     in_flight: SmallVec<[u64; 2]>,
@@ -165,7 +166,7 @@ impl<T> CheckedOutbound<T> {
         is_owed
     }
 
-    /// Recent and upcoming transfer numbers that a peer must not acknowledge now.
+    /// Recent and upcoming transfer numbers that are not in flight. A hostile peer acknowledges one of them.
     pub fn not_in_flight(&self, class: Class) -> Vec<u64> {
         let lane = &self.lanes[class.index()];
         let nearby = lane.sent_transfers.saturating_sub(self.window)..=lane.sent_transfers + 1;

@@ -3,7 +3,8 @@
 //! `list` and `explain` read only this table. Every injected bug has an outcome invariant that detects it.
 //!
 //! An *outcome* invariant uses only what is observed outside the engine. A *mechanism* invariant checks how a
-//! component works, and may read the engine's own reports.
+//! component works, and may read the engine's own reports. Entries from `audited` are placeholders for the
+//! invariants that the reference models in `conformance` check.
 
 use super::prelude::Monitor;
 use super::*;
@@ -190,8 +191,8 @@ invariants! {
          and a result names the records that it depends on.";
     restore::Restore, Mechanism, "streams/restore",
         "When a store is opened, each bad record is reported once, in order of name. The reason for an invalid value is the true one.";
-    // This invariant reads the engine's own reports. With the other quota bugs those reports agree with each
-    // other, so only `streams/origin-rate` detects them.
+    // This invariant reads the engine's own reports. They stay consistent under every quota bug except
+    // `QuotaNotUndone`, so only `streams/origin-rate` detects the rest.
     quota::Quota, Mechanism, "streams/quota",
         "Quotas work as exact token buckets: a refused message uses nothing, a failed batch gives back what it used, and the clock \
          never goes back.",

@@ -1,7 +1,7 @@
 //! Tests of `streams/counters`.
 //!
-//! Each test makes the receiver return some results, sets the counters that it publishes, and counts the
-//! violations.
+//! Each test makes the receiver return some results, sets the counters that it publishes in
+//! `ledger.view.counters`, and counts the violations.
 
 use super::*;
 use crate::plan::Death;
@@ -89,6 +89,7 @@ fn each_reason_has_a_counter_and_quota_reasons_have_one_per_lane() {
         (Answer::Verdict(VerdictKind::Redelivered), |counted| &mut counted.custody.redelivered),
         (Answer::Refused(SPENT), |counted| &mut counted.spent),
         (Answer::Refused(UNAVAILABLE), |counted| &mut counted.unavailable_stream),
+        // `claim` counts refusals at a slot's share of the pool, which is one of the limits on capacity.
         (Answer::Refused(CAPACITY), |counted| &mut counted.stream_capacity_exceeded.claim),
         (Answer::Refused(CUSTODY_FULL), |counted| &mut counted.custody.refused_full),
         (Answer::Refused("quota-clock-regressed"), |counted| {

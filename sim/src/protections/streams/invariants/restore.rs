@@ -61,6 +61,7 @@ mod tests {
         for &(record, reason) in reports {
             // `Image::Generation` is such a file. Its version number does not matter.
             ledger.view.set_durable(RECEIVER, record, Image::Generation(1));
+            // `spells` is the stream that the record names, which this invariant does not read.
             ledger.engine_reported(
                 RECEIVER,
                 Report::Own(EngineEvent::Unrestorable { record, reason, spells: None }),

@@ -1,15 +1,19 @@
 //! Ring membership, connections between members, and routing.
 //!
-//! Nodes are ordered on a ring by account. A member's *view* is the set of members that it knows, and a
-//! periodic *maintenance pass* refreshes it. A *hand-off* moves held mail to the member that becomes
-//! responsible for it.
+//! Nodes are ordered on a ring by account, and a node's *successor* is the next member in that order. A
+//! member is *present* from when it is ready until it crashes or announces its departure. Its *view* is the
+//! set of members that it knows, and a periodic *maintenance pass* refreshes it.
+//!
+//! A *hand-off* moves held mail to the member that becomes responsible for it: from the successor to a node
+//! that joins, or from a node that leaves to its successor. It runs after the planned delay, and only if the
+//! member that takes over the mail is still present.
 //!
 //! A member routes using only its own view and connections. It learns of a change when a connection fails, a
 //! peer announces its departure, or a maintenance pass finds it. A connection opens and closes at both ends
 //! at once, and stays open while either end wants it.
 //!
 //! An unannounced departure looks like a crash. After an announced one, the node handles frames in flight for
-//! [`LEAVES_AFTER_US`]. Its mail is handed off after the planned delay, if the recipient is still present.
+//! [`LEAVES_AFTER_US`].
 
 use super::prelude::*;
 use crate::plan::Dice;
@@ -29,7 +33,7 @@ enum MembershipChange {
 /// The ring state of one node.
 #[derive(Debug, Default)]
 pub(super) struct Member {
-    /// Whether it is reachable: ready, and not about to leave.
+    /// Whether it is ready and has not announced its departure. A partition does not change this.
     pub present: bool,
     /// The members that it knows.
     pub view: View,
@@ -86,7 +90,7 @@ impl StreamsWorld<'_> {
         self.member_mut(peer).connected.remove(&node);
     }
 
-    /// Closes a connection and removes each end from the other's view.
+    /// Closes a connection and removes each end from the other's view. `retire_connection` only closes it.
     fn lose_peer(&mut self, node: NodeId, peer: NodeId) {
         self.retire_connection(node, peer);
         self.member_mut(node).view.drop_member(peer);
@@ -105,7 +109,8 @@ impl StreamsWorld<'_> {
         let now = self.now();
         let clock = self.clock(node);
         let deadline = MonotonicNs(clock.monotonic_now(now).0.saturating_add(delay_ns));
-        // The clock of a paused machine never reaches the deadline. Its pass runs after it resumes.
+        // A paused clock cannot predict when it reaches the deadline, so the delay then counts in true time.
+        // The event names `node`, so the world holds it back for as long as that machine is paused.
         let at = clock.monotonic_reaches(now, deadline).unwrap_or_else(|| now.plus_ns(delay_ns));
         self.schedule_event(at, Some(node), ScheduledEvent::Maintain { node, life });
     }
@@ -120,13 +125,15 @@ impl StreamsWorld<'_> {
         if is_stale {
             self.refresh_view(node);
         }
+        // A present member also fetches any mail that waits for it in the relay inbox. On a ring,
+        // `can_be_reached` is the same as `present`.
         if self.can_be_reached(node) {
-            // The member also fetches any mail that waits for it in the relay inbox.
             self.drain_at_maintenance(node);
         }
     }
 
-    /// Rebuilds a member's view from the reachable members, and opens and closes connections to match.
+    /// Rebuilds a member's view from the present members that no partition cuts it off from, and opens and
+    /// closes connections to match.
     fn refresh_view(&mut self, node: NodeId) {
         // Take the view out, so that the rest of the state can be borrowed while it is refreshed.
         let mut view = std::mem::take(&mut self.member_mut(node).view);
@@ -239,7 +246,7 @@ impl StreamsWorld<'_> {
         self.schedule_event(at, None, ScheduledEvent::HandOff { from, to });
     }
 
-    /// Performs a scheduled hand-off.
+    /// Moves held mail from `from` to `to`, unless `to` is no longer present.
     pub(super) fn run_hand_off(&mut self, from: NodeId, to: NodeId) {
         if self.member(to).present {
             let mails = self.transfer_mail(from, to);

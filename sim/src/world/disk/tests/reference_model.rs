@@ -1,4 +1,4 @@
-//! A slow, simple reference model of the disk, which the property tests compare the real one with.
+//! A slow, simple reference model, with which the property tests compare the simulated disk.
 //!
 //! It keeps a list of unflushed changes, and a power failure applies a subset of them in order to the durable
 //! state. An *image* is one resulting state of the disk. The model tries every subset that the profile
@@ -6,7 +6,7 @@
 //!
 //! The *profile* is the file system's ordering guarantee. On `strict`, a flush covers only its own file or
 //! directory. On `ordered`, every flush also commits a journal of all name changes. That includes the flush
-//! of an unchanged file, because the model describes a disk without the later rule `fsync_needs_change`.
+//! of an unchanged file, because the model describes a plan without the crash rule `fsync_needs_change`.
 
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,14 @@
 //! The facts that the history passes to the invariants when a node accepts or refuses a message.
 //!
-//! The history cannot see inside the guard, so many facts are only bounds or possibilities. A *copy* is one
-//! arrival of a message. A sequence is *overtaken* if a higher one from the same counter came first. The
-//! *legacy* release keeps its counter in memory, and an *upgrade* replaces it with the current release.
+//! The invariants use them to judge whether the decision was justified. The history cannot see inside the
+//! guard, so many facts are only bounds or possibilities.
+//!
+//! A *copy* is one arrival of a message, and is *undecided* until the receiver reports its verdict. Several
+//! copies can be undecided at once, so a decision has the arrival times of both the earliest and the latest.
+//!
+//! A sender numbers its messages with a *counter*, and can have several over a run. It has a new in-memory
+//! counter for each boot in which it runs the *legacy* release, and one durable counter after its *upgrade*
+//! to the current release. A sequence is *overtaken* if a higher one from the same counter came first.
 
 use crate::protections::guard::invariants::records::GuardRecord;
 use crate::units::{Life, MessageId, NodeId, SimTime};
@@ -19,37 +25,37 @@ pub struct Decision {
     pub refusal: Option<&'static str>,
     /// The message's sender, sequence and timestamp.
     pub signed: Signed,
-    /// The receiver's wall clock when the latest copy arrived.
+    /// The receiver's wall clock when the latest copy arrived. It shows whether the message was fresh.
     pub arrived_ms: u64,
-    /// When the earliest copy that is still undecided arrived.
+    /// When the earliest undecided copy arrived. The time that the message has waited counts from here.
     pub arrived_at: SimTime,
     /// The longest that the receiver's processors can have delayed the message.
     pub busy_ns: u64,
     /// Whether the receiver's wall clock was set while the message waited.
     pub was_clock_set: bool,
-    /// Whether this boot has refused the first copy to be decided as a replay. If that was a false positive
-    /// of the filter, later copies test the same bits and are refused too.
+    /// Whether the receiver's first verdict on this message was `replay`, and was given in this boot. If that
+    /// was a false positive of the Bloom filter, later copies test the same bits and are refused too.
     pub was_refused_as_replay: bool,
-    /// The number of other senders that the receiver may remember.
+    /// The number of other senders that may be in the peer table. Enough of them justify a `full` refusal.
     pub other_senders: usize,
-    /// When the receiver's current incarnation became ready.
+    /// When the receiver's current boot became ready.
     pub ready_at: SimTime,
     /// The receiver's previous acceptance of this message, if any.
     pub previous_acceptance: Option<Acceptance>,
-    /// Whether this incarnation has accepted the message, or has another copy that is still undecided.
+    /// Whether this boot has accepted the message, or has another copy that is still undecided.
     pub is_accepted_or_pending: bool,
     /// Whether this is the only copy that has arrived at the receiver so far.
     pub is_only_copy: bool,
     /// Whether this copy is an attacker's replay.
     pub is_replayed: bool,
-    /// The highest sequence from the same counter that reached earlier incarnations of the receiver.
+    /// The highest sequence from the same counter that reached earlier boots of the receiver.
     pub highest_before_boot: Option<u64>,
-    /// Whether a higher number has been accepted, or has arrived and its verdict is not released yet.
+    /// Whether a higher sequence from the same counter has been accepted, or is undecided.
     pub is_overtaken: bool,
     /// The number of sequences from the same counter that this boot may have accepted since this one was
     /// overtaken. They include lower sequences.
     pub accepted_since_overtaken: usize,
-    /// Whether a disk operation has failed in the receiver's current incarnation.
+    /// Whether a disk operation has failed in this boot, which justifies a `not-durable` refusal.
     pub disk_failed: bool,
     /// The ready time of the latest boot that found `record` damaged by a fault.
     pub damaged_at: Option<SimTime>,
@@ -80,6 +86,6 @@ pub struct Signed {
     pub sender: NodeId,
     pub sequence: u64,
     pub stamped_ms: u64,
-    /// The incarnation whose in-memory counter issued the sequence, or `None` for the durable counter.
+    /// The boot whose in-memory counter issued the sequence, or `None` for the durable counter.
     pub legacy_boot: Option<Life>,
 }

@@ -1,9 +1,9 @@
 //! Pairs every decision of a node with the observed history before it.
 //!
-//! [`History`] follows each signature, arrival, crash and fault, without reading the engine's reports, and
-//! passes it to the `Receiver` that tracks the node. When a node accepts or refuses a message, the history
-//! returns a [`Decision`] with the facts that `guard/acted-once`, `guard/true-refusal` and `guard/wait-ends`
-//! need.
+//! [`History`] remembers what each sender has signed, and keeps a `Receiver` for each node with its arrivals,
+//! crashes and faults. It does not read the engine's reports. When a node accepts or refuses a message, the
+//! history returns a [`Decision`] with the facts that `guard/acted-once`, `guard/true-refusal` and
+//! `guard/wait-ends` need.
 //!
 //! A scenario can make the first boots of a node run the *legacy* release, which keeps its counter in memory.
 
@@ -46,8 +46,8 @@ impl History {
     /// Creates the empty history of a run.
     pub fn new(plan: &Plan) -> Self {
         let config: Config = plan.config.read_validated();
-        // One message costs a frame and a verification. `load_factor` allows for the probes that can be
-        // queued before it.
+        // One message costs a frame and a verification. Probes can be queued before it and cost the same,
+        // so `load_factor` is one plus their maximum number.
         let frames = 1;
         let verifications = 1;
         Self {
@@ -106,7 +106,7 @@ impl History {
         }
     }
 
-    /// Records the signature or the arrival of a message.
+    /// Records that a message was signed, or that a copy of it arrived.
     fn record_observed(&mut self, at: SimTime, observed: Observed) {
         match observed {
             Observed::Signed { message, node, life, sequence, stamped } => {
