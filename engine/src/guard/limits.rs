@@ -17,8 +17,8 @@ pub struct Limits {
     pub max_skew_ms: u64,
     /// A peer is forgotten after this long without an accepted message.
     pub max_peer_age_ms: u64,
-    /// The maximum number of peers, excluding dormant ones. Further peers are refused. A busy peer uses 36
-    /// KiB.
+    /// The maximum number of peers, excluding dormant ones. Further peers are refused. A busy peer uses
+    /// 36 KiB, for its current and previous Bloom filters.
     pub max_peers: usize,
 }
 

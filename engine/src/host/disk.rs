@@ -136,7 +136,8 @@ crate::named! {
 }
 
 impl DiskRequest {
-    /// The path of the target. `path_of_handle` returns the path under which a handle was opened.
+    /// The path of the target. `path_of_handle` returns the path under which a handle was opened. If it
+    /// does not know the handle, the result is the root.
     pub fn path(&self, path_of_handle: impl FnOnce(FileHandle) -> Option<DiskPath>) -> DiskPath {
         match self {
             Self::Write { file, .. } | Self::Flush { file } | Self::Read { file } | Self::Length { file } => {

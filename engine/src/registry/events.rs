@@ -87,7 +87,7 @@ impl Encode for MessageId {
     }
 }
 
-// Implements `Encode` for each type, through the given conversion.
+// Implements `Encode` for `Ending` as one byte, its discriminant.
 crate::encoded! {
     byte Ending: |ending| *ending as u8;
 }

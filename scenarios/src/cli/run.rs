@@ -254,7 +254,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let exit = results.finish(stop_reason.as_ref());
     if !summary_options.json && exit == Exit::Passed {
         for requirement in met_requirements {
-            text::out(&format!("met {}\n", text::wrapped(&requirement, text::width() - 4, 4)));
+            let indent = "met ".len();
+            text::out(&format!("met {}\n", text::wrapped(&requirement, text::width() - indent, indent)));
         }
         text::out(&detection_hints(&campaign));
     }

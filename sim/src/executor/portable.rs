@@ -1,11 +1,11 @@
 //! The executor of builds without `--cfg madsim`: a seeded run queue.
 //!
-//! It consumes random numbers at the same points as madsim, so that both builds give a plan the same
-//! fingerprint. The generator and the version of `rand` are therefore part of the contract. CI compares all
-//! golden fingerprints.
+//! The other executor uses madsim, a simulator of async Rust. This one consumes random numbers at the same
+//! points as madsim, so that both builds give a plan the same fingerprint. The generator and the version of
+//! `rand` are therefore part of the contract. CI compares all golden fingerprints.
 //!
-//! The public items mirror those of the executor that uses madsim, a simulator of async Rust. The last three
-//! do nothing here, and exist only so that both executors have the same interface.
+//! The public items mirror those of the other executor. `prune`, `drop_killed_tasks` and `StdClocks` do
+//! nothing here, and exist only so that both have the same interface.
 
 use crate::sorted::SortedMap;
 use async_task::Runnable;

@@ -77,6 +77,7 @@ impl Meter {
             figures.insert(FOOTPRINT, footprint(memory_per_record));
         }
         self.instrument.finish(figures);
+        // These are the limits that differ from production.
         figures.extend(settings);
     }
 }

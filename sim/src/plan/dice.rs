@@ -12,8 +12,8 @@ use sha2::{Digest, Sha256};
 #[derive(Debug)]
 pub struct Dice {
     rng: ChaCha8Rng,
-    /// Each fault or burst is generated from its own stream. In a scenario with steady traffic, this holds
-    /// the time and target that were chosen for it in advance.
+    /// The time and target that were chosen in advance for the one fault or burst that this stream generates.
+    /// It is set only in a scenario with steady traffic.
     pub(crate) aim: Option<Aim>,
 }
 

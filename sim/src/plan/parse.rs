@@ -33,6 +33,7 @@ fn parse(text: &str) -> Result<Plan, PlanError> {
     // outline is enough to check the format, but a plan that needs an edit must be loaded whole.
     let mut json = match outline::read(text)? {
         Some(outline) if !needs_edit(&outline) => outline,
+        // The plan needs an edit, or the text has no outline because it lacks the shape of a plan.
         _ => serde_json::from_str(text)?,
     };
     let was_migrated = plan_format_1::migrate(&mut json);

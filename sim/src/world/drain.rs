@@ -109,6 +109,7 @@ impl World {
         }
         let now = self.now();
         let idle_from = now.max(self.last_arrival_due);
+        // Each submitted disk operation opens one slot in `disk_calls`.
         let disk_operations = self.disk_calls.opened_count();
         let plan = &self.plan;
         let drain = self.drain.get_or_insert_with(|| {

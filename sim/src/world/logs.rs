@@ -1,8 +1,10 @@
 //! Shows the `tracing` events of node code, and the names of messages, in a run's timeline.
 //!
 //! Log lines go only to the ledger's sink, which prints or collects the timeline. They are not counted,
-//! hashed or checked, so adding one never changes a fingerprint. An *alias* is another name by which node
-//! code refers to a message. The current *actor* is the task, or the part of the world, that is running.
+//! hashed or checked, so adding one never changes a fingerprint. Each line is attributed to the current
+//! *actor*: the task, or the part of the world, that is running.
+//!
+//! Node code may log a message under a name of its own. Such an *alias* is shown in the timeline too.
 
 use super::{Shared, World};
 use crate::ledger::alias::Alias;
@@ -110,7 +112,8 @@ struct Log {
 }
 
 impl Line<'_> {
-    /// Whether this is a log line or an alias from `run_with_logs`. Its `index` is that of the next event.
+    /// Whether this is a log line or an alias from `run_with_logs`. Such a line is not counted as an event,
+    /// so its `index` is that of the next event.
     pub fn is_log(&self) -> bool {
         self.alias().is_some()
             || matches!(*self.event, Event::Seen { event } if (event as &dyn Any).is::<Log>())

@@ -12,7 +12,8 @@
 //!
 //! An inline delegation carries a *stamp* from the sender's clock. The receiver stores the delegation and
 //! echoes the stamp. That grants a *lease*: for a fixed time after the stamp, the sender may send the digest
-//! instead. The receiver keeps a delegation for one lease plus two delivery bounds after its last use.
+//! instead. The receiver keeps a delegation for one lease plus two delivery bounds after its last use. This
+//! lease is unrelated to a sender's lease of sequences.
 //!
 //! This is long enough. The receiver stored the delegation no earlier than the stamp. A reference is sent at
 //! most one lease after the stamp, and arrives within two delivery bounds after that.

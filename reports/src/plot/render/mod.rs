@@ -131,11 +131,11 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
     }
     for (row, caption) in plot.row_captions.iter().enumerate() {
         // In a chart with rows, a row's index is the vertical coordinate of its top edge.
-        let (left, top) = chart.backend_coord(&(x_axis.from, to_f64(row as u64)));
+        let (row_left, row_top) = chart.backend_coord(&(x_axis.from, to_f64(row as u64)));
         canvas.draw_text(
             &shortened(caption, plot_width),
             &font(LABEL),
-            (left + CAPTION_INSET_X, top + CAPTION_INSET_Y),
+            (row_left + CAPTION_INSET_X, row_top + CAPTION_INSET_Y),
         )?;
     }
     for line in &plot.lines {

@@ -45,7 +45,7 @@ pub struct Arguments {
 #[derive(Clone, Copy, Default)]
 struct Detections {
     /// The number of seeds that detected the bug.
-    seeds: u64,
+    detecting_seeds: u64,
     /// The total real time of all seeds, including the others.
     real_time: Duration,
 }
@@ -69,7 +69,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         exit_on_interrupt(&current_command_line(), || bugs.iter().map(measure).collect::<Result<Vec<_>>>())??;
     if !arguments.json {
         let row = |(bug, [plain, swarm]): (&Bug, &BothModes)| {
-            vec![bug.id().to_owned(), count(seeds), count(plain.seeds), count(swarm.seeds)]
+            vec![
+                bug.id().to_owned(),
+                count(seeds),
+                count(plain.detecting_seeds),
+                count(swarm.detecting_seeds),
+            ]
         };
         let rows: Vec<_> = bugs.iter().zip(&results).map(row).collect();
         let head = ["injected bug", "seeds", "detected without swarm", "detected with swarm"];
@@ -96,7 +101,7 @@ fn json_total(name: &str, results: &[BothModes], seeds_per_bug: u64) -> Value {
     let seeds = seeds_per_bug * results.len() as u64;
     let mut row = json!({ "flaw": name, "seeds": seeds });
     for (index, mode) in ["without_swarm", "with_swarm"].into_iter().enumerate() {
-        let detected: u64 = results.iter().map(|result| result[index].seeds).sum();
+        let detected: u64 = results.iter().map(|result| result[index].detecting_seeds).sum();
         let real_time: Duration = results.iter().map(|result| result[index].real_time).sum();
         row[format!("convicted_{mode}")] = detected.into();
         row[format!("per_1000_seeds_{mode}")] = (detected * 1_000 / seeds.max(1)).into();
@@ -120,7 +125,7 @@ impl Arguments {
         pool::run(self.jobs.threads(), 0..self.seeds, run_seed, |_, result| match result {
             Ok((violations, real_time)) => {
                 if violations.iter().any(|violation| violation.invariant == invariant) {
-                    detections.seeds += 1;
+                    detections.detecting_seeds += 1;
                 }
                 detections.real_time += real_time;
             }

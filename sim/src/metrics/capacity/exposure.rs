@@ -107,14 +107,14 @@ impl Exposure {
             Event::FaultEnded { fault } => self.faults.end(fault, self.receiver, is_measured),
             Event::Ready { node, .. } => self.faults.end_crashes(node),
             // The workload offers a message.
-            Event::Intended { message, node, to, .. } if is_measured && to == self.receiver => {
+            Event::Intended { message, node: sender, to, .. } if is_measured && to == self.receiver => {
                 if self.steady_actions.contains(&message.action) {
-                    self.count_clock_errors(node, clocks_differ);
+                    self.count_clock_errors(sender, clocks_differ);
                 } else {
                     self.count_if_planned(BURST);
                 }
-                for site in [Site::Node(node), Site::Node(to), Site::link(node, to)] {
-                    self.faults.record_traffic(site, node, None);
+                for site in [Site::Node(sender), Site::Node(to), Site::link(sender, to)] {
+                    self.faults.record_traffic(site, sender, /* channel */ None);
                 }
             }
             Event::FrameSent { message, copy, from, to, channel, .. } => {

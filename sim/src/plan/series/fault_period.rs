@@ -77,14 +77,16 @@ impl Draft {
             );
             return;
         }
-        // A fault starts in the first 90 % of the fault period, so it fits if it needs no more than the last
-        // 10 %.
-        if longest_us <= self.chaos_us / 10 {
+        // A fault starts in the first 90 % of the fault period, so it fits if it needs no more than the rest.
+        let last_tenth_us = self.chaos_us / 10;
+        if longest_us <= last_tenth_us {
+            // No time needs to be reserved. Any `Some` records that the key is in effect.
             self.restart_margin_us = Some(0);
             return;
         }
         let downtime = Downtime::caused_by(faults);
-        // The crashes of one node strike one after the other, so their downtimes may add up.
+        // The crashes of one node strike one after the other, so their downtimes may add up. The cap keeps
+        // extreme settings from adding more time than faults may take in a run.
         self.lengthen_fault_period(longest_us.max(downtime.total_us).min(MAX_FITTED_US));
         // Keep one downtime at the end of the fault period for the last restart.
         self.restart_margin_us = Some(downtime.longest_us);

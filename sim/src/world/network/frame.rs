@@ -68,7 +68,7 @@ pub struct Frame {
     pub(super) link: u32,
     /// The direction of the link: 0 or 1.
     pub(super) side: usize,
-    /// The key for its random values on this link.
+    /// The key for its random values, derived from `sent.identity`, the link and the direction.
     pub(super) identity: Identity,
 }
 

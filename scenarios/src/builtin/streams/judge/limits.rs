@@ -1,4 +1,5 @@
-//! The limits that the `config` record of a log can set, and the engine configuration that they produce.
+//! Builds the engine's configuration for `groundhog judge`, from the limits in the `config` record of a
+//! traffic log.
 
 use super::{CRYPTO, NETWORK};
 use groundhog_engine::identity::Did;
@@ -21,7 +22,7 @@ pub struct Limits {
     quota_records: Option<usize>,
     /// The length of the node's successor list on the ring, from which the default slot limits follow.
     successors: Option<u8>,
-    /// 0 to compute them from the successors.
+    /// The number of slots. 0 selects the default, which follows from `successors`.
     slots: Option<u16>,
     slot_floor: Option<u32>,
     slot_pool: Option<u32>,

@@ -36,6 +36,7 @@ pub fn rerun_and_compare(
     run_settings: &RunSettings,
 ) -> io::Result<Option<Failure>> {
     let program = super::executable::path()?;
+    // `input` is the child's standard input. Closing it ends the child, so it stays open during the wait.
     let (process, input) = start_child(&program, plan, run_settings, ChildOutput::Outcome)?;
     let output = wait_for_output(process, input, &run_settings.stop)?;
     let run_name = run_name(plan);

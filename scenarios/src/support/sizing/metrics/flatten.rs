@@ -136,6 +136,7 @@ impl Metrics {
         self.add("undelivered", measured.count(traffic.undelivered()));
         if traffic.is_instrumented {
             self.add("offered", measured.rate(measured.messages));
+            // `completed` counts the deliveries within the measured time, even of messages offered before it.
             self.add("goodput", measured.rate(count_in(totals, THROUGHPUT, "completed")));
             self.add("refused", measured.count(count_in(totals, THROUGHPUT, "refused")));
             self.add("backlog", Metric::Level(count_in(totals, BACKLOG, "at-end") as f64 / self.seeds));
@@ -221,6 +222,8 @@ fn count_in(totals: &Totals, figure_id: &str, name: &str) -> u64 {
     }
 }
 
+/// A single time, or `None` without a sample. Only a percentile can be sparse, which means that it rests on
+/// too few samples.
 fn time_metric(ns: Option<u64>) -> Metric {
     Metric::Time { ns: ns.map(|ns| ns as f64), is_sparse: false }
 }

@@ -1,4 +1,7 @@
 //! Checks the table of system calls against the kernel's headers and the manual.
+//!
+//! The table `CALLS` omits the calls that need no handling. They are listed here, so that a new call of the
+//! kernel fails a test until someone classifies it.
 
 use super::{CALLS, Class, class, names};
 use std::collections::BTreeSet;

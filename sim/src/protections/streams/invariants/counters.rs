@@ -1,13 +1,14 @@
 //! `streams/counters`: a node's counters agree with the results that it returned to its callers.
 //!
+//! Three kinds of call return results. An *admission* checks a received transaction, a *reservation* gives a
+//! sender its next sequences, and a *take* removes mail from custody for the application.
+//!
 //! The counters are read when the node crashes, when all faults have ended, and at the end of the run. Each
-//! must be at least the number of such results in this incarnation, and may exceed it only by the calls that
-//! are pending or were cancelled. Pending reservations are not observed, so the counters that they affect
-//! have only a lower bound.
+//! must be at least the number of such results in this boot, and may exceed it only by the calls that are
+//! pending or were cancelled. Pending reservations are not observed, so the counters that they affect have
+//! only a lower bound.
 //!
-//! The counters cannot be read if the node crashes while a transition holds its lock.
-//!
-//! A *take* is the call with which the application removes mail from custody.
+//! The check is skipped if the node crashes while its engine holds the lock that protects the counters.
 
 use super::available::{CAPACITY, SPENT, UNAVAILABLE};
 use super::prelude::*;
@@ -44,7 +45,7 @@ impl Comparison {
     }
 }
 
-/// The results that one incarnation has returned.
+/// The results that one node has returned in its current boot.
 #[derive(Default)]
 pub struct Node {
     /// How often each verdict or refusal was returned. Only admissions have a class.
@@ -55,7 +56,7 @@ pub struct Node {
     answered: u64,
     /// The mail that is being taken. A node takes one at a time.
     taking: Option<TransactionNumber>,
-    /// Whether a mismatch has been reported. Each incarnation reports at most one.
+    /// Whether a mismatch has been reported. Each boot reports at most one.
     is_reported: bool,
 }
 
@@ -111,7 +112,8 @@ impl Node {
     fn node_counter_mismatch(&self, counted: &EngineCounters) -> Option<Comparison> {
         let pending = self.pending_admissions();
         let pending_takes = u64::from(self.taking.is_some());
-        // The results of reservations and takes, and failed batches.
+        // Only the results of admissions are kept per class. Those of reservations and takes have no class,
+        // and neither has a failed batch.
         let other_results = |result| self.times_returned(result, None);
         let admissions = |result| {
             Class::ALL.into_iter().map(|class| self.times_returned(result, Some(class))).sum::<u64>()

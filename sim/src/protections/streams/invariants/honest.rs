@@ -10,7 +10,8 @@
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 //!
-//! `now.record()` and `now.transaction()` identify the current event's record and transaction.
+//! `now.transaction()` identifies the current event's transaction. `now.record()` identifies its stream,
+//! because each stream has one record.
 
 use super::excuses;
 use super::prelude::*;

@@ -1,8 +1,14 @@
-//! The content of one file: the page cache, the medium, and the pending changes between them.
+//! The content of one file: the page cache (`visible`), the medium (`durable`), and the pending `changes`
+//! between them.
 //!
 //! This file implements reads, writes and resizes. A write changes the cache at once and adds a pending
 //! change. If nothing is pending, the cache equals the medium. `settling` makes pending changes durable, and
 //! `power_failure` computes what a power failure leaves of them.
+//!
+//! The disk numbers its operations from 1. An `operation` is such a number, which orders the changes.
+//!
+//! A *record* is a file that is written as a whole and carries a version number, its *generation*. Invariants
+//! ask which generations a power failure could leave, so the disk is given a `Tag` to parse records with.
 
 mod power_failure;
 mod settling;
@@ -16,11 +22,11 @@ use crate::random::RandomSource;
 use bytes::Bytes;
 use std::ops::Range;
 
-/// Parses a file's content and returns its generation, or `None` if it is not a complete record. A record is
-/// a file that is written as a whole, and its generation is its version number.
+/// Parses a file's content and returns its generation, or `None` if it is not a complete record.
 pub type Tag = fn(&[u8]) -> Option<u64>;
 
-/// The value of `forced_up_to` if no rename forces any writes to survive. Operations are numbered from 1.
+/// An operation number below all real ones. Pass it to `after_power_failure` as `forced_up_to` if no rename
+/// forces any writes to survive.
 pub(super) const NO_FORCED_WRITES: u64 = 0;
 
 /// Above this size, a small write or its flush must not copy or scan the whole file.
@@ -44,9 +50,9 @@ pub(super) struct FileContent {
     /// The pending changes, oldest first.
     pub changes: Vec<ContentChange>,
     /// The operations that renamed this file over another and are still pending, in order. On the `ordered`
-    /// profile they write its data first.
+    /// profile, such a rename survives a power failure only together with the writes before it.
     pub replacing_renames: Vec<u64>,
-    /// A misdirected write may have made the medium differ from the cache.
+    /// Whether a misdirected write may leave the medium different from the cache once nothing is pending.
     pub may_diverge: bool,
 }
 
@@ -173,7 +179,8 @@ impl FileContent {
     /// Updates `durable_record`. Call this after changing the medium.
     pub fn refresh_durable_record(&mut self) {
         if self.durable.size > LARGE_FILE_BYTES {
-            // Otherwise each inspection of a sparse file would make a padded copy.
+            // The blocks of a sparse file can end before its size. Pad them once, so that each inspection
+            // does not make a padded copy.
             pad(&mut self.durable.blocks, self.durable.size);
         }
         self.durable_record = self.durable.parse_record(self.tag);

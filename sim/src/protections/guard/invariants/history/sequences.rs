@@ -1,7 +1,12 @@
-//! Tracks the sequences that one receiver has seen from one counter of a sender.
+//! Tracks the sequences that one receiver has seen from one counter of a sender, so that the invariants can
+//! decide whether the guard was right to refuse a message.
 //!
-//! A sequence is *overtaken* if a higher one came first. The guard then looks it up in its Bloom filter. The
-//! *legacy* release is the older one that a scenario can make a node run in its first boots.
+//! A sequence is *overtaken* if a higher one came first. The guard then looks it up in its Bloom filter,
+//! where it can be a false positive. If enough others follow, a rotation of the filter can also raise the
+//! floor above it.
+//!
+//! The *legacy* release is the older one that a scenario can make a node run in its first boots. An upgrade
+//! discards the sequences that it has seen, so each release has its own highest arrival.
 
 use rustc_hash::FxHashSet;
 
@@ -14,8 +19,10 @@ pub(super) struct Sequences {
     highest_under_current: Option<u64>,
     /// The highest sequence that arrived before the receiver's last crash.
     pub highest_before_boot: Option<u64>,
+    /// The highest sequence that this boot has accepted.
     highest_accepted: Option<u64>,
-    /// Accepted or still undecided. The verdicts of one batch are reported in any order.
+    /// The sequences that this boot has accepted or has not decided yet. Undecided ones count because the
+    /// verdicts of one batch are reported in any order.
     maybe_accepted: FxHashSet<u64>,
     /// One entry per addition to `maybe_accepted`: the highest sequence added up to then. It never decreases,
     /// so a binary search finds when a sequence was overtaken.
@@ -67,10 +74,11 @@ impl Sequences {
         self.highest_accepted > Some(sequence) || self.running_highest_from(sequence).iter().any(may_overtake)
     }
 
-    /// The number of sequences that this boot may have accepted since `sequence` was overtaken.
+    /// The number of sequences that this boot may have accepted since `sequence` was overtaken. A rotation
+    /// can explain a refusal only if this reaches the capacity of the filter.
     ///
-    /// Both lengths are upper bounds, so the lower one applies:
-    /// `running_highest` still counts refused sequences, and `maybe_accepted` also holds earlier arrivals.
+    /// Both lengths are upper bounds, so the lower one applies: `running_highest` still counts refused
+    /// sequences, and `maybe_accepted` also holds earlier arrivals.
     pub fn count_since_overtaken(&self, sequence: u64) -> usize {
         self.running_highest_from(sequence).len().min(self.maybe_accepted.len())
     }

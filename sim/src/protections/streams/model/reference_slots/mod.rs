@@ -1,19 +1,20 @@
-//! Upper and lower bounds on the number of streams that are charged to each introducer.
+//! Upper and lower bounds on the number of streams that are charged to each introducer. Invariants use them
+//! to check that a node neither refuses a new stream within its introducer's share, nor admits one beyond it.
+//!
+//! A *charge* is a stream that counts against its introducer's share of the table. An *arrival* is the start
+//! of an admission, and its *answer* is the verdict or refusal. A stream's *spent time* is the wall-clock
+//! time after which all its transactions are spent. A spent stream may be retired, and a later transaction
+//! then *restarts* it, possibly under another introducer.
 //!
 //! The model reads arrivals, answers and connection changes, but not the engine's reports, so it cannot see
 //! when a spent stream is retired. It therefore tracks two sets:
 //!
 //! - A stream is *certainly* charged from the answer to its first admission, until the clock at some
-//!   admission is past the spent time of everything that it accepted.
-//! - A stream is *possibly* charged from the arrival that may have started it, until long after it is spent.
+//!   admission is past its spent time. This set gives the lower bounds.
+//! - A stream is *possibly* charged from the arrival that may have started it, until `MAY_LINGER_MS` after
+//!   its spent time. This set gives the upper bounds.
 //!
-//! A *charge* is a stream that counts against its introducer's share of the table. An *arrival* is
-//! the start of an admission, and its *answer* is the verdict or refusal. Each arrival raises the upper
-//! bounds while it is pending, and its answer then updates the two sets. Methods identify a stream by its
-//! index in `ReferenceSlots::streams`.
-//!
-//! A stream's *spent time* is the wall-clock time after which all its transactions are spent. A spent stream
-//! may be retired, and a later transaction then *restarts* it, possibly under another introducer.
+//! Each arrival raises the upper bounds while it is pending, and its answer then updates the two sets.
 //!
 //! A stream has at most one *main entry* among the possible charges, under the introducer that the answers
 //! show. The answers can leave the real introducer or spent time open: an admission may have failed and still
@@ -21,7 +22,8 @@
 //! *extra entry* for each alternative, so that every upper bound still holds.
 //!
 //! This file holds the state. `arrivals` interprets admissions, `sets` maintains the two sets, and
-//! `connections` checks the choice of a slot.
+//! `connections` checks the choice of a slot. Their methods identify a stream by its index in
+//! `ReferenceSlots::streams`.
 
 mod arrivals;
 mod connections;
@@ -73,8 +75,8 @@ pub struct RefusedNew {
     /// The same bound without the streams that were spent at the admission. `None` if the clock had been set
     /// back.
     pub most_unspent: Option<u64>,
-    /// The number of streams that the slot's current connection has started. `u64::MAX` if the introducer is
-    /// not a slot.
+    /// The number of streams that the slot's current connection has started. It can be far below `most`,
+    /// because the streams of earlier connections stay charged. `u64::MAX` if the introducer is not a slot.
     pub own: u64,
     /// The number of streams that changed introducer between the arrival and the answer. Both bounds include
     /// them, whichever introducers were involved.
@@ -179,8 +181,8 @@ impl ReferenceSlots {
     /// Resets a stream to the record that the node has restored after a fault changed it. `charge` is the
     /// record's introducer and spent time.
     ///
-    /// The stream only raises the upper bounds: an open restores a record even if its introducer has filled
-    /// its share since.
+    /// The stream only raises the upper bounds, because a booting node restores a record even if its
+    /// introducer has filled its share since.
     pub(super) fn restore(&mut self, record: RecordNumber, charge: Option<(Introducer, WallMs)>) {
         let stream = self.stream_index(record);
         self.mark_uncertain(stream);

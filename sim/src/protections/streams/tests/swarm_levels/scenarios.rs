@@ -50,7 +50,8 @@ pub(super) fn with_adversaries() -> Scenario {
     scenario
 }
 
-/// The base scenario with second runtimes, whose traffic changes nothing else.
+/// The base scenario with second runtimes: extra nodes that start with a sender's account and a copy of its
+/// disk.
 pub(super) fn with_second_runtimes() -> Scenario {
     let mut scenario = base_scenario();
     scenario.draws.insert("adversaries.second_runtimes", Draw::Between(0, 1));

@@ -57,10 +57,12 @@ pub struct AcceptedFrame {
 }
 
 impl StreamsWorld<'_> {
-    /// Runs a replay action of the plan. The recorded bytes are sent unchanged.
+    /// Runs a replay action of the plan. The recorded bytes are sent unchanged. If the frame was never
+    /// recorded, the action only records `ReplayMissed`.
     pub fn run_replay_action(&mut self, action: &Action, replay: &Replay) {
         let &Replay { frame, to, lane, readdressed } = replay;
         let recorded = self.streams_mut().recorder.recorded(&frame).cloned();
+        // No signature covers the routing header, so an adversary can readdress a frame to another node.
         let routed_to = if readdressed { to } else { frame.destination };
         let name = FrameName { destination: routed_to, ..frame };
         let tag = FrameTag::new(name, self.now());

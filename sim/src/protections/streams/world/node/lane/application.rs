@@ -72,6 +72,7 @@ impl Application<TrackedFrame> for SimLane<'_> {
                 frame.admission = Some(self.describe_admission(&frame.inbound, verified, connected));
                 process.record_admission(frame.admission(), step);
             }
+            // This node admits the mail as its holder, so a refusal means that it will not hold the mail.
             Step::Answered { result, .. } if frame.inbound.is_mail => {
                 process.record_admission(frame.admission(), step);
                 if let Answer::Refused(reason) = answer_of(result) {
