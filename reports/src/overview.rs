@@ -13,7 +13,7 @@ use groundhog_sim::metrics::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, S
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// Whether the overview covers a metric, so that it needs no table.
+/// Whether these lines already show a metric, which then needs no table of its own.
 pub(crate) fn covers_metric(id: &str, figure: &Figure) -> bool {
     match &figure.shape {
         // A third-party metric may have the same id, so also look for a count that the built-in one has.
@@ -144,6 +144,7 @@ fn throughput(totals: &Totals) -> Option<String> {
     // A rate needs the deliveries that happened inside the window, which the metric calls `completed`. Its
     // `delivered` count would also include messages that were offered in the window and arrived after it.
     let delivered = per_second(named_count(totals, THROUGHPUT, "completed")?, window_us);
+    // The counts, including the length of the window, are sums over all seeds.
     let window_per_seed_us = window_us / totals.seeds.max(1);
     let window = format_period(window_per_seed_us.saturating_mul(1_000));
     let when = if has_steady_traffic(totals) { "after the warm-up" } else { "of activity" };

@@ -42,7 +42,7 @@ crate::named! {
         /// Its timestamp is too old or too far ahead.
         #[error(transparent)]
         NotFresh(#[from] NotFresh) => NotFresh::id,
-        /// The sender's window rejects its sequence number.
+        /// Its sequence is at or below the sender's floor, or in the filter of recently accepted ones.
         #[error(transparent)]
         Seen(#[from] Seen) => Seen::id,
         /// The sender's history was lost. It is refused until all previously accepted messages are stale.

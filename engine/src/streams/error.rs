@@ -41,7 +41,7 @@ crate::named! {
             /// Which limit.
             limit: CapacityLimit,
         } = "stream-capacity-exceeded",
-        /// Too much admitted mail has not been taken. The new mail stays with its holder.
+        /// Too much admitted mail has not been taken. The new mail stays in the relay inbox.
         #[error(
             "mail {sequence} of {stream} has to wait until another is taken, or one expires at {until}: custody is full with {held} of {limit} mails"
         )]
@@ -50,7 +50,7 @@ crate::named! {
             stream: StreamKey,
             /// The sequence.
             sequence: Sequence,
-            /// Deliveries in custody.
+            /// The number of mails in custody.
             held: usize,
             /// The custody limit.
             limit: usize,

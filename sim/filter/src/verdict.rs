@@ -1,6 +1,8 @@
 //! Runs every generated sequence against a filter, and returns the text that [`check`](crate::check) prints
 //! or panics with. The first failure is shrunk and ends the check.
 //!
+//! A *sequence* is a list of steps, such as offering an item, that runs against one fresh filter.
+//!
 //! A `Promise` is the guarantee that the filter claims. An item's *position* is its number, from
 //! `promise.first` to `promise.last`. A *jump* is the distance by which an item is above the highest accepted
 //! position. `make` creates a fresh filter.

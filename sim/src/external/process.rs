@@ -1,9 +1,14 @@
 //! One boot of a program or a server: real processes that Groundhog drives and observes.
 //!
-//! The program runs in *turns*. Groundhog gives it some input, and reads its trace and its output until it
-//! answers, exits, times out or is *asleep*, which means that all of its threads are blocked. A [`Turn`]
-//! holds the file operations up to that point. The methods of [`Process`] block in real time, during which no
-//! simulated time passes.
+//! The program runs in *turns*. Groundhog gives it some input, and reads its output and its *trace*, the log
+//! of its system calls. The turn ends when the program answers, exits, times out or is *asleep*, which means
+//! that all of its threads are blocked. A [`Turn`] holds the file operations up to that point.
+//!
+//! There are two ways to run a turn. `wait_for_answer` keeps waiting while the program is asleep, and
+//! advances its clocks so that its timers fire. `take_turn` returns as soon as it is asleep. Replicas and
+//! their shared server need that, because each may be waiting for the other.
+//!
+//! The methods of [`Process`] block in real time, during which no simulated time passes.
 
 use super::clock::{self, ClockReading, SharedClock, WaitSteps};
 use super::command::Role;
@@ -24,8 +29,8 @@ use std::time::Duration;
 const SHORTEST_SILENCE: Duration = Duration::from_micros(200);
 const LONGEST_SILENCE: Duration = Duration::from_millis(10);
 
-/// If one thread sleeps while another stays busy for this long, the program is assumed to wait for the end of
-/// the sleep, and its clocks are advanced.
+/// A program that stays busy for this long while one of its threads is in a timed sleep is assumed to be
+/// waiting for that thread. Its clocks are then advanced, so that the sleep can end.
 const BUSY_LIMIT: Duration = Duration::from_secs(2);
 
 pub const NO_ANSWER_ADVICE: &str = "end each answer with a newline and flush it, or raise --answer-timeout";
@@ -64,7 +69,8 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts the program on `contents`. Without tracing, it finds the files of its previous boot instead.
+    /// Starts the program with the files `contents` in its working directory. A program that is not traced
+    /// gets them only at its first boot, and later finds the files of its previous boot.
     pub fn start(launch: &Launch<'_>, contents: &Directory) -> io::Result<Self> {
         let (stdin_reader, stdin) = io::pipe()?;
         // Make the pipe non-blocking. A program that answers without reading must not block the simulation

@@ -279,7 +279,8 @@ impl Peer {
         self.node.alive(|world| world.alias(|node_of| Alias::new(self.id(), message, name(node_of), kind)));
     }
 
-    /// Never returns. The engine's task that called the application is then not counted as leaked.
+    /// Simulates a handler that never returns. The engine's task that called the handler can then never end,
+    /// so it is not counted as leaked.
     #[cfg(feature = "receipts")]
     pub(crate) async fn hang(&self) {
         self.node.alive(|world| world.engine_task_hangs(self.id()));

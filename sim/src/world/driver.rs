@@ -92,6 +92,7 @@ impl World {
         let mut processed = 0;
         // The first entry advances time. The others are those that are due at that same time.
         while processed == 0 || (!self.ended && self.timeline.is_due()) {
+            // The queue is never empty, because it holds an `End` entry until the run has ended.
             let entry = self.timeline.pop().expect("the end is always due");
             self.process_entry(entry);
             processed += 1;
@@ -120,6 +121,7 @@ impl World {
             QueueEntry::Timer(key) => self.complete_timer(key),
             QueueEntry::Deliver { frame, .. } => self.deliver(frame),
             QueueEntry::Notice { key, .. } => self.recheck_unnoticed_close(key),
+            // The protection has scheduled this entry for itself.
             QueueEntry::Own { number, .. } => self.protection().due(self, number),
             // `drain` is set once the run has passed its planned end with work in progress. The workload has
             // stopped by then, and only its backlog is processed.

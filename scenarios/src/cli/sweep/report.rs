@@ -1,6 +1,8 @@
 //! Decides the verdict of a sweep and prints its result.
 //!
-//! A sweep fails if it has findings, which are violations, or if anything left it incomplete.
+//! A sweep first runs the unmodified plan to list its crash *points*. For each point it predicts the disk
+//! states (*images*) that a crash can leave, and runs the plan once with each. It passes only if no run
+//! violates an invariant (a *finding*), and nothing left the sweep incomplete.
 
 use super::findings::describe_crashes;
 use super::{Sweep, SweepState};
@@ -16,8 +18,8 @@ use groundhog_sim::tested::Caller;
 
 impl Sweep<'_> {
     /// Writes the failing plans, prints the result and returns the verdict. `reason` is why the monitor
-    /// stopped the sweep. The plans are shrunk only if `shrink_with` is set, which is the handler for a
-    /// shrinker that hangs.
+    /// stopped the sweep. The plans are shrunk only if `shrink_with` is set. It holds the callback that runs
+    /// before the process exits, if shrinking does not stop when it is asked to.
     pub fn finish(&self, reason: Option<&Reason>, shrink_with: Option<OnForcedExit<'_>>) -> Exit {
         let state = self.state().clone();
         let mut write_errors = WriteErrors::default();
@@ -63,8 +65,8 @@ impl Sweep<'_> {
             failures.push(Failure::new(Exit::Incomplete, subject, message).repeat(repeat));
         };
         let sweep_command = current_command_line();
-        // `failed` is a point whose run Groundhog itself could not complete as predicted. `cut` is one whose
-        // run was stopped early, at its limit on task polls.
+        // In a `failed` run, Groundhog had an internal error, or a crash did not leave the predicted image. A
+        // `cut` run was stopped early, at its limit on task polls.
         if let Some(aborted) = &tally.failed {
             add_incomplete(diagnosis::abort_subject(), describe_point(aborted), &sweep_command);
         }
@@ -83,6 +85,7 @@ impl Sweep<'_> {
             add_incomplete("images", message, &sweep_command);
         }
         match (&state.stopped, reason) {
+            // The run of the unmodified plan did not reach its end.
             (Some(SweepError::Cut(cut)), _) => {
                 add_incomplete(
                     "the plan itself",

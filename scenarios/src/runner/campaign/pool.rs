@@ -132,10 +132,10 @@ mod tests {
                 }
             };
             // Job 0 is held back until the other worker has filled the buffer of both workers.
-            let backlog_is_full = Barrier::new(2);
+            let buffer_is_full = Barrier::new(2);
             let work = |_, job: &usize| {
                 if [0, 2 * BUFFERED_PER_WORKER].contains(job) {
-                    backlog_is_full.wait();
+                    buffer_is_full.wait();
                 }
                 panic_if_chosen("work", *job);
             };

@@ -17,7 +17,7 @@ pub const DEFAULT_NAME: &str = "me";
 
 const SHARED_ACTIONS: [&str; 3] = ["config", "restart", "power-loss"];
 
-/// A parsed record.
+/// A parsed record. It differs from `J::Line`, which is only the action of a protection.
 pub struct Line<J: Judge> {
     /// The node's wall clock.
     pub at_ms: u64,
@@ -73,7 +73,8 @@ fn observed_verdict(value: Value) -> Result<String, Error> {
     Ok(if is_accepted { "accept" } else { "reject" }.to_owned())
 }
 
-/// Whether a record that [`parse`] has seen is `config`, possibly misspelled.
+/// Whether a record that [`parse`] has seen is `config`, possibly misspelled. A malformed `config` must not
+/// be skipped, because all verdicts depend on its limits.
 pub fn is_config(fields: &Fields<'_>) -> bool {
     let action = fields.get("do").and_then(|field| field.value.as_str());
     action.is_some_and(|action| keywords::is_near_miss(action, "config"))

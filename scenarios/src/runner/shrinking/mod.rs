@@ -111,6 +111,7 @@ pub fn shrink_from(
         deadline,
         stop: Arc::clone(&stop),
         max_polls: budget.max_polls,
+        // The runner replaces this with a limit that it derives from the run of the original plan.
         candidate_polls: budget.max_polls,
         progress: &progress,
         defect: None,

@@ -15,7 +15,7 @@ use std::process::Command;
 /// Files that earlier releases wrote, in one folder per release commit.
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
 
-/// Text that is appended to any readable file is read back.
+/// If a file can be decoded, text that is appended in its detected format is decoded after the old text.
 #[test]
 fn fuzz_text_decoder() {
     let empty_gzip = b"\x1f\x8b\x08\0\0\0\0\0\0\x03\x03\0\0\0\0\0\0\0\0\0";

@@ -80,8 +80,8 @@ impl Estimate {
         let name = &check.column.name;
         let is_lower_bound = check.requirement.side() == Some(Side::Lower);
         if check.column.aggregate == Aggregate::Percentile && !check.is_worst_case() {
-            // A percentile has no simple confidence bound, but a share does. So `p99<100ms` is restated as:
-            // at most 1 % of the messages take 100 ms or more.
+            // A percentile has no simple confidence bound, but a percentage of messages does. So `p99<100ms`
+            // is restated as: at most 1 % of the messages take 100 ms or more.
             let late = metrics.lateness(name, |ns| check.requirement.accepts(ns))?;
             return Some(Self {
                 value: late.percent,

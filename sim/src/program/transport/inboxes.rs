@@ -84,7 +84,7 @@ pub(in crate::program) fn inbox(world: &mut World, node: NodeId) -> &mut Inbox {
 pub(in crate::program) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Option<Work> {
     let inbox = inbox(world, node);
     let Some(work) = inbox.work.pop(waker) else {
-        // The node has just become idle, which an armed replay may be waiting for.
+        // An attacker's replay may be waiting for its target to become idle, as this node just has.
         history::replay_to_idle_nodes(world);
         return None;
     };
@@ -97,6 +97,7 @@ pub(in crate::program) fn next_work(world: &mut World, node: NodeId, waker: &Wak
             if !packet.duplicate {
                 inbox.undecided_packets.insert(packet.frame, packet.message_at_stake());
             }
+            // If the guarantee lasts only for a time horizon, invariants must know when a packet was taken.
             if world.protection_state::<Transport>().has_horizon && packet.is_authentic() {
                 record_note(world, node, packet, TAKEN);
             }

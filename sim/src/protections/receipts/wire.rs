@@ -49,6 +49,7 @@ fn encode_leb128(mut number: u32) -> Vec<u8> {
 /// `None` if the frame is malformed.
 pub(super) fn decode(bytes: &Bytes) -> Option<Frame> {
     let mut rest = &bytes[..];
+    // The type and the kind are LEB128 too. They are below 128, so `encode` writes each as a plain byte.
     let frame = match u8::try_from(take_leb128(&mut rest)?).ok()? {
         MESSAGE => {
             let kind = *KINDS.get(take_leb128(&mut rest)? as usize)?;

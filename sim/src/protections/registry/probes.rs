@@ -71,17 +71,18 @@ async fn replace_signers(peer: &Peer) {
     let target = Target::with_max_entries(peer, SIGNER_LIMIT_REGISTRY, max_entries);
     // Signer 2 replaces signer 0, whose message expires first.
     let signers_and_certificates = [(0, NEWER), (1, NEWER), (2, NEWER), (1, OLDER), (2, OLDER), (0, OLDER)];
-    for (index, (signer, number)) in (0..).zip(signers_and_certificates) {
+    for (index, (signer, certificate_number)) in (0..).zip(signers_and_certificates) {
         let message =
             Message { id: MessageId(numbered_id(index)), expires_at_s: saturating_u32(wall_s(peer)) };
-        let certificate = Certificate { signer: numbered_id(signer), number };
+        let certificate = Certificate { signer: numbered_id(signer), number: certificate_number };
         target.submit_acceptable(message, Some(certificate)).await;
         // The id expires, so that the next message finds room.
         peer.host().sleep(Duration::from_secs(2)).await;
     }
 }
 
-/// Overfills a default registry, and lets all its ids expire at once.
+/// Overfills a default registry, and lets all its ids expire at once. The `SPECIFIED_` constants are the
+/// default limits. Every message passes authentication and its handler, so only the registry can refuse it.
 async fn flood(target: Target) {
     let lifetime_s = u64::from(SPECIFIED_LIFETIME_S);
     let too_many = SPECIFIED_ENTRIES as u32 + 1;

@@ -179,8 +179,8 @@ impl World {
         let state = &mut self.nodes[node.index()];
         for effect in damage.into_iter().filter(|effect| effect.cause.is_unavoidable()) {
             state.fault_record.reads.damage.insert(effect.number, (state.life, effect.clone()));
-            let damaged_in_boot = effect.life;
-            state.fault_record.add(effect, damaged_in_boot);
+            let last_relevant_boot = effect.life;
+            state.fault_record.add(effect, last_relevant_boot);
         }
     }
 }

@@ -6,6 +6,8 @@
 //! connection carries the messages of other senders, and which is therefore penalised for the forgeries among
 //! them.
 //!
+//! A *flood* is a fixed series of calls that fills one of the guard's tables or filters to its default limit.
+//!
 //! In a `match` on `dice.below(N)`, the width of an arm's range is its probability out of N.
 
 mod flood;
@@ -46,7 +48,8 @@ crate::section! {
 /// The most messages that one probe delivers at once.
 pub(super) const MAX_CONCURRENT: u64 = 4;
 
-/// The most records that a flood adds to the store.
+/// The most records that the floods add to the store: one for each peer of `fill_peer_table`, and one for the
+/// sender of `fill_filters`.
 pub(super) const FLOOD_RECORDS: u64 = flood::PEERS as u64 + 1;
 
 /// The number of probes that one relay carries, which is enough for a few forgeries. A permanent relay would

@@ -2,7 +2,8 @@
 //! record.
 //!
 //! The engine reports a digest of its tables: the sum of the SHA-256 hashes of its record values and quota
-//! records, as four little-endian words. This invariant recomputes it from the disk and the reference quota.
+//! records, as four little-endian words. This invariant recomputes it from the disk and from
+//! `ReferenceQuota`, the model of the node's token buckets.
 //!
 //! The disk does not always show what the tables must hold. A failed batch is therefore not checked if it has
 //! overwritten a durable value, if a fault has changed a record, or if custody has expired only in memory.
@@ -38,7 +39,7 @@ fn add_hash(words: &mut [u64; 4], value: &[u8]) {
 /// The expected digest for these records and this quota, or `None` if one of the values is no longer known.
 fn expected_digest(
     node: NodeId,
-    records: &IndexMap<RecordName, u64, FxBuildHasher>,
+    durable_generations: &IndexMap<RecordName, u64, FxBuildHasher>,
     quota: Option<&ReferenceQuota>,
     view: &dyn View,
 ) -> Option<[u8; 32]> {
@@ -46,7 +47,7 @@ fn expected_digest(
     if let Some(quota) = quota {
         quota.encoded()?.for_each(|record| add_hash(&mut words, &record));
     }
-    for (record, batch) in records {
+    for (record, batch) in durable_generations {
         let value_from_batch = |image: RecordImage| match image {
             RecordImage::Whole { generation, value } if generation == *batch => Some(value),
             _ => None,

@@ -1,13 +1,14 @@
-//! What each node found in its store when it opened it.
+//! Models what each node found in its store when it opened it, so that the invariants know which state the
+//! node must start from.
 //!
-//! A node reads its store once per boot and then works from memory. The models therefore ignore what happens
-//! to the disk until the next open, and then restart from what that open really read.
+//! A node *opens* its store once per boot (`Life`): it reads every record, and then works from memory. The
+//! models therefore ignore what happens to the disk until the next open, and then restart from what that open
+//! really read. The [`View`] provides this as the *image* of each record's file.
 //!
-//! An [`Effect`] is a change that a fault made to a file. It is *unavoidable* if even a correct program loses
-//! data to it, unlike the effects of a power failure or of an error that the disk reported.
-//!
-//! The [`View`] gives access to these effects, and to the *image* of each file: what the open read from it.
-//! An *incarnation* (`Life`) is one boot of a node.
+//! `Store::load` divides the records into restored and bad ones. For a bad record it also looks for the
+//! [`Effect`] that explains it: the change that a fault made to its file. Only an *unavoidable* effect
+//! counts. That is one that makes even a correct program lose data, unlike a power failure or a reported disk
+//! error.
 
 use super::prelude::*;
 use crate::invariants::{Effect, EffectKind, FileId, LoadedRecord};
@@ -30,25 +31,26 @@ pub(crate) struct RestoredRecord {
     pub stored: Stored,
 }
 
-/// The result of an open. It is kept until the node is ready.
+/// The result of an open, from which the other models and the invariants initialise their state. It is
+/// dropped once the node is ready.
 #[derive(Default)]
 pub(crate) struct Open {
     pub restored: SortedMap<RecordName, RestoredRecord>,
-    /// The incarnation of the previous open, and the bad records that it found.
+    /// The boot of the previous open, and the bad records that it found.
     pub previous: Option<(Life, SortedMap<RecordName, BadRecord>)>,
 }
 
 /// The model of one node's store.
 #[derive(Default)]
 pub(crate) struct Store {
-    /// The node's latest incarnation that has booted.
+    /// The node's latest boot.
     pub life: Life,
     pub open: Open,
     /// The records that the latest open could not restore.
     pub bad: SortedMap<RecordName, BadRecord>,
-    /// The incarnation of the latest open.
+    /// The boot of the latest open.
     opened_in: Option<Life>,
-    /// When the current incarnation became ready, if it has.
+    /// When the current boot became ready, if it has.
     ready_at: Option<SimTime>,
 }
 
@@ -64,7 +66,7 @@ impl Store {
     }
 
     /// Loads what the current boot has read, unless that is already done. Returns the records that a fault
-    /// has touched, which may therefore contradict the node's earlier answers.
+    /// has touched. They may no longer hold what the node reserved or admitted in earlier boots.
     pub(super) fn load(&mut self, node: NodeId, view: &dyn View) -> SortedSet<RecordName> {
         let previous_life = self.opened_in.replace(self.life);
         if previous_life == Some(self.life) {
@@ -124,9 +126,9 @@ fn damage_of(loaded: &LoadedRecord, node: NodeId, life: Life, view: &dyn View) -
         // No fault has damaged the record itself. But a fault may have brought back the marker of a removed
         // record, which then looks lost.
         RecordImage::Absent => view.effects_on(node, FileId::Marker(loaded.name), life),
-        // The file is complete, but its value is invalid. An open rewrites complete files without decoding
-        // them, so the fault may have struck many boots ago. Search all boots for the effect that `left` this
-        // value in the file.
+        // The file is complete, but its value is invalid. When an open rewrites a record to make it durable,
+        // it copies the value without decoding it, so the fault may have struck many boots ago. Search all
+        // boots for the effect that `left` this value in the file.
         RecordImage::Whole { .. } => {
             let mut effects = view.effects_on(node, FileId::Record(loaded.name), Life(0));
             effects.retain(|effect| effect.left.record() == loaded.image);
@@ -138,7 +140,7 @@ fn damage_of(loaded: &LoadedRecord, node: NodeId, life: Life, view: &dyn View) -
     effects.pop()
 }
 
-/// The record that an unavoidable effect has changed.
+/// The record that `effect` has changed. `None` if the effect is avoidable, or its file is not a record.
 pub(crate) fn changed_record(effect: &Effect) -> Option<RecordName> {
     match FileName::parse(effect.path.name()) {
         FileName::Record(name) if effect.cause.is_unavoidable() => Some(name),

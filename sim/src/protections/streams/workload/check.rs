@@ -27,7 +27,7 @@ const MAX_REFERENCES: u32 = 65_536;
 /// The space that a chunk's frame needs for its envelope.
 const CHUNK_OVERHEAD_BYTES: usize = 2_048;
 
-/// The longest time between two maintenance passes: a day.
+/// The limit on both `ring.maintenance_ms` and `ring.hand_off_ms`: a day.
 const MAX_MAINTENANCE_MS: u64 = 86_400_000;
 
 /// The longest successor list on a ring. Each successor adds two connection slots, and each slot is
@@ -281,6 +281,7 @@ mod tests {
             Crypto::KeyedHash,
         );
         let text = plan.to_json();
+        // The link features are the object `config.links`. The plan's own `links` is an array.
         assert!(!text.contains("\"links\": {") && !text.contains("envelopes"), "{text}");
     }
 }

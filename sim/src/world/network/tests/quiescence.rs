@@ -46,7 +46,7 @@ fn originals_arrived(run: &Run) -> usize {
 }
 
 /// Ends the faults at 500 ms. The frames in flight, and a new frame in each direction of each link, must then
-/// all arrive within one latency.
+/// all arrive within one latency. `kinds_mask` only identifies the case in a failure message.
 fn check_recovery(mut run: Run, kinds_mask: u32) {
     let quiescence = at_ms(500);
     run.run_until(quiescence);

@@ -1,8 +1,13 @@
-//! The reference model of one receipts engine. [`DeviceModel`] passes each call between the engine and its
-//! application or transport to the part that predicts it: admission, answers, handlers or sends.
+//! The reference model of one *device*, which is one receipts engine. [`DeviceModel`] passes each call
+//! between the engine and its application or transport to the part that predicts it: admission, answers,
+//! handlers or sends.
 //!
-//! An *answer* is a receipt, or the notice that an introduction's opening has arrived. When the engine gives
-//! up on handling a message, it must *audit* that by reporting it to the application.
+//! Each check returns a `CheckResult`. `Err` describes how the call differs from the prediction. `Ok` holds
+//! the coverage point that the call reached, such as `SEEN_EVICTED`, or `None` for an ordinary call.
+//!
+//! An *opening* is the first message of an introduction. An *answer* is a receipt, or the notice that an
+//! opening has arrived. When the engine gives up on handling a message, it must *audit* that by reporting it
+//! to the application.
 //!
 //! A *copy* is one arrival of a message. Retries and duplicates make a message arrive several times, so each
 //! copy carries a `CopyTag` in its payload. The model uses it to match a handler call with its arrival.
@@ -225,7 +230,8 @@ impl DeviceModel {
         self.handlers.enqueue(config, attempt, message, now);
         if !wants_answer {
             // A handler is due once its copy has been answered. This copy needs no answer, so it is marked as
-            // answered at once.
+            // answered at once. `are_all_answered` is false only if the model cannot tell which of several
+            // copies an answer was for.
             let answered =
                 AnsweredCopies { copies: vec![CopyTag::read_from(message)], are_all_answered: true };
             self.handlers.mark_answered(&answered, now);

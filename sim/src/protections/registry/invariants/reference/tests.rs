@@ -13,8 +13,8 @@ use groundhog_engine::registry::{Certificate, Message, MessageId, NotReserved, R
 /// The certificate number of the messages that [`admitted_at`] admits.
 const CERTIFICATE: u64 = 5;
 
-/// A step of the message that expires at second `expiry_s`, which also serves as its id. Afterwards, the
-/// registry claims to hold `stored_ids` ids.
+/// One step in the submission of a message: the registry's decision, or the end of its handler. The message
+/// expires at second `expiry_s`, which is also its id. Afterwards, the registry reports `stored_ids` ids.
 fn call(expiry_s: u8, step: Step, StoredIds(stored_ids): StoredIds) -> Call {
     let message = Message { id: message_id(expiry_s), expires_at_s: expiry_s.into() };
     let registry = RegistryId { releases_rejected: true, probed: None };

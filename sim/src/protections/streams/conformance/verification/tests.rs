@@ -1,8 +1,8 @@
 //! Tests of the verification *oracle*: the checkers' own implementation, which predicts what the engine must
 //! do with each frame, mail and piece of fork evidence.
 //!
-//! `violated_by` runs a closure with an auditor, which collects the differences from those predictions. It
-//! returns the id of the violated invariant for each.
+//! `violated_by` runs a closure with an auditor, which collects the differences from those predictions.
+//! `violated_by` then returns one invariant id for each difference.
 
 use super::claims::Domain;
 use super::frames::Expected;

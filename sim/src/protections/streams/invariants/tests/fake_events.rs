@@ -1,6 +1,7 @@
 //! Shorthands that feed one event of a message, an admission or a batch to the fake ledger.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! Its `Passage` describes how it got there, for example as the original or as a replay.
 //! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
 
 use super::Ledger;

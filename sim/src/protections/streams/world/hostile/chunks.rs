@@ -1,11 +1,15 @@
-//! Hostile chunks: in random order, with repeats, gaps, and fields at and beyond their limits.
+//! Generates a hostile peer's chunks, to test reassembly: in random order, with repeats, gaps, and fields at
+//! and beyond their limits.
 //!
 //! Each chunk travels in its own signed transaction, its *envelope*. All envelopes of a message must repeat
-//! the message's id, sequence and times. Each frame is returned with its [`Form`], the defect that the victim
-//! must find.
+//! the message's id, sequence and times. A `Draft` holds the fields of a transaction before it is signed.
 //!
-//! A *stray* chunk is the only one that is sent of its message. A `Draft` holds the fields of a transaction
-//! before it is signed. `dice.per_mille(n)` is true with a probability of n in 1,000.
+//! Each frame is returned with its [`Form`], which tells the checker the defect that the victim must find in
+//! its encoding or in the reassembled message. A chunk whose position, total, size or time is out of range
+//! still counts as `WellFormed`, because the reference model of reassembly predicts the result for those.
+//!
+//! A *stray* chunk is the only one that is sent of its message. `dice.per_mille(n)` is true with a
+//! probability of n in 1,000.
 
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::Auditor;
@@ -23,8 +27,8 @@ const INTERLEAVED_MESSAGES: usize = 2;
 /// The lifetimes of envelopes. They are short, so that abandoned messages expire during a burst.
 const LIFETIMES_MS: &[u64] = &[20, 60, 150];
 
-/// The peer guesses that a chunk arrives within this time. If the guess is exact, a timestamp that is derived
-/// from it is at the very edge of its validity.
+/// Some stray chunks aim to be at the very edge of their validity when they arrive. The peer does not know
+/// their transit time, so it guesses one between 0 and this value.
 const MAX_TRANSIT_MS: u64 = 2;
 
 /// A message whose chunks the peer is sending.
@@ -57,7 +61,8 @@ const STRAY_CHUNKS: &[StrayChunk] = &[
 ];
 
 impl HostilePeer {
-    /// Returns a stray chunk, or a random chunk of one of the current messages.
+    /// Returns a stray chunk, or a random chunk of one of the current messages. Splitting a new message also
+    /// tests the engine's own splitting, and `auditor` receives any difference.
     pub(super) fn next_chunk(&mut self, now: WallMs, auditor: &Auditor) -> (Bytes, Form) {
         if self.dice.per_mille(300) {
             return self.stray_chunk(now);

@@ -1,8 +1,9 @@
 //! The checker of `groundhog bench admissions --kill`.
 //!
-//! A worker process is repeatedly killed and restarted, and each start is an *incarnation*. The checker reads
-//! only the [`Line`]s that the workers print. It checks that no transaction is admitted twice, no sequence
-//! number is signed twice, no new transaction is refused, and a kill skips at most one lease of sequences.
+//! A worker process is repeatedly killed and restarted. Each start is an *incarnation*, which violation
+//! messages call a boot. The checker reads only the [`Line`]s that the workers print. It checks that no
+//! transaction is admitted twice, no sequence number is signed twice, no new transaction is refused, and a
+//! kill skips at most one lease of sequences.
 
 use groundhog_engine::streams::SEQUENCE_LEASE;
 use groundhog_reports::{Exit, Failure};
@@ -70,7 +71,7 @@ struct Violations {
 pub struct KillChecker {
     /// The current incarnation, from 1.
     pub incarnation: u32,
-    /// Whether a batch is being written.
+    /// Whether a batch is being written. The report uses it to count the kills that interrupted a batch.
     pub is_writing: bool,
     /// Every transaction that left its sender, in order.
     pub exposed: Vec<ExposedTransaction>,
@@ -130,9 +131,9 @@ impl KillChecker {
         let incarnation = self.incarnation;
         let exposed = &mut self.exposed[self.indices[&digest]];
         match exposed.admitted_in.replace(incarnation) {
-            Some(first_boot) => {
+            Some(earlier_boot) => {
                 let description =
-                    format!("{} was admitted twice (boots {first_boot} and {incarnation})", exposed.name);
+                    format!("{} was admitted twice (boots {earlier_boot} and {incarnation})", exposed.name);
                 self.record_violation(AtMostOnce::ID, description);
             }
             None if exposed.exposed_in == incarnation => self.admitted += 1,
@@ -246,7 +247,7 @@ mod tests {
 
     #[test]
     fn a_kill_skips_at_most_one_lease() {
-        // A lease has 64 sequences, so after sequence 1 a restart may continue at 66, but not after 0.
+        // A lease has 64 sequences. A restart may therefore skip 2 to 65, but not 1 to 65.
         let skips_64 = check(vec![vec![signed_at(0, A), signed_at(1, B)], vec![signed_at(66, C)]]);
         assert!(violated_ids(&skips_64).is_empty());
         assert_eq!(skips_64.most_skipped, 64);
