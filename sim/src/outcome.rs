@@ -115,7 +115,7 @@ pub struct Outcome {
     /// Arrivals that the protection decided on or held for an absent node. If zero, the run did not test the
     /// protection.
     pub arrived: u64,
-    /// The width of one slice of a time series.
+    /// The length of the intervals into which each time series divides the run.
     #[serde(rename = "length of a slice")]
     pub slice_ns: u64,
     /// All other metrics, by id.

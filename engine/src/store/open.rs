@@ -38,14 +38,16 @@ pub(super) struct Restored {
 impl FileStore {
     /// Opens the store in `root`, creating it if necessary, and scans it. The steps are:
     ///
-    /// 1. Lock and list the directory. If it has no store files, recreate it and its ancestors.
+    /// 1. Lock and list the directory. If it has no store files, recreate it and its empty ancestors, because
+    ///    an earlier boot may have failed to make their directory entries durable.
     /// 2. Flush the directory and every ancestor.
     /// 3. Remove stale temporary files.
     /// 4. Scan the records.
-    /// 5. Create missing markers, and flush.
+    /// 5. Rewrite the newest records and their markers.
+    /// 6. Create missing markers, and flush.
     ///
-    /// Before step 5, the newest records are rewritten. The previous boot may have ended after a failed
-    /// directory flush. Their directory entries are then visible, but no later flush would make them durable.
+    /// Step 5 is needed because the previous boot may have ended after a failed directory flush. The entries
+    /// of the newest files are then visible, but no later flush would make them durable.
     ///
     /// The headers show which records are at risk. Each header names the last batch that was durable when
     /// the record was written. If the highest batch that any header names is 7, then batch 7 and all earlier
@@ -279,8 +281,9 @@ impl FileStore {
         Ok(())
     }
 
-    /// Renews the existing markers that may not be durable. A marker is created after its batch is durable,
-    /// so this includes the markers of the last batch known to be durable.
+    /// Renames a new file over each marker that may not be durable, so that the next flush covers it. A
+    /// marker is created after its batch is durable, so this includes the markers of the last batch known to
+    /// be durable.
     async fn renew_uncertain_markers(&self, restored: &Restored, listing: &Listing) -> Result<(), OpenError> {
         let records = &restored.scan.records;
         for record in records.iter().filter(|record| record.generation >= restored.known_durable) {

@@ -50,7 +50,8 @@ impl<'a> Reader<'a> {
         Self { bytes, offset }
     }
 
-    /// Creates a reader positioned after `marker`; `None` if the bytes do not start with it.
+    /// Creates a reader positioned after the fixed prefix `marker`. Returns `None` if the bytes do not start
+    /// with it.
     pub fn behind(marker: &[u8], bytes: &'a Bytes) -> Option<Self> {
         bytes.starts_with(marker).then(|| Self::new(bytes, marker.len()))
     }

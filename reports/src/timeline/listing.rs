@@ -6,8 +6,10 @@ use groundhog_sim::outcome::Violation;
 /// From this width up, continuation lines are aligned with the description.
 const MIN_ALIGNED_WIDTH: usize = 72;
 
-/// Runs of at least `MIN_DIGEST_DIGITS` hex digits are shortened to this length.
+/// The length to which a digest is shortened.
 const SHORT_DIGEST_DIGITS: usize = 6;
+
+/// A word with fewer hex digits than this is not taken for a digest.
 const MIN_DIGEST_DIGITS: usize = 16;
 
 /// Starts each line of a violation.

@@ -27,6 +27,7 @@ impl Totals {
         let lost = all_losses - outcome.losses.get(UNEXPLAINED).unwrap_or(&0);
 
         let violations = violations_by_invariant(outcome, plan.seed);
+        // Failing runs are grouped by their `Cause`, which is the invariant that they violated first.
         let mut causes = BTreeMap::new();
         if let Some(first) = outcome.violations.first() {
             causes.insert(first.invariant, Cause { seeds: 1, broken: violations.clone() });
@@ -84,6 +85,9 @@ impl Totals {
 
 impl FigureTotal {
     /// The total of one seed, or `None` for a metric that is only a time series.
+    ///
+    /// Merging keeps only the highest use of a limit and the longest span, so these name their seed. Other
+    /// metrics are summed, and belong to no single seed.
     fn for_seed(figure: &Figure, seed: u64) -> Option<Self> {
         let (shape, seed) = match &figure.shape {
             Shape::Rates(_) | Shape::Longest(_) => return None,

@@ -1,8 +1,8 @@
 //! Explains a violation: the plan in words, what faults did to its subject, and the sequence diagram.
 //!
 //! The plan is run once more to collect these. The *subject* of a violation is the state that it concerns,
-//! such as a record on disk, and its [`FaultRecord`] lists the effects of faults on that state. A plan is a
-//! minimal case if its field `shows` names an invariant.
+//! such as a record on disk, and its [`FaultRecord`] lists the effects of faults on that state. A minimal
+//! case is recognised by `Plan::shows`, which names the invariant that it violates.
 
 use crate::runner::{diagnosis, timeline};
 use crate::support::simulate::{RunSettings, gather_explained};
@@ -47,8 +47,9 @@ impl Gathered {
         if let Some(investigation) = &mut self.investigation {
             investigation.follow(line);
         }
-        let is_shown = true;
-        self.diagram.take(line, is_shown);
+        // An explanation does not filter events.
+        let matches_filter = true;
+        self.diagram.take(line, matches_filter);
         if let Some(label) = unplanned_fault(line.event) {
             self.unplanned.entry(label).or_insert(line.at);
         }

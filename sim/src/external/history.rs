@@ -6,6 +6,9 @@
 //!
 //! The usual violation is a repetition, such as accepting a message twice. The request that performed the
 //! action first should have stored that fact, so the suspects are the crashes between the two occurrences.
+//!
+//! If replicas share a server, the server stores that fact. Its history then also records the acceptances of
+//! all its replicas, and its own crashes are the suspects.
 
 use super::cause::{self, Crash, FirstRequest};
 use super::diagnosis::Diagnosis;
@@ -50,7 +53,8 @@ pub struct History {
     crashes: Vec<Crash>,
     /// The operations since the latest answer.
     unanswered: Vec<Operation>,
-    /// The file operations of the latest request that was answered.
+    /// The file operations of the latest request that was answered. The node's next action is attributed to
+    /// this request.
     latest_request: Arc<RequestWork>,
     /// The latest occurrence of each action.
     occurrences: SortedMap<AtMostOnceAction, Occurrence>,
@@ -161,6 +165,7 @@ impl History {
     /// no replica had accepted the message before.
     pub fn diagnose_replica_acceptance(&self, acceptance: &Acceptance, invariant: &str) -> Option<Diagnosis> {
         let earlier = self.repeated.as_ref()?;
+        // The field `crashes` holds the sentences of the cause, even if no crash is involved.
         let diagnosis_with = |sentences| Some(Diagnosis { crashes: sentences, ..Diagnosis::default() });
         // The replicas' calls may already explain the repetition, for example by a race.
         if !acceptance.causes.is_empty() {

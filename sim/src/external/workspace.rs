@@ -71,8 +71,8 @@ pub(super) fn open() -> io::Result<PathBuf> {
     Ok(path)
 }
 
-/// Registers shared memory for removal. Returns false if the object is older than the command, or another
-/// node has claimed it.
+/// Registers a file in `/dev/shm` or a System V object for removal, because it would outlive its process.
+/// Returns false if the object is older than the command, or another node has claimed it.
 pub(super) fn claim(object: &SharedObject) -> bool {
     let claimed = with_workspace(|workspace| {
         let is_new = !workspace.preexisting.contains(object) && workspace.claimed.insert(object.clone());

@@ -138,6 +138,7 @@ fn levels_with(settings: &[(&'static str, Draw)]) -> Levels {
 
 #[test]
 fn only_unordered_channels_have_a_level_by_default() {
+    // Half of all links are unordered by default, so this kind is enabled without any setting.
     assert_eq!(levels_with(&[]).keys().collect::<Vec<_>>(), ["unordered-channels"]);
 }
 

@@ -7,6 +7,8 @@
 //! An *introduction* establishes identity on first contact, with an `Opening` and then a `Reply`. The *wire
 //! policy* decides what happens to each frame. With `Loses` the write succeeds but nothing arrives, with
 //! `Fails` it returns an error, and with `Stalls` it never completes.
+//!
+//! `Delivery::Sent` is the result of an unproven send: the message was written, but no receipt was awaited.
 
 use super::*;
 use crate::receipts::waits::NoPlace;

@@ -105,6 +105,7 @@ impl Node {
             }
         };
         let introducer = Introducer::Inbox;
+        // `connected` is false because mail comes from the inbox, and not over an open connection.
         application.observe(tag, Step::Admitting { message: &message, introducer, connected: false });
         // The witness key signs the evidence if the mail is a fork.
         let admission =

@@ -169,6 +169,7 @@ impl Campaign {
             && outcome.cut == Some(Cut::Interrupted)
         {
             cut_short.store(true, Ordering::Relaxed);
+            // If the monitor did not ask for the stop, the caller did so at the campaign's deadline.
             let is_out_of_time = !monitor.is_stopped();
             if is_out_of_time {
                 return None;

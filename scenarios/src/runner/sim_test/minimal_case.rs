@@ -38,20 +38,20 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
     if !plan.config.fields().is_empty() {
         failure = failure.detail("config", format!("{:?}", plan.config));
     }
-    let mut description = String::new();
+    let mut appendix = String::new();
     if let Some(explanation) = explanation {
         failure = explanation.add_to(failure);
         // `story` is the content of the diagram, and `picture` renders it as text.
         let sequence_diagram = picture(explanation.timeline.story(), WIDTH);
-        description = format!("\n{sequence_diagram}");
+        appendix = format!("\n{sequence_diagram}");
     }
     // The plan is saved only if the test names an output directory. It runs once more, because the file name
     // includes its fingerprint.
     if let Some(directory) = &test.out {
         let outcome = simulate(&plan, &RunSettings::default())?;
-        description += &save(directory, &plan, seed, &outcome.fingerprint);
+        appendix += &save(directory, &plan, seed, &outcome.fingerprint);
     }
-    Ok(SimTestError::from_failure(failure).with_case(violation.invariant, plan, &description))
+    Ok(SimTestError::from_failure(failure).with_case(violation.invariant, plan, &appendix))
 }
 
 /// Shrinks `plan` on this thread. Returns `None` if `time` is zero, or if the plan does not run to its end.
@@ -64,6 +64,7 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
         deadline: Instant::now() + time.min(MAX_SHRINK_TIME),
         stop: Arc::default(),
         max_polls: POLL_BUDGET,
+        // The runner derives the candidates' actual budget from the run of the original plan.
         candidate_polls: POLL_BUDGET,
         progress: &|_, _| {},
         // The runner stores an internal error of a candidate run here.

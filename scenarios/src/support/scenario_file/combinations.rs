@@ -1,6 +1,7 @@
 //! The rules that span several keys of a scenario. They apply once every key has been read.
 //!
-//! A scenario's `draws` hold the fixed value or the distribution of each key that is set.
+//! A scenario's `draws` hold the fixed value or the distribution of each key that is set. A *setting* is
+//! a `--set` option, which overrides the file.
 
 use super::reader::{Reader, ScenarioError, Setting};
 use groundhog_sim::plan::{Key, Scenario};
@@ -40,7 +41,7 @@ pub(super) fn check_combinations(
     let reject_if_set = |key: &str, message: String| reader.error_at(key, message).map_or(Ok(()), Err);
 
     // Only an explicit number of hubs can be an error. The default is capped at the number of nodes.
-    // `for_nodes` scales a count of the file to the actual number of nodes.
+    // If a setting changes the number of nodes, `for_nodes` scales the hubs in proportion.
     let hubs = scenario.for_nodes(max_value("links.hubs"));
     if hubs > u64::from(scenario.nodes) {
         let message = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
@@ -59,7 +60,7 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
 }
 
 /// The amount of traffic can be a total rate, a rate per sender, or a number in flight. If a setting gives it
-/// in any of these forms, removes the forms that only the file gave.
+/// in any of these forms, removes the forms that only the file gave, so that the setting replaces them.
 pub(super) fn replace_traffic_amount(scenario: &mut Scenario, settings: &[Setting]) {
     let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
     let can_be_positive = |key: &str| {

@@ -40,7 +40,8 @@ pub(crate) struct Steady {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Aim {
     pub at_us: u64,
-    /// The latest start of a crash that waits for a trigger.
+    /// A crash can wait from `at_us` for a trigger, such as a step of a commit. If the trigger does not
+    /// occur, the crash strikes at this time.
     pub deadline_us: u64,
     /// The node to strike, or the sender of a burst. `None` leaves the choice to chance.
     pub node: Option<NodeId>,
@@ -86,6 +87,7 @@ impl Steady {
         let senders = self.targeted_senders(target, turn).iter().copied();
         let targets_receiver = matches!(target, Target::Auto | Target::Receiver);
         match series.group.subject {
+            // The generators of these kinds choose their own targets.
             Subject::Attack | Subject::Unplaced => vec![Place::RANDOM],
             Subject::Burst => senders
                 .map(|sender| Place { node: Some(sender), link: Some(self.last_link(sender)) })
@@ -156,6 +158,7 @@ impl Draft {
             for Place { node, link } in steady.places(series, first_sender + index) {
                 // On a ring, the senders have no link to the receiver.
                 let link = link.filter(|(from, to)| self.are_linked(*from, *to));
+                // All places of one occurrence get the same random values, and differ only in their aim.
                 let mut dice = self.dice(purpose, index as u64);
                 dice.aim = Some(Aim { at_us, deadline_us: latest_start_us.max(at_us), node, link });
                 streams.push(dice);
@@ -176,6 +179,8 @@ impl Draft {
         if series.is_poisson() {
             return timing.independent_starts(count, dice);
         }
+        // A single series starts early, so that the recovery from it is measured too. Several series start
+        // anywhere, so that they overlap only by chance.
         let is_only_series = Series::all(&self.scenario).len() == 1;
         let offset = if is_only_series { Offset::Early { cycle_us: steady.cycle_us } } else { Offset::Any };
         timing.even_starts(count, offset, dice)

@@ -93,7 +93,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let table_limit = limits.max_streams();
     let options = &arguments.output;
     let measure = |rotations, slots| run_point(options.seed, &limits, slots, rotations);
-    let (_folder_lock, points) =
+    let (_output_folder_lock, points) =
         options.run_all("--rotations", &arguments.rotations, &arguments.slots, measure)?;
     let answer = answer_sentence(&limits, &points);
     // The chart has one curve for each number of rotations.

@@ -71,7 +71,8 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
     },
 ];
 
-/// The coverage points.
+/// The coverage points. Each must be reached at least `per_thousand_seeds` times in 1,000 seeds of each of
+/// its scenarios.
 pub(super) const COVERAGE: &[Point] = &[
     Point {
         id: SLOW_AND_ACKNOWLEDGED,
@@ -148,6 +149,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(FirstContact),
         judged(Retries::default()),
         judged(MatchesModel::default()),
+        // This general invariant checks that every message is acted on, refused, or lost for a known cause.
         judged(Explained::default()),
     ]
 }

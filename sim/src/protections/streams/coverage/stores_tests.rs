@@ -1,8 +1,8 @@
 //! Tests of the coverage points for store acts, which are faults that edit a node's store.
 //!
 //! Each test feeds scripted events to a fake [`Ledger`], and reads the coverage counts from its outcome.
-//! An act is matched with a report by the reported reason alone, so the record that the act names need not be
-//! the reported one.
+//! An act's point is reached when the node reports the kind of damage that the act causes, such as `missing`.
+//! The record's name is not compared, so the tests report arbitrary records.
 
 use super::*;
 use crate::plan::{Fault, When};

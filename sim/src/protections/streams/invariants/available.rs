@@ -1,12 +1,13 @@
 //! `streams/available`: a stream is not refused as unavailable or for lack of room without cause, and a
 //! transaction is not refused as spent while it can still be delivered.
 //!
-//! An unavailable stream is excused only if a fault kept the node from restoring its record. This invariant
-//! ignores introducers, so it accepts a refusal for lack of room once the store has enough records to reach
-//! the smallest limit.
-//!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! A record is *bad* if the node could not restore it at boot.
+//! Each of the three refusals needs its own evidence:
+//!
+//! - Unavailable: a fault has made the stream's record *bad*, so that the node could not restore it at boot.
+//! - Lack of room: the store has enough records for the table or some share of it to be full. This invariant
+//!   does not track which share each stream is charged to, so it checks only this lower bound.
+//! - Spent: the node's clock has passed the time after which no copy of the transaction can be valid.
 
 use super::excuses;
 use super::prelude::*;
@@ -106,6 +107,7 @@ fn records_without_file(node: NodeId, now: &Now<'_>) -> u64 {
 /// records may then be the reason.
 fn check_unavailable_refusal(node: NodeId, record: Option<RecordName>, now: &Now<'_>, findings: &mut Found) {
     findings.checked();
+    // The crash of the previous boot decided what this boot read, so that boot's faults count too.
     let subject = record.map(|record| Subject::in_current_boot(node, record, now).since_previous_boot());
     let excuse = match subject {
         Some(subject) => excuses::damaged_at_open(subject, now),
@@ -124,9 +126,9 @@ fn check_unavailable_refusal(node: NodeId, record: Option<RecordName>, now: &Now
 /// shrinks as more introducers use the pool, but each of those adds streams of its own. This therefore tries
 /// every number of them.
 fn fewest_streams_at_a_limit(limits: &SlotLimits) -> u64 {
-    // The `claimants` are the introducers that use the pool. The table is smallest if the refused claimant is
-    // a sender without a slot, which has no floor to fill before its fair share. Each other claimant is a
-    // slot that is just one stream above its floor.
+    // The `claimants` are the introducers that use the pool: slots above their floor, and
+    // `Introducer::Slotless`, which has no floor. The table is smallest if the latter is refused, because it
+    // holds only its fair share, and if each other claimant is just one stream above its floor.
     let at_fair_share = (1..=u32::from(limits.slots)).map(|claimants| {
         let of_others = u64::from(claimants - 1) * u64::from(limits.floor + 1);
         u64::from(fair_share(limits, claimants)) + of_others

@@ -48,8 +48,11 @@ fn check_still_bad(node: NodeId, now: &Now<'_>, findings: &mut Found) {
     }
 }
 
-/// Whether the record was merely unreadable, or a later fault has changed it or its marker. An *effect* is
-/// what one fault did to a file, and `bad.damage` is the effect that made the record bad, if one is known.
+/// Whether a bad record may rightly be usable again. Either only its read had failed, which leaves the file
+/// intact, or a later fault has changed it or its marker.
+///
+/// An *effect* is what one fault did to a file. `bad.damage` is the effect that made the record bad, if one
+/// is known.
 fn may_have_healed(subject: Subject, bad: &BadRecord, now: &Now<'_>) -> bool {
     let damage = bad.damage.as_ref();
     if damage.is_some_and(|damage| damage.kind == EffectKind::Unreadable) {

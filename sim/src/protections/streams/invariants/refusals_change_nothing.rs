@@ -12,7 +12,7 @@ use super::prelude::*;
 /// Inspects the stream's record after each refusal.
 #[derive(Default)]
 pub struct RefusalsChangeNothing {
-    /// The number of arrivals in each stream that were not refused.
+    /// The number of arrivals in each stream that were not refused, including those still unanswered.
     unrefused_arrivals: DenseMap<StreamNumber, u64>,
 }
 
@@ -70,6 +70,8 @@ impl Monitor for RefusalsChangeNothing {
                     }
                     // These verdicts refuse the transaction too, but its stream must already have a record.
                     Answer::Verdict(VerdictKind::Fork | VerdictKind::Stale) => {}
+                    // Any other answer may rightly leave the transaction in the record. A replay is already
+                    // there, and a failed batch may have reached the disk.
                     _ => return,
                 }
                 if let Some(trace) = self.find_trace(*node, transaction, now, findings) {

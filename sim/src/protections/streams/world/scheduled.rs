@@ -3,8 +3,8 @@
 //! The world's timers carry only a number. Each event is therefore stored in a slab, and its key is that
 //! number.
 //!
-//! `life` is the boot of the node that scheduled the event. A [`LinkGeneration`] distinguishes successive
-//! connections between two nodes.
+//! `life` is the boot of the node that scheduled the event, which is dropped if that boot has ended. A
+//! [`LinkGeneration`] distinguishes successive connections between two nodes.
 
 use super::prelude::*;
 use super::signals::LaneProgress;

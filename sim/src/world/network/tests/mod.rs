@@ -63,7 +63,7 @@ impl Network {
         scheduled
     }
 
-    /// Frames in flight and held, second deliveries included.
+    /// The number of frames that are in flight or held in a stalled channel, including duplicates.
     fn in_flight(&self) -> usize {
         let directions = self.links.iter().flat_map(|link| &link.directions);
         directions.map(|direction| direction.frame_count() + direction.duplicates.len()).sum()
@@ -187,6 +187,7 @@ impl Run {
                     assert!(later >= at);
                     self.schedule([Scheduled { handle, deliver_at: later }]);
                 }
+                // A held frame is scheduled again when its stall ends. `Gone` leaves nothing to deliver.
                 Delivery::Held | Delivery::Gone => {}
             }
         }

@@ -1,9 +1,11 @@
 //! Tracks what has arrived at one node, and turns each of its verdicts into a [`Decision`].
 //!
-//! A *copy* is one arrival of a message. A sender has one durable counter, and a separate in-memory counter
-//! for each boot in which it runs the *legacy* release. A node *checks counters* if it asks each peer to
-//! declare whether its counter is durable. A sender's first such declaration *migrates* it. A migration, or
-//! the receiver's own upgrade from the legacy release, starts an *upgrade quarantine*.
+//! A *copy* is one arrival of a message. It is *replayed* if an attacker has sent it.
+//!
+//! A sender has one durable counter, and a separate in-memory counter for each boot in which it runs the
+//! *legacy* release. A node *checks counters* if it asks each peer to declare whether its counter is durable.
+//! A sender's first such declaration *migrates* it. A migration, or the receiver's own upgrade from the
+//! legacy release, starts an *upgrade quarantine*.
 
 use super::decision::{Acceptance, Decision, Signed};
 use super::quarantines::{BootQuarantineEnd, UpgradeQuarantines};
@@ -35,7 +37,8 @@ impl Verdict {
         self.signed.legacy_boot.is_none() && !self.is_replayed
     }
 
-    /// Whether the copy can have changed the receiver's record of its sender.
+    /// Whether the copy can have changed the receiver's record of its sender. It cannot if it was refused for
+    /// its timestamp, if the peer table had no room for the sender, or if the write failed.
     fn may_change_record(&self) -> bool {
         !matches!(self.refusal, Some("stale" | "future" | "full" | "not-durable"))
     }
@@ -148,6 +151,7 @@ impl Receiver {
         copies.arrived += 1;
         copies.undecided += 1;
         copies.arrived_ms = now_ms;
+        // The work that is queued now is the longest that the processors can delay this copy.
         copies.busy_ns = copies.busy_ns.max(self.busy_until.0 - at.0);
         if copies.undecided == 1 {
             copies.arrived_at = at;
@@ -202,6 +206,7 @@ impl Receiver {
             arrived_ms: copies.arrived_ms,
             arrived_at: copies.arrived_at,
             busy_ns: copies.busy_ns,
+            // `None`, for a clock that was never set, is less than any `Some`.
             was_clock_set: self.clock_set_at >= Some(copies.arrived_at),
             was_refused_as_replay: copies.was_refused_as_replay,
             other_senders: self.arrivals_by_sender.len().saturating_sub(1),

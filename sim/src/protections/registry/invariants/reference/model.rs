@@ -4,6 +4,8 @@
 //! A *submission* passes one message to the registry, which checks its lifetime, authenticates it, *reserves*
 //! its id and runs its handler. A signer's *certificates* are numbered, and a message is refused if the
 //! registry remembers a newer certificate of its signer.
+//!
+//! A `Call` records one step of a submission: either the registry's decision, or the end of the handler.
 
 use super::{
     CERTIFICATE_SUPERSEDED, DEFAULT_FULL, EXPIRED_IN_AUTHENTICATION, EXPIRED_ON_ARRIVAL, FORGERY_REFUSED,
@@ -39,7 +41,7 @@ pub struct RegistryModel {
     expired: Vec<MessageId>,
     /// By the signer's key.
     newest_certificates: SortedMap<[u8; 32], NewestCertificate>,
-    /// After the first difference, the model no longer describes the registry.
+    /// The caller sets this at the first difference, after which the model no longer describes the registry.
     pub has_diverged: bool,
 }
 

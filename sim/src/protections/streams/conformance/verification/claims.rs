@@ -33,7 +33,7 @@ impl Claim {
         }
     }
 
-    /// What a hop signs: the same content as the origin, under another tag.
+    /// What the sender of one hop signs: the same content as the origin, under another tag.
     pub const fn by_hop(self) -> Self {
         Self { purpose: Purpose::Payload, tag: "groundhog:payload", ..self }
     }
