@@ -68,7 +68,8 @@ crate::named! {
 }
 
 impl FileRequest {
-    /// The path of the target. `path_of_handle` returns the path under which a handle was opened.
+    /// The path of the target. `path_of_handle` returns the path under which a handle was opened. If it
+    /// does not know the handle, the result is the root directory.
     pub fn path(&self, path_of_handle: impl FnOnce(FileHandle) -> Option<DiskPath>) -> DiskPath {
         match self {
             Self::OpenWith { path, .. } => path.clone(),
@@ -127,7 +128,8 @@ impl Host {
     /// Makes the file's content and length durable, but no other metadata (fdatasync).
     ///
     /// # Errors
-    /// Any [`DiskError`]. Retrying is not enough: the data must be written again.
+    /// Any [`DiskError`]. A failed flush can mark the dirty pages clean without writing them. A retry then
+    /// succeeds although the data is not durable, so the data must be written again.
     pub async fn flush_data(&self, file: FileHandle) -> Result<(), DiskError> {
         self.file_operation(FileRequest::FlushData { file }).await.map(drop)
     }

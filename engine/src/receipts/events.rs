@@ -7,7 +7,8 @@
 //! The `Encode` implementations give the bytes that enter a run's fingerprint.
 //!
 //! An *introduction* establishes identity on first contact, and an *opening* is its first message. A message
-//! is *deferred* while its sender is still being introduced.
+//! is *deferred* while its sender is still being introduced. A receiver that abandons a message reports
+//! `GaveUp`. `Abandoned` is a different event, which a sender reports if its caller cancels the send.
 
 use super::device::Handled;
 use super::frame::{Attempt, Kind, MessageId};

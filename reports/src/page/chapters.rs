@@ -40,6 +40,8 @@ pub(super) fn scenario_chapters<'r>(
     chapters.extend(metrics::metric_chapters(totals, run, charts));
     let coverage = if run.is_some() { run_coverage_table(totals) } else { scenario_coverage_table(scenario) };
     chapters.push(("Coverage points", section(&coverage)));
+    // In swarm testing, each seed sets each kind of fault to off, light or heavy. A single run shows its
+    // levels in the overview instead.
     if run.is_none() && !totals.swarm.is_empty() {
         chapters.push(("Swarm", section(&swarm_table(totals))));
     }

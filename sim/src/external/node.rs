@@ -31,7 +31,8 @@ use std::convert::Infallible;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// The topics that the `not tested` line lists if tracing is off.
+/// The kinds of fault that cannot be tested unless the program's system calls are traced. If tracing is off,
+/// the `not tested` line of the output lists them.
 const TOPICS_THAT_NEED_TRACING: [Topic; 5] =
     [Topic::Durability, Topic::StrictDisk, Topic::Sweep, Topic::Corruption, Topic::Backups];
 
@@ -102,6 +103,7 @@ impl ProgramNode {
             node: self.peer.id().0,
             boot: self.peer.life().0,
             at_ms: self.now_ms(),
+            // Like every number in the protocol, the seed must fit in 53 bits.
             seed: self.peer.random(SEED_PURPOSE) % NUMBER_LIMIT,
             parameter: self.config.parameter,
         };
@@ -285,6 +287,8 @@ impl ProgramNode {
             }
         })?;
         let is_answered = answer.is_ok();
+        // `batch` holds the file operations that the real process has made. The mirror repeats them on the
+        // simulated disk.
         self.boot.mirror.apply(&batch, is_answered).await?;
         answer
     }

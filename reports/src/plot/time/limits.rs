@@ -13,6 +13,8 @@ use std::cmp::Reverse;
 /// The marks of periods such as stalls reach from this fraction of a chart's height to its top.
 const PERIOD_MARK_BOTTOM: f64 = 0.965;
 
+const MILLIONTHS_PER_PERCENT: f64 = 10_000.0;
+
 impl TimeWindow<'_> {
     /// The share of each limit that was in use, fullest first. Periods such as stalls are marked along the
     /// top.
@@ -31,7 +33,7 @@ impl TimeWindow<'_> {
         // A chart takes one line for each colour in `SERIES`, and its axis is scaled to the fullest of them.
         for group in lines.chunks(SERIES.len()) {
             let (highest_peak, _) = group[0];
-            let as_percent = |millionths: u64| format!("{} %", to_f64(millionths) / 10_000.0);
+            let as_percent = |millionths: u64| format!("{} %", to_f64(millionths) / MILLIONTHS_PER_PERCENT);
             let y_axis = Axis::linear(highest_peak, Y_TICKS, as_percent);
             let coloured =
                 group.iter().zip(SERIES).map(|((_, line), colour)| Line { colour, ..line.clone() });
@@ -51,7 +53,8 @@ impl TimeWindow<'_> {
     fn limit_line(&self, id: &str, title: &str, limit: u64, peak_per_slice: &[u64]) -> Line {
         let to_millionths =
             |values: &[u64]| -> Vec<u64> { values.iter().map(|value| per_million(*value, limit)).collect() };
-        // The metric `GAUGE_SAMPLES` has a series for each limit that is only sampled.
+        // The metric `GAUGE_SAMPLES` has a series for each limit that is only sampled. Its shape, `Longest`,
+        // holds the highest sample of each slice, or 0 if the slice has none.
         let sampled_limits = self.outcome.figures.get(GAUGE_SAMPLES).map(|figure| &figure.shape);
         if let Some(Shape::Longest(samples_by_id)) = sampled_limits
             && let Some(samples) = samples_by_id.get(id)

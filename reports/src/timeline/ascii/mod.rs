@@ -76,6 +76,7 @@ impl<'n> Canvas<'n> {
         canvas
     }
 
+    /// Draws a step's text (`words`) as a violation, across all columns, at one node, or on an arrow.
     fn draw_step(&mut self, step: &Step) {
         let omitted_before = step.passed;
         self.draw_omitted_count(omitted_before);

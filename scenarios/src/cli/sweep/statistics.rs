@@ -63,7 +63,8 @@ impl Sweep<'_> {
             add_line("injected bugs", self.plan.bugs.join(", "));
         }
         for node in &survey.nodes {
-            // There is one crash point for each phase of a disk operation, and one for each step.
+            // There is one crash point for each phase of a disk operation (before, during or after it), and
+            // one for each step that the node's code reports, such as a step of a commit.
             let [operations, phases, steps] = [node.operations, node.at_operations, node.at_steps].map(count);
             let text = format!("operations {operations} in {phases} phases, steps {steps}");
             add_line(&format!("node {}", node.node.0), text);

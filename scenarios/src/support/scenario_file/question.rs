@@ -50,7 +50,8 @@ pub struct Question {
 }
 
 impl Question {
-    /// Reads the section from the text of a scenario. `file` names it in errors.
+    /// Reads the section from the text of a scenario, after applying the `--set` options in `settings`.
+    /// `file` names the scenario in errors.
     pub fn of_file(file: &str, text: &str, settings: &[Setting]) -> Result<Self, ScenarioError> {
         let mut reader = Reader::new(file, text, KEYS.to_vec())?;
         reader.apply_settings(settings);

@@ -3,6 +3,9 @@
 //! Removing a crash renumbers the node's later incarnations (boots, `Life` in the code), so a fault aimed at
 //! one of them might never trigger. A removal therefore gives up to two candidates: one with adjusted
 //! incarnation numbers, and one with the old numbers.
+//!
+//! In each function, `run` is the result of running `plan`. It holds the violation (`broken`), and the time
+//! at which each fault first took effect (`began`).
 
 use super::CandidateResult;
 use super::node_ids::{nodes_of_action, nodes_of_fault};

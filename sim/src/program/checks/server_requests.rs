@@ -80,7 +80,8 @@ impl ServerRequests {
         self.in_doubt.contains(&message)
     }
 
-    /// Whether another replica may have recorded the message, and has not decided it yet.
+    /// Whether another replica may have recorded the message, and has not decided it yet. The refusal by
+    /// `node` can then be judged only later, because it is right if that replica accepts the message.
     pub fn has_rival_request(&self, node: NodeId, message: MessageId) -> bool {
         let mut others = self.current.iter().filter(|(other, _)| **other != node);
         others.any(|(_, request)| request.message == message && request.has_reached_server)

@@ -12,8 +12,11 @@ use crate::streams::key::Table;
 use crate::units::WallMs;
 use futures_util::FutureExt;
 
+/// An account other than Alice's, Dave's and Erin's.
+const THIRD_ORIGIN: u8 = 3;
+
 /// The origins whose streams the failing batch retires. Each stream is charged to a slot of its own.
-const RETIRED_ORIGINS: [u8; 3] = [ALICE, DAVE, 3];
+const RETIRED_ORIGINS: [u8; 3] = [ALICE, DAVE, THIRD_ORIGIN];
 
 #[tokio::test]
 async fn a_failed_batch_restores_what_it_retired() {

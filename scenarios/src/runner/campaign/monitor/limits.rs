@@ -20,6 +20,7 @@ const ADDRESS_SPACE_FACTOR: u64 = 4;
 /// The limits that a monitor watches.
 #[derive(Args, Clone, Copy, Debug)]
 pub struct Limits {
+    // The user gives this limit in MiB, and the parser converts it and its default to bytes.
     /// Memory limit of the process, in MiB.
     #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB, value_parser = mebibytes_parser())]
     pub memory_bytes: u64,

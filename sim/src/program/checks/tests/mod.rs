@@ -5,6 +5,10 @@
 //! changes that. `FIRST` to `FOURTH` are the original packets of four messages from one sender. `RETRY` and
 //! `REPLAY` are other copies of the first message.
 //!
+//! A node may `Take` a packet from its inbox some time before it decides it. `RefuseInOrder` refuses a new
+//! packet that arrived in order, and `Refuse` one that was overtaken or is not new. `Challenge` refuses a
+//! packet and asks its sender for a retry.
+//!
 //! The *horizon* is the time after which a guarantee lets a node act on a message again. The *scope* says
 //! whether a message may be acted on once per node, which is the default, or once in the whole group.
 //! `AcceptedAsGuaranteed` replaces the invariant `Accepted` in a run that states a guarantee.

@@ -40,6 +40,7 @@ pub(super) async fn run(peer: Peer) {
     let config: Config = peer.config();
     let faults = Arc::new(FaultInjector::new(peer.clone(), config.faults));
     let device = Device { peer: peer.clone(), config, faults, state: Arc::default() };
+    // The observer records what the engine does. This engine carries the workload, and probes use another.
     let observer = Observer::new(&peer, Instance::Workload);
     let receipts = Arc::new(ObservedReceipts::new(
         peer.host(),
@@ -52,6 +53,8 @@ pub(super) async fn run(peer: Peer) {
     // Report that the node is ready, and let the invariants read the engine's counters.
     let published = receipts.clone();
     peer.ready_with_state(move || published.counters());
+    // One node also starts an extra engine. *Probes* give it edge-case input, and *floods* push it past each
+    // default limit. `probe_floods` is a switch, with the values 0 and 1.
     let floods_enabled = config.faults.probe_floods == 1;
     if peer.id() == PROBER && (config.faults.probes > 0 || floods_enabled) {
         peer.start("prober", probes::run(peer.clone(), config));
@@ -63,6 +66,8 @@ pub(super) async fn run(peer: Peer) {
                 peer.start("sender", device.clone().send_message(receipts.clone(), message))
             }
             Work::Packet(packet) => {
+                // Each packet gets its own tag, because nothing else in a handler's arguments distinguishes
+                // the copies of a message.
                 packet_count += 1;
                 device.receive(&receipts, packet, CopyTag(packet_count));
             }

@@ -5,7 +5,8 @@
 
 use super::prelude::*;
 
-/// The most bytes that a record's file holds besides its value.
+/// An upper bound on the bytes that a record's file holds besides its value: the header and the storage key.
+/// This is what the production budget leaves per record if the sender and receiver tables are both full.
 const MAX_FILE_OVERHEAD_BYTES: u64 = 404;
 
 /// What is needed to judge the next failed batch of one incarnation.

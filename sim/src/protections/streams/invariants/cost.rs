@@ -93,7 +93,6 @@ impl NodeCost {
                 if staged.is_some() {
                     self.stage(record, at);
                     if changes_nothing(decision) {
-                        // A decision is formatted with its own leading space or `#`.
                         return Err(format!("wrote a record for a call that changed nothing: {decision}"));
                     }
                 }
@@ -126,8 +125,9 @@ impl NodeCost {
             // A record that this boot has not changed yet exists if the boot restored it from the store.
             let was_restored =
                 || now.store(node).is_some_and(|store| store.open.restored.contains_key(&record));
-            let existed = self.record_exists.insert(record, bytes.is_some()).unwrap_or_else(was_restored);
-            if bytes.is_some() {
+            let will_exist = bytes.is_some();
+            let existed = self.record_exists.insert(record, will_exist).unwrap_or_else(was_restored);
+            if will_exist {
                 // A new record also gets a marker.
                 allowance.creates += if existed { 1 } else { 2 };
                 allowance.writes += 1;
@@ -138,6 +138,7 @@ impl NodeCost {
         }
         allowance.flushes = allowance.writes;
         allowance.renames = allowance.writes;
+        // The batch must open its first files together, so it begins with one create for each of them.
         self.only_creates_below = self.next_operation + allowance.writes.min(CONCURRENT_FILES);
         self.allowance = allowance;
         self.unsettled.extend(records.iter().map(|(record, _)| *record));

@@ -1,5 +1,5 @@
-//! `streams/relay-unchanged`: a node that relays keeps no record of the streams that it relays, and runs none
-//! of their messages.
+//! `streams/relay-unchanged`: a relay keeps no record of the streams that it forwards, and dispatches none of
+//! their messages.
 //!
 //! Two kinds of message are admitted by a node that they were not signed for: mail that it is to hold, and
 //! search requests whose route ends there.
@@ -49,7 +49,8 @@ impl RelayUnchanged {
             let belongs_to_another =
                 now.names.node(owner).is_some_and(|owner| owner != self.accounts.of(node));
             // The record is legitimate if this node was the end of the stream's route, as for held mail or a
-            // search. Only then does an event at this node name the record, which gives it a number.
+            // search. Only then do the events of this node mention the record. `now.numbers` indexes the
+            // records that events have mentioned.
             let has_ended_here = || now.numbers.of_name(node, record).is_some();
             if belongs_to_another && !has_ended_here() {
                 let stream = now.names.stream(stored.key());

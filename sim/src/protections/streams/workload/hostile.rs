@@ -90,7 +90,8 @@ const KEYS_AND_KINDS: [(&Key, Hostility); 10] = [
     (&HOSTILE.hostile_envelopes, Hostility::Envelopes),
 ];
 
-/// Generates the hostile bursts, each on a busy link and starting in the first half of the fault period.
+/// Generates the hostile bursts, which start in the first half of the fault period. `busy_link` prefers links
+/// that also carry honest traffic.
 pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
     let mut actions = Vec::new();
     for (key, hostile) in KEYS_AND_KINDS {

@@ -115,7 +115,8 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     for (mut dice, burst_index) in dice_per_burst.into_iter().zip(0..) {
         let BurstPath { sender, template, wave_us } = pick_path(draft, &mut dice, burst_index);
         let spread_us: u64 = draft.roll(&LOAD.wave_spread_us, &mut dice);
-        // With steady traffic, `dice.aim` holds the burst's start time, which overrides its wave.
+        // With steady traffic, `dice.aim` holds the burst's start time, which overrides its wave. A
+        // burst only has to start within the fault period, so `start_us` reserves no duration for it.
         let at_us = match wave_us {
             Some(wave_us) if dice.aim.is_none() => wave_us.saturating_add(dice.below(spread_us + 1)),
             _ => draft.start_us(&mut dice, draft.chaos_us, NO_DURATION),
@@ -233,7 +234,7 @@ fn add_key_rotations(draft: &mut Draft<'_>, signers: &SortedSet<NodeId>) {
             continue;
         }
         let mut at_us = dice.between(every_us / 2, every_us);
-        // Report an interval that is too long for any rotation to happen.
+        // If the interval is too long for any rotation to happen, advise a longer fault period.
         if every_us / 2 >= draft.chaos_us {
             draft.report_unused(&[LOAD.rotate_every_ms.path], LONGER_CHAOS);
         }
@@ -248,6 +249,7 @@ fn add_key_rotations(draft: &mut Draft<'_>, signers: &SortedSet<NodeId>) {
 /// signer first rotates its key.
 fn add_final_bursts(draft: &mut Draft<'_>) {
     // Keys rotate a quarter of the way into the fault-free period, and bursts start after a third of it.
+    // Their starts are spread over another twentieth.
     let fault_free_us = draft.end_us - draft.chaos_us;
     let mut signers = SortedSet::new();
     let count = draft.count(&LOAD.after_quiesce_bursts, "after-quiesce");

@@ -72,7 +72,7 @@ impl StreamsWorld<'_> {
                     }
                 }
             }
-            // The fault has ended, so the next boot must not end it again.
+            // The fault has ended, so `None` keeps the next boot from ending it again.
             OwnFault::Store { node, .. } => self.end_fault_at_boot(*node, None),
             OwnFault::StallHandler { node, class } => {
                 let active_stalls = &mut self.node_state(*node).handler_stalls[class.index()];

@@ -30,7 +30,7 @@ pub(super) fn engine_reports() -> Vec<Report<'static>> {
     all
 }
 
-/// The number of streams in each part of the table.
+/// The number of streams in each part of the table. `own` counts those of the node's own signalling.
 fn table_use() -> Vec<Report<'static>> {
     let used = |used| Report::Own(EngineEvent::TableUse { used });
     let empty = TableUse::default();
@@ -210,7 +210,7 @@ fn retirements() -> Vec<Report<'static>> {
     ]
 }
 
-/// A new stream is refused at a limit.
+/// A new stream is refused at a limit. A `claim` is the part of the pool that one slot may use.
 fn capacity_limits() -> Vec<Report<'static>> {
     let limit_met =
         |transition, introducer, limit| Report::Own(EngineEvent::LimitMet { transition, introducer, limit });
@@ -294,7 +294,7 @@ fn damaged_stores() -> Vec<Report<'static>> {
     ]
 }
 
-/// Mail enters and leaves custody, or stalls it.
+/// Mail enters custody (`TakenIn`), leaves it (`Taken` by the application, for example), or stalls it.
 fn custody_changes() -> Vec<Report<'static>> {
     let taken = |sequence, digest_byte| {
         Report::Own(EngineEvent::Transition {
