@@ -111,7 +111,8 @@ impl World {
     }
 
     /// Called at each phase of an operation. If a planned crash is aimed at this phase, frees the slot,
-    /// crashes the node and returns `true`.
+    /// crashes the node if that crash can still strike, and returns `true`. The caller must then stop
+    /// processing the operation.
     #[inline]
     fn crash_at_phase(
         &mut self,

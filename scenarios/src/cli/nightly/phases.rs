@@ -4,8 +4,8 @@
 //! to the next.
 //!
 //! Work that a phase has no time for goes into the *backlog*, and the next nightly run does it first. Each
-//! finished phase adds a [`Part`], its row in the report, and a resumed run skips the phases whose row it
-//! already has. The phases that use new seeds are in `seeds.rs`.
+//! finished phase adds a [`Part`], its row in the report. A resumed run keeps the saved rows only if all
+//! of them passed, and then skips their phases. The phases that use new seeds are in `seeds.rs`.
 
 use super::Arguments;
 use super::costs::{self, Item, Pace};
@@ -71,7 +71,8 @@ impl Worker<'_> {
         let pace = self.run_first_seeds(self.deadline(FIRST_SEEDS_END));
         self.check_baselines(pace);
         self.run_self_test(self_test_bugs);
-        // This phase takes at most four fifths of the time until its deadline. The new seeds get the rest.
+        // With `--random-runs`, random settings run here and may take four fifths of the time left. Without
+        // it, any random settings alternate with the new seeds in the next call.
         self.run_requested_random_settings(self.deadline(RUN_END));
         self.run_new_seeds(self.deadline(SEEDS_END), pace);
         // Rerun the first failing seed of each cause, to write its report.

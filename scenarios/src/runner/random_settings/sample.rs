@@ -20,6 +20,9 @@ const MAX_KEYS_PER_SECTION: u64 = 4;
 /// Counts in a scenario scale with its nodes, so a small network keeps a run short.
 const MAX_NODES: u64 = 10;
 
+/// The most nodes that a run may have in addition to the scenario's own.
+const MAX_ADDED_NODES: u64 = 2;
+
 /// The estimated work that settings may add to a plan, in small messages.
 const MAX_ADDED_WORK: u64 = 1_500;
 
@@ -41,7 +44,7 @@ const STEP_FACTOR: i64 = 16;
 pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     let mut dice = Dice::new(seed, "random settings", 0);
     let mut scenario = base.clone();
-    let max_nodes = MAX_NODES.min(u64::from(base.nodes) + 2);
+    let max_nodes = MAX_NODES.min(u64::from(base.nodes) + MAX_ADDED_NODES);
     scenario.nodes = dice.between(2, max_nodes) as u32;
     settings.push(setting("nodes", scenario.nodes));
     // This is much cheaper to simulate than real signatures.
@@ -184,6 +187,7 @@ fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
 struct ActionSize {
     count: u64,
     copies: u64,
+    /// The number of accounts in a flood.
     keys: u64,
     bytes: u64,
 }

@@ -1,5 +1,5 @@
 //! Case-insensitive volumes. Names that differ only in case refer to the same file, and a listing shows the
-//! spelling of the latest rename.
+//! spelling of the latest rename. A file that was never renamed is listed in lower case.
 //!
 //! The mode is off by default and then costs nothing. Paths are stored in lower case. Spellings are kept
 //! separately and need no flush.

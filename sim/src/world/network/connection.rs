@@ -46,7 +46,8 @@ pub struct Closed {
 }
 
 impl Link {
-    /// The latest connection, as `node` sees it. On a loopback link, this is the first end.
+    /// The latest connection, as `node` sees it. The two ends of a loopback connection have consecutive
+    /// generations, and this returns the end with the lower one.
     fn seen_by(&self, node: NodeId) -> Connection {
         let LinkPlan { a, b, number, channels, .. } = self.plan;
         let peer = if node == a { b } else { a };

@@ -29,6 +29,8 @@ fn versions_by_unit(pending: Vec<Choice>) -> SortedMap<UnitKey, Vec<Choice>> {
     let mut units: SortedMap<UnitKey, Vec<Choice>> = SortedMap::new();
     for choice in pending {
         let unit = match choice {
+            // `Effect` is whether an interrupted operation took effect. Like a name change, it is a unit with
+            // a single version.
             Choice::Name { operation } | Choice::Effect { operation } => [0, operation, 0],
             Choice::Size { inode, .. } => [1, inode, 0],
             Choice::Sector { inode, sector, .. } => [2, inode, sector.into()],
@@ -65,8 +67,9 @@ pub(super) fn surviving_versions(
             random_for(WHICH_VERSION_SURVIVES).below(version_count)
         };
         for (index, version) in (0..=chosen).zip(versions) {
-            // The chosen version survives, and so do the earlier writes to a sector. Each earlier length is
-            // decided separately, because a length can survive although an earlier truncation does not.
+            // The chosen version survives, and so do the earlier writes to a sector. Earlier lengths are
+            // decided one by one, because they include truncations: a file can keep its latest length
+            // but lose the truncation that should have discarded its old content.
             let is_earlier_length = index < chosen && matches!(version, Choice::Size { .. });
             if !is_earlier_length || random_for(FIRST_EARLIER_LENGTH + index).chance_per_mille(kept_per_mille)
             {

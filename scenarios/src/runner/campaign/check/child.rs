@@ -1,7 +1,12 @@
 //! The child process of the determinism check, and the parent's functions to start it and read its output.
 //!
-//! The child is the same executable with the hidden command `say-checkpoints`. It reads the plan from
-//! standard input, writes JSON records to standard output, and exits when its input is closed.
+//! The child repeats a run, so that the parent can compare it with its own. It is normally the same
+//! executable, started with the hidden command `say-checkpoints`. It reads the plan from standard input,
+//! writes JSON records to standard output, and exits early if its input is closed.
+//!
+//! The child has two modes. By default it writes one result, with the run's fingerprint, its metrics
+//! (`figures`) and its *checkpoints*: a hash after every 1,024 events, which shows roughly where two runs
+//! diverge. In *lockstep* it writes every event, and the parent compares each with its own as it arrives.
 
 use crate::runner::campaign::monitor::POLL_INTERVAL;
 use crate::support::external;
@@ -70,6 +75,7 @@ pub(super) fn start_child(
     if prints_events {
         command.arg("--events");
     }
+    // If an external program is under test, the child must test the same one.
     command.args(external::arguments());
     // In lockstep nothing drains standard error, so a pipe could fill up.
     command.stderr(if prints_events { Stdio::null() } else { Stdio::piped() });
@@ -77,7 +83,8 @@ pub(super) fn start_child(
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut input = process.stdin.take().expect("its input is piped");
-    // The program may be an earlier release, which rejects a plan that lists its adjusted settings.
+    // A plan lists the settings that its generator had to adjust. The list does not affect the run, and
+    // `program` may be an earlier release that rejects it.
     let mut plan = plan.clone();
     plan.clear_adjustments();
     // The child reads the whole plan before writing, so this cannot deadlock.

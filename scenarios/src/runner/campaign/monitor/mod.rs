@@ -87,6 +87,7 @@ impl Monitor {
     /// If the system refuses a thread or a signal handler, or cannot enforce the memory limit.
     pub fn listen(limits: Limits) -> std::io::Result<Self> {
         limits.check_enforceable(resident_bytes().is_some())?;
+        // The default memory limit is lowered if `ulimit -v` would otherwise be reached first.
         signals::listen().map(|()| Self::new(limits.within_address_space()))
     }
 
@@ -95,7 +96,7 @@ impl Monitor {
     pub fn track_run<T>(&self, worker: usize, target: usize, seed: u64, run: impl FnOnce() -> T) -> T {
         let runs = || self.runs.lock().expect("watching does not panic");
         runs().insert(worker, ActiveRun { target, seed, started: Instant::now() });
-        // A run that panics must not stay registered and trigger the watchdog later.
+        // A run that panics must not stay registered and later seem to exceed its time limit.
         let result = catch_unwind(AssertUnwindSafe(run));
         runs().remove(&worker);
         result.unwrap_or_else(|panic| resume_unwind(panic))

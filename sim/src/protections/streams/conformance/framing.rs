@@ -1,12 +1,9 @@
 //! Checks the invariant `links/framing`: a node rejects a frame as malformed if and only if its sender made
 //! it so.
 //!
-//! The simulator knows the [`Form`] in which each frame was built. Each step that the receiving engine
-//! reports implies a form too, and the two must be equal.
-//!
-//! A *link frame* is a payload whose delegations may be replaced by references. The receiver first rebuilds
-//! the payload from it, so a link frame that cannot be parsed reaches the payload's decoder, which rejects it
-//! as `OutsideLink`.
+//! The simulator knows the [`Form`] in which each frame was built: well-formed, or with a certain defect.
+//! The receiving engine reports each step of processing the frame, and a step implies a form too. If the two
+//! forms differ, the `Auditor` reports a violation.
 
 use super::Auditor;
 use groundhog_engine::streams::chunks::NotLogical;
@@ -17,6 +14,8 @@ use groundhog_engine::streams::verify::VerifyError;
 /// How a frame was built. The defects are in the order in which a receiver finds them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Form {
+    /// A *link frame* is the encoding of a payload for one connection, in which references may replace its
+    /// delegations. This one cannot be parsed.
     UndecodableLinkFrame,
     UndecodablePayload,
     BadSignature,
@@ -31,9 +30,9 @@ impl Form {
     /// Checks one step in the processing of a frame of this form.
     #[inline]
     pub fn check(self, step: &Step<'_>, auditor: &Auditor) {
-        // Some steps show only that the frame has passed the checks up to `last_checked`. If its defect is
-        // among those, the engine has wrongly treated it as well-formed. A later defect is still to be found,
-        // so the step agrees with `self`.
+        // Some steps show only that the frame has passed the checks up to `last_checked`. If one of those
+        // should have found its defect, the engine has taken it for well-formed, and the comparison fails.
+        // If only a later check can find the defect, the engine is right so far, and the comparison passes.
         let implied_by_passing =
             |last_checked: Self| if self <= last_checked { Self::WellFormed } else { self };
         let implied = match step {
@@ -51,6 +50,8 @@ impl Form {
     /// The defect that `error` reports, or `None` for errors that depend on the receiver's state or clock.
     const fn from_error(error: &ReceiveError) -> Option<Self> {
         Some(match error {
+            // A link frame that cannot be parsed goes unchanged to the payload's decoder, which rejects every
+            // link frame with this error.
             ReceiveError::Decode(DecodeError::OutsideLink) => Self::UndecodableLinkFrame,
             ReceiveError::Decode(_) => Self::UndecodablePayload,
             ReceiveError::Verify(VerifyError::BadSignature { .. }) => Self::BadSignature,

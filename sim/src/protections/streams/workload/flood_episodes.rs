@@ -1,8 +1,9 @@
 //! Generates traffic and faults at a flood's victim while the flood lasts. Faults that are placed
 //! independently in a long run would almost never coincide.
 //!
-//! Each wave of a flood is divided into *episodes* of equal length. In each, honest neighbours send to the
-//! victim, one of its handlers or channels stalls, and it crashes.
+//! A flood comes in `adversaries.flood_waves` *waves*, and each wave is divided into *episodes* of equal
+//! length. In an episode, honest neighbours send to the victim, one of its handlers or channels stalls, and
+//! it crashes.
 //!
 //! Episodes are added to a `Draft`, the plan under construction, within its *fault period*: the start of the
 //! run, up to `draft.chaos_us`.

@@ -94,8 +94,9 @@ impl Reservations {
         if tables.lease.is_none() {
             let end = read_lease_end(context)?;
             tables.lease = Some(Lease { used: end, end });
-            // Two rollbacks must restore the same state unless `committed_changes` grew between them. The
-            // guard keeps the lease that it has read even if a batch fails, so this read counts as a change.
+            // When a batch fails, `Commits` checks that the guard rolls back to the same state as last time,
+            // unless `committed_changes` has grown since. A rollback does not undo this read of the lease, so
+            // the read must count as a committed change.
             tables.committed_changes += 1;
         }
         self.expected_results.insert(call_id, tables.next_sequences(count));

@@ -37,6 +37,7 @@ impl View for StubView {
     fn store_use(&self, _: NodeId) -> StoreUse {
         StoreUse::default()
     }
+    // The state that a node publishes for invariants.
     fn asked(&self, _: NodeId) -> Option<Box<dyn Any>> {
         Some(Box::new(Counters { given_up: self.given_up, ..Counters::default() }))
     }
@@ -70,14 +71,14 @@ pub(super) const FOURTH: TestAttempt = TestAttempt { ordinal: 0, copy: 3 };
 
 #[derive(Clone, Copy)]
 pub(super) enum TestEvent {
-    /// The receiver records this note.
+    /// The receiver reports a step with this label, as `NodeEvent::Noted`.
     ReceiverNotes(&'static str, TestAttempt),
     StartsHandler(TestAttempt),
     /// The receiver refuses a copy for this reason.
     Refuses(&'static str, TestAttempt),
     StartsSend(TestAttempt),
     Writes(TestAttempt),
-    /// The sender records this result.
+    /// The sender reports this result of a send, also as `NodeEvent::Noted`.
     SendEnds(&'static str, TestAttempt),
     ReceiverCrashes,
     FaultsEnd,

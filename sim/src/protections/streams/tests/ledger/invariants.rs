@@ -55,6 +55,7 @@ fn an_invariant_reads_the_kinds_that_it_names_and_no_other() {
         ledger.record(SimTime(1), &event, &EMPTY_STORE);
     }
     let mut kinds = kinds_read.lock().expect("one thread").clone();
+    // Consecutive samples can be of the same kind.
     kinds.dedup();
     assert_eq!(kinds, [EventKind::Quiesced as u8, CommitKind::CallerGone as u8]);
     let outcome = ledger.finish(SimTime(2), &EMPTY_STORE);

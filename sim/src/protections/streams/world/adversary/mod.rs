@@ -16,7 +16,7 @@ use crate::protections::streams::{Act, Replay};
 /// How an adversary sends one frame.
 #[derive(Clone, Copy)]
 struct Attack {
-    /// The plan's action, or an id that no action has.
+    /// The id of the plan's action. The replays that follow a crash are not actions, and use a spare id.
     id: ActionId,
     from: NodeId,
     to: NodeId,

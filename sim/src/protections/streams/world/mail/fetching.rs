@@ -40,13 +40,17 @@ impl StreamsWorld<'_> {
         self.expire_mail();
         let account = self.account_of(node);
         let mut mail_by_digest: IndexMap<Digest, Bytes, FxBuildHasher> = IndexMap::default();
-        let carriers = self.carriers(node, node, |carrier| self.can_fetch_from(node, carrier));
+        // The node looks for carriers among the ring members that it knows itself.
+        let viewer = node;
+        let carriers = self.carriers(viewer, node, |carrier| self.can_fetch_from(node, carrier));
+        // Mail is stored on the first three carriers, unless an injected bug lowers that number.
         let max_copies = copies(self.streams().bugs);
         for carrier in carriers.take(max_copies).collect::<Vec<_>>() {
             for Fetched { digest, mail, .. } in self.node_state(carrier).carrier.read(account) {
                 mail_by_digest.entry(digest).or_insert(mail);
             }
         }
+        // `known_mail` has the simulator's id of every mail that a carrier has held.
         let known_mail = &self.streams().known_mail;
         let identify = |(digest, bytes): (Digest, Bytes)| {
             let known = known_mail.get(&(node, digest))?;

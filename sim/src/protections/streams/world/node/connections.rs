@@ -1,8 +1,8 @@
 //! Registers simulated connections with the engine.
 //!
-//! The world queues connection changes, because it must not call the engine while it is locked. The node
-//! applies them before each admission. On a ring, where connections change often, a task also applies them
-//! immediately.
+//! Connections open and close while the world's lock is held, when the engine must not be called. The world
+//! therefore queues the changes, and the node applies them before each admission. On a ring, where
+//! connections change often, a task also applies them immediately.
 //!
 //! A [`Process`] is one boot of a simulated node. `world.volatile(node)` is the state that the node loses
 //! when it crashes.
