@@ -15,6 +15,7 @@ pub(super) enum ByteOrder {
 }
 
 impl ByteOrder {
+    /// Converts `text` to UTF-16, so that it can be appended to a file in that encoding.
     pub(super) fn encode(self, text: &str) -> Vec<u8> {
         let to_bytes = match self {
             Self::Little => u16::to_le_bytes,

@@ -3,6 +3,9 @@
 //! The *trace* is the output of strace. A [`Recorder`] turns it into file operations, and also extracts the
 //! program's writes to standard output. With tracing, answers are taken from those writes and not from the
 //! pipe, because only the trace shows which file operations preceded an answer.
+//!
+//! The program keeps its files in a *real directory* on the host, and the recorded operations must account
+//! for every change to it. `{port}` is the placeholder in a command line for the port of a shared server.
 
 use super::pipe::{self, Deadline, Lines, Pipe};
 use super::protocol::{MAX_ANSWER_BYTES, excerpt, extra_output};
@@ -25,7 +28,7 @@ pub struct ProcessOutput {
     stderr: Pipe,
     stderr_excerpt: StderrExcerpt,
     trace: Pipe,
-    /// strace opens this descriptor through `/proc`.
+    /// The write end of the trace pipe. It is kept open because strace opens it through `/proc`.
     _trace_writer: PipeWriter,
     /// `None` if tracing is off.
     recorder: Option<Recorder>,

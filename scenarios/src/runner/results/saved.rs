@@ -33,7 +33,7 @@ pub type MinimalCases = BTreeMap<(&'static str, &'static str), (usize, u64, Shri
 pub struct Saved {
     #[serde(rename = "share")]
     pub shard_set: ShardSet,
-    /// Real time that all runs took.
+    /// The real time spent so far, including the time before the run was resumed.
     pub(super) ran: Duration,
     #[serde(rename = "lanes")]
     pub(super) by_target: Vec<TargetResults>,

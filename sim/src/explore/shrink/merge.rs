@@ -10,8 +10,9 @@ use super::{OutOfTime, times};
 use crate::plan::{Action, Entry, Plan};
 use serde_json::{Map, Value};
 
-/// The maximum number of bursts to pair up. Larger plans are reduced by removal first.
-const MAX_BURSTS: usize = 24;
+/// The maximum number of actions that a pass pairs up, because the candidates grow quadratically. Larger
+/// plans are reduced by removal first.
+const MAX_PAIRED_ACTIONS: usize = 24;
 
 fn is_burst(action: &Action) -> bool {
     action.act.number("count") > 0
@@ -23,7 +24,7 @@ pub(super) fn merge_bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         let plan = &search.best;
         let burst_indices: Vec<usize> = (0..plan.actions.len())
             .filter(|index| is_burst(&plan.actions[*index]))
-            .take(MAX_BURSTS)
+            .take(MAX_PAIRED_ACTIONS)
             .collect();
         let mut candidates = Vec::new();
         for &earlier in &burst_indices {
@@ -47,7 +48,7 @@ pub(super) fn merge_bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 /// node.
 pub(super) fn absorb_into_bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let plan = &search.best;
-    if plan.actions.len() > MAX_BURSTS {
+    if plan.actions.len() > MAX_PAIRED_ACTIONS {
         return Ok(());
     }
     let mut candidates = Vec::new();

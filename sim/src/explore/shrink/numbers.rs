@@ -20,6 +20,7 @@ pub(super) fn cost(value: i128, default: i128) -> u64 {
     let bits = u64::from(u128::BITS - magnitude.leading_zeros());
     let significant_digits = magnitude.to_string().trim_end_matches('0').len() as u64;
     let minus_sign = u64::from(value < 0);
+    // The 1 makes even zero cost more than a nonzero default.
     1 + COST_PER_BIT * bits + significant_digits + minus_sign
 }
 

@@ -19,8 +19,8 @@
 //! - *Same output during recovery.* The externally visible events of a boot are hashed into
 //!   [`Point::given_out`], and a run is skipped only if these hashes are equal.
 //! - *Same state.* Disks with the same [`State`](crate::world::disk::State) read the same and have the same
-//!   crash states after any operations, apart from files that are deleted unread. The last crashes are also
-//!   of the same kind, which matters to the clocks.
+//!   crash states after any operations, apart from files that a boot deletes without reading them, such as
+//!   temporary files. The last crashes are also of the same kind, which matters to the clocks.
 //!
 //! The two runs therefore differ only in when the node is up again, which cannot violate an invariant. First
 //! crashes are never skipped: every state of every point is run.

@@ -10,6 +10,8 @@
 //!
 //! A *route* is a sender and a receiver, and the packets of each route are numbered from 0. Some attacks are
 //! *armed* by an action, and then wait for the next suitable packet on their route.
+//!
+//! A *control message*, such as a receipt, also crosses the network, but attackers do not replay it.
 
 mod actions;
 mod decisions;
@@ -73,7 +75,7 @@ pub(super) struct Transport {
     pub accounts: SortedMap<NodeId, Did>,
     /// The messages that a node has accepted in an attacker's packet or a network duplicate.
     accepted_as_copy: SortedSet<(NodeId, MessageId)>,
-    /// The node that runs the server which the replicas of an external program share.
+    /// The node that runs the database server of `exec --server`, which all replicas share.
     server: Option<NodeId>,
     /// Whether the guarantee has a time horizon, for which invariants must know when a packet was taken.
     has_horizon: bool,

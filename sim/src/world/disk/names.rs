@@ -1,5 +1,8 @@
-//! Directory entries: the inode of each path as a reader sees it and on the medium, and the pending changes
-//! between the two.
+//! Tracks directory entries, so that a power failure can undo the name changes that were not flushed.
+//!
+//! Each entry has a *visible* inode, which a reader finds, and a *durable* inode, which is on the medium. Its
+//! *pending* changes lead from the durable inode to the visible one. Each of these holds a reference to its
+//! inode, so a removed file stays allocated for as long as a power failure could bring it back.
 //!
 //! A creation, removal or rename is a [`NameChange`], identified by the number of its operation. A rename has
 //! two *halves*, its source entry and its target entry. `name_settling` *settles* the halves, which means
@@ -25,7 +28,8 @@ pub(super) struct Entry {
     pub(super) durable: Option<InodeId>,
     /// The operations with pending changes to this entry, oldest first.
     pub(super) changes: SmallVec<[u64; 2]>,
-    /// Whether [`Disk::counted_files`] includes the file with this name.
+    /// Whether [`Disk::counted_files`] includes the file with this name. That count measures the size of a
+    /// store, and a `CountFilter` selects the store's record files for it.
     pub(super) is_counted: bool,
 }
 
@@ -37,14 +41,15 @@ pub(super) struct NameChange {
     pub(super) from: Option<EntryId>,
     /// The target entry. `None` for a removal, or once that half is settled.
     pub(super) to: Option<EntryId>,
-    /// The inode numbers of the directories whose flush makes it durable (`strict` profile).
+    /// The directories whose flush makes it durable on the `strict` profile. They are identified by their
+    /// inode numbers, which are never reused.
     pub(super) directory_numbers: [u64; 2],
     /// The operation that put the inode under the source name, if that operation was still pending. This
     /// links each rename in a chain to the one before it.
     pub(super) previous_change: Option<u64>,
     /// Whether it is a creation, which applies only if the name is free.
     pub(super) creates: bool,
-    /// Whether it is a creation that gives another name to an existing file.
+    /// Whether it creates a hard link to an existing file. The caller of `change_names` sets this afterwards.
     pub(super) is_link: bool,
     /// Whether its flush failed, so that no later flush writes it.
     pub(super) flush_failed: bool,

@@ -1,11 +1,11 @@
 //! The simulated network: links, the connections over them, and frames in flight.
 //!
 //! Each frame is either delivered once (twice if duplicated) or lost once with one cause. An ordered channel
-//! never reorders. A frame's latency, loss and duplication are derived from its identity, so removing one
-//! message does not change them for any other. A node's cost depends on its own links, not on the size of the
-//! network.
+//! never reorders. Each frame has its own random key (its *identity*), from which its latency, loss and
+//! duplication are derived, so removing one message does not change them for any other. A node's cost depends
+//! on its own links, not on the size of the network.
 //!
-//! The network schedules nothing itself. It returns the time of each delivery, and the driver calls it again
+//! The network schedules nothing itself. It returns the time of each delivery, and the world calls it again
 //! then.
 //!
 //! This file stores the links and finds those between two nodes. `transmission` sends and delivers frames,

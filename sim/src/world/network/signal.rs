@@ -12,8 +12,8 @@ use super::{Connection, Network};
 use crate::random::Purpose;
 use crate::units::{Life, NodeId, SimTime};
 
-/// The retransmission interval: 200 ms, the usual minimum timeout of a stream transport. It also bounds how
-/// long a lost frame waits to be transmitted before the transport gives up on it.
+/// The retransmission interval: 200 ms, the usual minimum timeout of a stream transport. When computing the
+/// time at which a sender gives up on a lost frame, it also caps the wait for the link's bandwidth.
 pub const RETRY_NS: u64 = 200_000_000;
 
 /// How long a peer can be silent before its connection counts as closed: 30 s, the usual idle timeout of
@@ -99,7 +99,7 @@ impl Network {
 
     /// Returns `None` if the node has now noticed that its peer closed the connection, and otherwise the time
     /// at which to ask again. It notices when the peer's notification arrives. If the link is partitioned or
-    /// the peer is silent, it notices after [`IDLE_TIMEOUT_NS`].
+    /// the peer is silent because it has no power, it notices after [`IDLE_TIMEOUT_NS`].
     pub fn notices_later(
         &self,
         now: SimTime,

@@ -27,7 +27,8 @@ async fn a_failed_batch_refunds_its_quota_charges() {
     node.block_commits();
     node.fail_next_disk_operation("flush directory");
     // Carol's batch waits at the flush that will fail. Alice's calls gather in the batch behind it, which is
-    // rolled back as well.
+    // rolled back as well. Even the call that exceeds her burst returns "persistence", because its refusal
+    // depends on charges that were undone.
     let mut waiting = vec![node.admit(transaction_from(CAROL, 1))];
     run_until_idle().await;
     for sequence in 2..5 {
@@ -96,7 +97,8 @@ struct NodeAndModel {
 impl NodeAndModel {
     async fn start() -> Self {
         let node = TestNode::start_with(config_with_quota(SMALL_QUOTA)).await;
-        let model = OriginQuota::new(&QuotaConfig::new([SMALL_QUOTA; 4]).unwrap());
+        let limits_by_class = [SMALL_QUOTA; 4];
+        let model = OriginQuota::new(&QuotaConfig::new(limits_by_class).unwrap());
         Self { node, model, now_ms: 0 }
     }
 

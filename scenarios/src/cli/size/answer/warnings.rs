@@ -1,5 +1,8 @@
 //! Finds the reasons to distrust an answer of `size` that are not serious enough to withhold it.
 //!
+//! `size` varies one key. A *trial* runs one value of it, and passes if it meets the user's requirements
+//! (`checks`). After the search, a *confirmation* may test values again, possibly in longer runs.
+//!
 //! A `Finding` records whether each tested value passed. Its `searched` verdicts come from the search, and
 //! its *decisive* ones from the confirmation, if there was one. A `Boundary` is a passing (`good`) value next
 //! to a failing (`bad`) one, and its good value is the answer.
@@ -71,7 +74,8 @@ impl Analysis<'_> {
     /// Warns if the verdict changes more than once over the range.
     fn monotonicity_warning(&self, finding: &Finding) -> Option<String> {
         let boundaries = finding.searched.boundaries();
-        // Inside the interval, noise is expected to reverse verdicts.
+        // `clearly_bad` is the nearest value that fails beyond doubt. Between it and the answer, noise
+        // decides the verdict, so reversals there need no warning.
         if let Some((answer, clearly_bad)) = finding.decisive().boundary().zip(finding.clearly_bad) {
             let interval = answer.good.min(clearly_bad)..=answer.good.max(clearly_bad);
             let touches_interval =
@@ -102,6 +106,7 @@ impl Analysis<'_> {
     /// Compares a lengthened trial with the shorter one of the same value, and describes the first peak that
     /// grew.
     fn describe_growth(&self, long: &Trial) -> Option<String> {
+        // Only a confirmation that was lengthened has such a setting. The warning suggests raising its key.
         let length_setting = long.length_settings.first()?;
         let is_short_counterpart =
             |trial: &&Trial| trial.phase == Phase::Search && trial.value == long.value && trial.passed();

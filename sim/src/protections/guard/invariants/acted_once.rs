@@ -1,8 +1,11 @@
 //! Checks `guard/acted-once`: a node accepts each message at most once, and never its own.
 //!
-//! A second acceptance is tolerated in two cases. Either a fault lost the record that covered the message, or
-//! the wall clock lost so much time that the message was still fresh after the guard had forgotten its
-//! sender.
+//! The guard has two defences against a replay. It remembers the sender's sequences for a limited time, and
+//! it refuses a message that is too old to be *fresh*. With correct clocks, a message is stale before the
+//! guard forgets it. A second acceptance is tolerated only if a fault has defeated this in one of two ways:
+//!
+//! - A disk fault lost the stored record that covered the message's sequence.
+//! - The wall clock lost so much time that the message was still fresh after the guard had forgotten it.
 
 use super::coverage::count_coverage;
 use super::history::{Acceptance, Decision, History};
@@ -18,8 +21,9 @@ pub(super) struct ActedOnce {
 }
 
 impl ActedOnce {
-    /// Whether the guard may have forgotten the message as specified, while it still looked fresh only
-    /// because the wall clock had lost time.
+    /// Whether a clock fault excuses accepting the message again now (`found.at`). The message must still
+    /// look fresh, the guard must have had time to forget it, and the wall clock must have lost enough time
+    /// to explain both.
     fn is_fresh_again(&self, decision: &Decision, earlier: Acceptance, found: &Found<'_>) -> bool {
         let config = self.history.config;
         let clocks = found.view.clock_span(decision.node, earlier.arrived_at, found.at);
@@ -29,14 +33,15 @@ impl ActedOnce {
         // How far the wall clock can have fallen behind the monotonic clock: the time that the wall clock
         // lost, plus the time that the monotonic clock gained.
         let lost_ns = clocks.lost_ms.saturating_mul(1_000_000).saturating_add(monotonic_ns - elapsed_ns);
-        // After damage or an upgrade, only a quarantine protects the earlier messages. Otherwise the guard
-        // keeps their sequences until the sender expires as idle.
+        // `damaged_at` is the time of the latest boot that found the sender's record damaged.
         let was_damaged_since = decision.damaged_at > Some(earlier.at);
         // `earlier_lives` is the most boots for which a node runs a legacy release before it upgrades.
         let has_upgrades = config.earlier_lives > 0;
         // `inherits` is whether the node may have started with old, possibly unusable records of the sender.
         let forgets_after_quarantine =
             was_damaged_since || has_upgrades || config.inherits(decision.node, decision.signed.sender);
+        // In those three cases, only a quarantine protects the earlier messages. Otherwise the guard keeps
+        // their sequences until the sender expires as idle.
         let remembered_ns = if forgets_after_quarantine {
             config.limits.quarantine_ns()
         } else {
@@ -75,11 +80,11 @@ impl Judge for ActedOnce {
             return found.violation_about(ViolationSubject::message(node, message), did);
         }
         let Some(earlier) = decision.previous_acceptance else { return };
-        let record_version = self.history.config.record_version(node, life);
+        let format_version = self.history.config.record_version(node, life);
         // `record` is the node's record of the sender. It has lost the sequence if a fault has destroyed the
         // content that covered it. A guard reads its store only when it starts, so that matters only after a
         // restart.
-        if life > earlier.life && record.has_lost(found.view, earlier.life, signed.sequence, record_version) {
+        if life > earlier.life && record.has_lost(found.view, earlier.life, signed.sequence, format_version) {
             found.tolerated("acted-again-after-rollback");
         } else if self.is_fresh_again(&decision, earlier, found) {
             found.tolerated("acted-again-after-clock-step");

@@ -65,7 +65,8 @@ impl Device {
         }
     }
 
-    /// Sends a receipt or a notice after the time that its signature takes, unless the write is made to fail.
+    /// Answers a message with a receipt, or with an arrival notice if it opens an introduction. The answer is
+    /// sent after the time that its signature takes, unless the write is made to fail.
     pub(super) fn write_answer(
         &self,
         to: Did,

@@ -23,7 +23,7 @@ const LIFETIME: Duration = Duration::from_mins(10);
 /// The specified limit on pending invitations.
 const MAX_PENDING: u32 = 256;
 
-/// The length of a document's key, signature and one-time number.
+/// The length of a document's key, signature and one-time number. A shorter reply holds no document.
 const HEADER_BYTES: u64 = 112;
 
 const ACCEPTED: &str = "accepted";

@@ -1,7 +1,8 @@
 //! Coverage points for how sequences advance in receivers' windows and senders' leases.
 //!
 //! The monitor keeps each stream's progress under the number of its record, `now.record()`, and calls
-//! `reached_if` to count each rare case that an event shows.
+//! `reached_if` to count each rare case that an event shows. `now.fates` is the shared model of deliveries,
+//! which records who dispatched each message and which nodes are running.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;

@@ -8,9 +8,10 @@
 //! - A share, the pool or the table exceeds its limit.
 //! - A connection is given a slot although a free one has fewer streams.
 //!
-//! The shared slot model bounds the number of streams that are charged to each introducer, and reports what
-//! each event reveals as a `SlotFinding`. A transaction *arrives* when it is submitted for admission, and is
-//! *answered* when the result is returned.
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! From those events, the shared slot model keeps a lower and an upper bound on the streams charged to each
+//! introducer. It reports a refusal for lack of room, an admission beyond a fair share or a wrongly chosen
+//! slot as a `SlotFinding`. This invariant turns those findings into violations.
 
 use super::available::CAPACITY;
 use super::prelude::*;
@@ -64,7 +65,8 @@ fn check_refusal(
     let capacity = u64::from(now.plan.config.stream_capacity);
     let floor = u64::from(limits.floor);
     // The current connection has started fewer streams than the floor guarantees. But earlier connections may
-    // have left enough streams in the slot to fill the floor.
+    // have left enough streams in the slot to fill the floor. This only counts the deviation; the refusal
+    // must still pass the checks below.
     if is_honest && started_by_connection < floor && max_streams >= floor {
         findings.tolerated(NEWCOMER);
     }
@@ -81,8 +83,9 @@ fn check_refusal(
     };
     // Damaged records take room in the table without being charged to any slot.
     let is_crowded_out = mistake.is_some() && now.bad_records_crowd_shares(node);
-    // Otherwise the case counts as skipped. A table that is too small for all shares may be full before the
-    // slot is, and a stream that moved to another introducer makes the charges uncertain.
+    // The case counts as skipped if the refusal cannot be judged. Besides crowding, there are two reasons: a
+    // table that is too small for all shares may be full before the slot is, and a stream that moved to
+    // another introducer makes the charges uncertain.
     findings.checked_if(shares_fit && moved_streams == 0 && !is_crowded_out);
     if is_crowded_out { None } else { mistake }
 }

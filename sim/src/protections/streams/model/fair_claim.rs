@@ -64,6 +64,7 @@ impl ReferenceSlots {
     /// restart a spent one.
     pub(crate) fn over_claim(&mut self, introducer: Introducer, limits: &SlotLimits) -> Option<OverClaim> {
         let floor = floor_of(introducer, limits)?;
+        // The engine may already have retired a spent stream, so it is no longer certainly charged.
         self.drop_spent_from_certain();
         let certain = self.certain_charges();
         let charged = certain.get(&introducer).copied().unwrap_or(0);

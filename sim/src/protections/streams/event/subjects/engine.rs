@@ -3,6 +3,8 @@
 //! A *transition* is one reservation, admission or other operation on the engine's tables. Its report names
 //! its stream, its record, and the batch in which its change is *staged* to be written. The later reports of
 //! the group commit name only the transition or the batch, so their streams are remembered here.
+//!
+//! A stream is represented as a `Subject`: its origin node, its destination node and its lane.
 
 use crate::ledger::names::AccountOf;
 use crate::ledger::observer::Subject;
@@ -30,6 +32,7 @@ impl EngineStreams {
         event_streams: &mut Vec<Subject>,
     ) {
         match *event {
+            // An event of the streams engine itself, as opposed to one of the group commit.
             Report::Own(event) => event_streams.extend(self.stream_of(&event, account_of)),
             // A transition ends when its result is returned, or when its caller gives up.
             Report::Commit(CommitEvent::Released { transition, .. })

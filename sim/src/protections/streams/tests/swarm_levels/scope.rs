@@ -1,4 +1,7 @@
-//! States which parts of a plan the level of each kind of fault may change.
+//! Specifies which parts of a plan each kind of fault may change.
+//!
+//! Swarm testing sets each kind to a *level*: off, light or heavy. The `independence` tests generate one seed
+//! at different levels of a kind, and require that the plans differ only within that kind's `Scope`.
 //!
 //! A node or link is *busy* if it carries traffic, and the generator aims faults and attacks at busy ones. A
 //! *second runtime* is another node that runs with the same account.
@@ -8,15 +11,16 @@ use super::Kind;
 /// What a kind's level may change in a plan.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// It adds its own faults, and changes nothing else.
+    /// Only its own faults: a higher level keeps every fault of a lower one, and adds more.
     Faults,
-    /// It adds replays, and changes nothing else.
+    /// Only replays: a higher level keeps every replay of a lower one, and adds more.
     Replays,
     /// The properties of links.
     Links,
     /// The copies and cancellations of bursts, and therefore which copy is replayed.
     Messages,
-    /// Crashes, which can affect the timing of later crashes.
+    /// All crashes, because one of this kind can affect the timing of later ones. Crashes at fixed times do
+    /// not, so they belong to `Faults`.
     Crashes,
     /// Clock faults, which share each node's tolerance.
     Clocks,
@@ -24,13 +28,13 @@ pub(super) enum Scope {
     Traffic,
     /// What floods send.
     Floods,
-    /// Actions of adversaries that are not traffic.
+    /// Actions of adversaries that are not traffic, such as reconnections.
     Acts,
     /// Joins and departures, and the first contacts of new members.
     Members,
-    /// Mail episodes, which share the fault period.
+    /// Mail, the messages and replays that exercise it, and all faults except those of links.
     Mail,
-    /// Acts on stores, each at a different node, and the later traffic of their streams.
+    /// Changes to stored files, the later traffic of their streams, and all faults except those of links.
     Stores,
     /// More nodes, and their traffic.
     SecondRuntimes,

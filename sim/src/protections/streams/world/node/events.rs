@@ -111,8 +111,10 @@ impl Process {
         if let AdmitError::Fork { evidence, .. } = error
             && self.evidence_auditor.is_selected()
         {
+            // The oracle is the simulator's independent implementation of verification.
             self.oracle().check_evidence(evidence, refused, &self.evidence_auditor);
-            // A fork needs an earlier transaction with the same sequence and another digest.
+            // A fork needs an earlier transaction with the same sequence and another digest. Submissions are
+            // remembered by the first 64 bits of their digest.
             let accepted = SubmittedTransaction {
                 sequence: refused.transaction().sequence.0,
                 digest_prefix: DigestKey::word(evidence.accepted()),
