@@ -2,7 +2,7 @@
 //!
 //! The shrinker alternates between removing steps and lowering the values in them. It adopts each candidate
 //! that fails in the same way, until nothing changes or its budget is spent. An item's *position* is its
-//! sequence number before any wraparound.
+//! sequence number before any wraparound. The `Promise` states which items the filter must accept and refuse.
 
 use crate::promise::Promise;
 use crate::run::{run, Failure, MakeFilter, Step};
@@ -73,8 +73,8 @@ impl Shrinker<'_, '_, '_> {
         false
     }
 
-    /// Removes chunks of steps from the end, doubling the chunk after each success. Returns whether any were
-    /// removed.
+    /// Tries to remove chunks of steps, working from the last step to the first. The chunk doubles after a
+    /// success and halves after a failure. Returns whether any were removed.
     fn remove_steps(&mut self) -> bool {
         let original_length = self.best.steps.len();
         let mut end = original_length;
@@ -96,7 +96,8 @@ impl Shrinker<'_, '_, '_> {
         self.best.steps.len() < original_length
     }
 
-    /// Lowers positions, epochs, times and senders without reordering them. Returns whether any changed.
+    /// Lowers positions, epochs, times and senders without reordering them. If none can be lowered, tries
+    /// renumbering, which does reorder positions. Returns whether any changed.
     fn lower_values(&mut self) -> bool {
         let lowered_positions = self.lower_field(Field::Position);
         let lowered_epochs = self.lower_field(Field::Epoch);

@@ -37,8 +37,8 @@ impl Judge for NumberOnce {
             // The subject is what the report explains in its `cause` lines. Two things may explain the reuse:
             // what faults did to the sender's files (the *effects*), and its latest crash. Both count only if
             // they came after the first use.
-            let first_boot = Life(0);
-            let mut effects = found.view.effects(node, first_boot);
+            let since_first_boot = Life(0);
+            let mut effects = found.view.effects(node, since_first_boot);
             effects.retain(|effect| effect.at >= first_at);
             let subject = ViolationSubject::new(node, format!("the counter of {node} for {to}"));
             let description = format!("used number {number} for {to} twice (t={first_at}, t={})", found.at);

@@ -9,14 +9,14 @@ use super::{DiskLatency, Plan, PlanError, is_default};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroUsize;
 
-/// The resolution of a quantile: the median is at half of this.
+/// Quantiles are integers from 0 to this value, so the median is 500,000.
 pub(crate) const QUANTILES: u64 = 1_000_000;
 
 /// The settings of every node's disk. The scenario keys in `generator::disk_model` set them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct DiskModel {
-    /// The number of operations other than flushes that are served at once.
+    /// The number of operations other than flushes that are served at once; 0 is unlimited.
     pub queue_depth: u32,
     /// The number of flushes that are served at once.
     pub flush_depth: u32,

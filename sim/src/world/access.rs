@@ -36,8 +36,7 @@ impl World {
     /// The node's disk, to modify it as an operator would. Changes take no simulated time and record no
     /// events.
     pub fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
-        // The inspection of crash points caches the states that a disk could be left in, which may now
-        // change.
+        // The caller may change the disk, so the cached states that a crash could leave become invalid.
         self.invalidate_probe_cache();
         &mut self.disks[node.index()]
     }

@@ -162,7 +162,8 @@ encoded! {
 /// meaning, the first word of its timeline line, and fields in encoding order.
 ///
 /// The input is `EventEnum, KindEnum;`, followed by `Variant = number "word" { field: Type, };` for each
-/// event. The macro also implements `Event` and `Encode` for the event enum.
+/// event. The macro also implements `Event` and `Encode` for the event enum. That `Encode` writes only the
+/// fields, so the caller must write the kind's number before them.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! events {

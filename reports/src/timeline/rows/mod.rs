@@ -122,7 +122,7 @@ pub struct Rows {
     /// The most recent details.
     details: VecDeque<DetailRow>,
     pub names: MessageNames,
-    /// What the records of the nodes' stores hold, as far as captions have stated it.
+    /// The latest description that a caption has given of each record in the nodes' stores.
     pub records: BTreeMap<RecordName, String>,
     /// The message that an attacker replayed, by time in microseconds and node.
     pub replays: BTreeMap<(u64, NodeId), MessageId>,

@@ -105,8 +105,8 @@ fn describe_busiest_resource(metrics: &Metrics, is_unexplained: bool) -> Option<
     }
 }
 
-/// The limits that a trial reaches. If some of them have room in a passing trial, only those explain the
-/// failure.
+/// The limits that a failed trial reaches. A limit that is also full whenever a trial passes is an unlikely
+/// cause, so it is omitted if another of these limits has room in a passing trial.
 fn full_limits(trial: &Trial, checks: &[Check], trials: &[Trial]) -> Vec<String> {
     let is_full = |used: LimitUse| used.most >= used.limit.max(1);
     let has_room_when_passing = |name: &str| {

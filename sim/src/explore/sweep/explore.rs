@@ -1,6 +1,9 @@
-//! Crashes a node at a range of points in its first incarnation (boot), and sweeps the recoveries that
-//! follow. *Depth* 0 has the first added crash, and each further depth adds one crash during the recovery
-//! from the previous one.
+//! The search of a crash sweep, which looks for violations by rerunning a plan with added crashes.
+//!
+//! It crashes a node at each of a range of points in its first incarnation (boot), and then again at each
+//! point of the recovery that follows. *Depth* 0 has the first added crash, and each further depth adds one
+//! crash during the recovery from the previous one. The *survey* is the result of the plan without added
+//! crashes, and the *tally* collects the counts and findings of all runs.
 //!
 //! The search is breadth-first. A run with a [`Probe`] lists crash points and the disk states (*images*) that
 //! a crash at each can leave. Each state becomes a `Branch`, whose own run probes the recovery for the
@@ -136,7 +139,8 @@ impl Explorer<'_> {
         };
         let has_next_depth = depth < usize::from(self.settings.depth);
         let probe = Probe { life: has_next_depth.then_some(recovery) };
-        Job { plan: struck(self.plan, &branch.crashes), probe }
+        let plan_with_crashes = struck(self.plan, &branch.crashes);
+        Job { plan: plan_with_crashes, probe }
     }
 
     /// Adds a run's result to the tally. Returns the crash points of its recovery, or none if the run failed.
@@ -188,6 +192,7 @@ impl Explorer<'_> {
 
     /// Whether every crash occurred and left the predicted state.
     fn crashes_match_prediction(&self, branch: &Branch, observed: &[ObservedCrash]) -> bool {
+        // The added crashes have consecutive fault ids, above those of the plan's own faults.
         let ids = (first_free_id(self.plan)..).map(FaultId);
         let predicted = branch.crashes.iter().zip(ids).map(|(crash, fault)| {
             let SweptCrash { survivors, state, .. } = crash;
@@ -221,12 +226,13 @@ impl Explorer<'_> {
             level.images += image_count;
             // `beyond` counts the crashes that could leave more disk states than the limit.
             level.beyond += u64::from(exceeds_limit);
+            // `survivors` specifies which unflushed changes the crash must keep to leave `state`.
             for (state, survivors) in images {
                 let key = BranchKey { first_point, output_digest, last_crash_kind: kind, disk_state: state };
                 let is_new = self.visited.insert(key);
                 if depth == 0 || is_new {
                     let mut crashes = parent.crashes.clone();
-                    // The plan's own crashes at this point.
+                    // The added crash replaces any crash that the plan itself has at this point.
                     let instead_of = point.own.clone();
                     crashes.push(SweptCrash { at: point.at, death: kind, survivors, state, instead_of });
                     next.push(Branch { first_point, output_digest, crashes });

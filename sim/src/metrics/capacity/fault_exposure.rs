@@ -1,4 +1,4 @@
-//! Determines which of the plan's faults *met* the steady traffic.
+//! Determines which of the plan's faults *met* the steady traffic, for the metric that counts them.
 //!
 //! A fault meets traffic if a measured message uses its node or link while it is in effect. The caller
 //! reports when faults begin and end, and which nodes and links the measured traffic uses.
@@ -121,7 +121,8 @@ impl FaultExposure {
         });
     }
 
-    /// Adds the number of faults of each planned kind that met traffic, without those in `idle_faults`.
+    /// Adds the number of faults of each planned kind that met traffic. It leaves out `idle_faults`, the
+    /// disk faults that hit no operation.
     pub fn add_counts(&self, idle_faults: &SortedSet<FaultId>, counts: &mut BTreeMap<&'static str, u64>) {
         for (id, fault) in &self.faults {
             let has_met_traffic = fault.has_met_traffic && !idle_faults.contains(id);

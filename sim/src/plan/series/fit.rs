@@ -47,6 +47,7 @@ impl Series<'_> {
     fn round_up_to_intervals(&self, time_us: u64) -> u64 {
         let Some(period_ms) = self.period_ms() else { return time_us };
         let period_us = u128::from(period_ms) * 1_000;
+        // `count_in` rounds up.
         let occurrences = u128::from(self.count_in(self.max_count(), time_us));
         let rounded_us = occurrences * period_us / u128::from(self.max_count());
         u64::try_from(rounded_us).unwrap_or(u64::MAX).max(time_us)
@@ -59,6 +60,7 @@ fn placed_series(scenario: &Scenario) -> impl Iterator<Item = Series<'_>> {
 
 /// The measured time, at least `requested_us`, that holds every placed series. It has no upper limit.
 pub(super) fn needed_duration_us(scenario: &Scenario, requested_us: u64) -> u64 {
+    // With fewer senders, fewer occurrences can overlap, so the minimum needs the most time.
     let (min_senders, _) = scenario.distribution(&TRAFFIC.senders).bounds();
     let min_senders = min_senders.unsigned_abs();
     let mut fitted_us = requested_us;

@@ -1,7 +1,10 @@
-//! Handles a node's decision about a packet.
+//! Handles a node's decision to accept, refuse or challenge a packet that it has received.
 //!
 //! An accepted packet is remembered, so that attackers can replay it. A *challenge* refuses the packet, and
-//! asks its sender to send the message again with a token.
+//! asks its sender for a *retry*: the same message in a new packet, with a token that the receiver chose.
+//!
+//! `packet.copy` is 0 for the first transmission of a message, and grows with each retry or retransmission.
+//! It is `REPLAYED` if an attacker sent the packet. `packet.duplicate` marks a copy that the network made.
 
 use super::inboxes::record_note;
 use super::{CHALLENGE_SALT, FrameHeader, Transport, send_frame};
@@ -27,7 +30,8 @@ pub(in crate::program) enum Verdict {
     Refused,
 }
 
-/// Releases a packet that a node has decided, and remembers it for replays if the node acts on it.
+/// Removes a packet from the node's undecided packets. An authentic packet that the node accepted is
+/// remembered for replays.
 pub(in crate::program) fn packet_decided(world: &mut World, node: NodeId, packet: Packet, verdict: Verdict) {
     let is_accepted = verdict == Verdict::Accepted;
     let transport = world.protection_state_mut::<Transport>();
@@ -62,8 +66,8 @@ fn would_retry(transport: &Transport, node: NodeId, packet: &Packet) -> bool {
     !is_already_accepted || transport.abilities[packet.sent.sender.index()].retries
 }
 
-/// Sends a challenge to the sender of `packet`. The frame carries the retry, so losing the frame loses the
-/// message.
+/// Sends a challenge to the sender of `packet`. The message to retry is attached to the challenge's frame, so
+/// the sender retries only if that frame arrives. Losing the frame therefore loses the message.
 pub(in crate::program) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, token: u64) {
     if !would_retry(world.protection_state::<Transport>(), node, packet) {
         return;
@@ -79,6 +83,7 @@ pub(in crate::program) fn request_retry(world: &mut World, node: NodeId, packet:
         });
     }
     let copy = packet.copy + 1;
+    // Setting `first_copy` keeps the retry from counting as one of the program's own retransmissions.
     let retry = Arc::new(Message { copy, first_copy: copy, token: Some(token), skip_to: None, ..message });
     let bytes = Bytes::copy_from_slice(&token.to_be_bytes());
     let header = FrameHeader {
@@ -87,6 +92,7 @@ pub(in crate::program) fn request_retry(world: &mut World, node: NodeId, packet:
         message: Some(message.id),
         copy: packet.copy,
         number,
+        // The salt makes this frame's delay and loss independent of a packet with the same number.
         salt: CHALLENGE_SALT,
     };
     if !send_frame(world, header, retry, bytes) {

@@ -1,7 +1,11 @@
 //! Generates the replays of `[load]`: which packet an attacker replays, when, from where and in what manner.
 //!
 //! The [`Draft`] is the plan under construction, whose period with faults ends at `chaos_us`. Each replay
-//! has its own random stream (`Dice`), and `draft.roll` samples a key from that stream.
+//! has its own random stream (`Dice`), and `draft.roll` samples a scenario key from that stream.
+//!
+//! A *route* is a sender and a receiver, with the bursts of messages between them. The attacker is a
+//! neighbour of the node that gets the replay. That node is the packet's receiver, which gets it unchanged
+//! (`Plain`) or modified (`Altered`), or else its sender (`Returned`).
 
 use super::sends::{TimedBurst, sent_before};
 use super::{Act, LOAD, RecordedPacket, ReplayMode, RouteBursts, add_action, sample_packet};
@@ -41,14 +45,16 @@ struct TimedReplay {
     at_us: u64,
 }
 
-/// Chooses in up to three steps, each of which replaces the previous choice. The earlier steps still consume
+/// Chooses which packet of `bursts` to replay, and when.
+///
+/// There are up to three steps, each of which replaces the previous choice. The earlier steps still consume
 /// random numbers, so skipping them would change the plans of existing seeds.
 fn choose_packet_and_time(draft: &Draft, bursts: &[TimedBurst], dice: &mut Dice) -> TimedReplay {
     // By default, any packet of the route is replayed at any time.
     let first_us = bursts.iter().map(|timed| timed.start_us).min().unwrap_or_default();
     let mut at_us = dice.between(first_us, draft.chaos_us - 1);
     let mut number = dice.below(bursts.iter().map(|timed| u64::from(timed.burst.count)).sum());
-    // With steady traffic, the stream can carry an *aim*: a time that was chosen in advance, so that the
+    // With steady traffic, `dice` can come with an *aim*: a time that was chosen in advance, so that the
     // replay affects the measured traffic. The packet must then be one that was sent before that time.
     if let Some(aim) = dice.aim {
         at_us = aim.at_us;

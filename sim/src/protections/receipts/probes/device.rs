@@ -1,6 +1,9 @@
-//! The [`Device`] of the receipts engine that gets probes: the callbacks through which that engine writes
-//! frames, handles messages and logs abandoned ones. Writes and the audit log are slow or fail at random, and
-//! the handler follows the [`Script`] in each message.
+//! An unreliable [`Device`], to test how the receipts engine copes with its transport and application.
+//!
+//! A node runs an extra engine to which it makes *probes*: random calls that the workload never makes. The
+//! device is the set of callbacks through which that engine writes frames, handles messages and records
+//! abandoned ones in an audit log. Writes and the audit log are slow or fail at random, and the handler
+//! follows the [`Script`] in each message.
 
 use crate::plan::Dice;
 use crate::program::Peer;
@@ -65,12 +68,14 @@ pub(super) struct WrittenAttempt {
 
 struct State {
     dice: Dice,
+    /// The attempts so far, oldest first. They are kept so that a probe can answer one with a receipt.
     written: Vec<WrittenAttempt>,
 }
 
 #[derive(Clone)]
 pub(super) struct ProbeDevice {
     peer: Peer,
+    /// Reports the engine's calls to the invariants, including the reference model.
     observer: Observer,
     state: Arc<Mutex<State>>,
 }
@@ -133,6 +138,7 @@ impl Device for ProbeDevice {
     }
 
     fn handle(&self, _: Did, message: Message) -> BoxFuture<'static, Handled> {
+        // The simulator appends a tag to each payload, to distinguish the received copies of a message.
         let copy = CopyTag::read_from(&message);
         let script = message.body.first().and_then(|index| SCRIPTS.get(usize::from(*index)));
         match script.unwrap_or(&Script::Succeed) {

@@ -1,8 +1,11 @@
 //! Computes what a power failure leaves of one file.
 //!
-//! Each part of a pending change, a sector or a new size, is a [`Choice`] that the caller decides. A real
-//! power failure and the enumeration of its possible results both use `after_power_failure`, so they cannot
-//! disagree.
+//! A file has `durable` content, which is on the medium, and a list of pending (unflushed) `changes`. Each
+//! *part* of a change is a sector or a new size. Whether it survives is a [`Choice`] that the caller decides,
+//! unless the disk's ordering rules *force* it to survive.
+//!
+//! A real power failure and the enumeration of its possible results (*crash images*) both use
+//! `after_power_failure`, so they cannot disagree.
 
 use super::FileContent;
 use crate::world::disk::change::{ContentChange, Part};
@@ -10,14 +13,15 @@ use crate::world::disk::choice::{Choice, Choose, PowerLossReport};
 use crate::world::disk::stored_file::StoredFile;
 
 /// The maximum number of pending sizes and sectors that [`FileContent::for_each_crash_image`] combines
-/// exhaustively.
+/// exhaustively. Each one doubles the number of images.
 const ENUMERATED_CHOICES_MAX: usize = 10;
 
 impl FileContent {
     /// The file's medium after a power failure in which `choose` decides each pending size and sector.
     ///
-    /// Writes up to operation `forced_up_to` always survive, unless their flush failed. That operation is a
-    /// surviving rename of this file over another, or `NO_FORCED_WRITES`.
+    /// On the `ordered` profile, a rename of this file over another survives only together with the writes
+    /// before it. `forced_up_to` is the operation number of such a surviving rename, or `NO_FORCED_WRITES`.
+    /// Changes up to that operation always survive, unless their flush failed.
     pub fn after_power_failure(
         &self,
         forced_up_to: u64,
@@ -37,8 +41,9 @@ impl FileContent {
         let last_surviving_resize =
             if self.orders_data() { self.changes.iter().rposition(size_survives) } else { None };
         let mut stored = self.durable.clone();
-        // Garbage appears only in blocks that an append newly allocates. If a truncation is lost, the file
-        // keeps its old blocks, so a lost append after it must leave the first `intact_bytes` as they were.
+        // If the plan sets `garbage_appends`, a lost append leaves random bytes in the blocks that it newly
+        // allocated. After a lost truncation the file still has its old blocks, so those are not new.
+        // `intact_bytes` is the length of that old content, which garbage must not overwrite.
         let mut intact_bytes = 0;
         for (index, change) in self.changes.iter().enumerate() {
             let is_forced_by_size =
@@ -62,7 +67,8 @@ impl FileContent {
         stored
     }
 
-    /// Replaces the file with the result of a power failure.
+    /// Replaces the file with the result of a power failure. Afterwards the page cache (`visible`) equals the
+    /// medium, and no change or rename is pending.
     pub fn reset_to(&mut self, stored: StoredFile) {
         self.visible = stored.content();
         self.durable =

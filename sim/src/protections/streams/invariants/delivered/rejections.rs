@@ -21,9 +21,10 @@ impl Rejection {
         let plan = &now.plan;
         let path = possible_path(due, plan);
         let rejected_ms = self.at.as_us().div_ceil(1_000);
-        // How far clocks must differ for the rejection to be right.
+        // How far clocks must differ to explain the rejection. For an expiry, that is the lifetime that
+        // remained in true time.
         let required_skew_ms = match self.reason {
-            // The limits of reassembly do not depend on clocks.
+            // The limits of reassembly do not depend on clocks, but apply only if the plan has chunking.
             "too-many-messages" | "peer-full" | "reassembly-full" => {
                 return plan.config.links.chunks.is_some();
             }

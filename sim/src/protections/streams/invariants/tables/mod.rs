@@ -43,7 +43,8 @@ fn build_model(
     reported_bad: &SortedSet<RecordName>,
     now: &Now<'_>,
 ) -> Result<Model, String> {
-    // This is the state that all invariants share. It holds the records as the node really read them.
+    // `store` belongs to the model that all invariants share, not to the `Model` that is built here. It holds
+    // the records as the node really read them.
     let store = now.store(node).expect("the model loads the store before the monitors read the event");
     if let Some((record, bad)) = store.bad.iter().find(|(record, _)| !reported_bad.contains(record)) {
         return Err(format!(

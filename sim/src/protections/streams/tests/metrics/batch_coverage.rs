@@ -40,7 +40,7 @@ fn a_crash_is_counted_by_kind_role_and_phase_of_the_batch_in_flight() {
         (renamed, "directory-flush"),
         // This phase lasts until the engine reports the batch as durable, which is after the flush has ended.
         (commit_step(BatchNumber(1), Step::DirectoryFlushed), "directory-flush"),
-        // Either of these two events is such a report.
+        // Either of the next two events reports that the batch is durable.
         (commit_step(BatchNumber(1), Step::BeforeRelease), "before-release"),
         (batch_durable(BatchNumber(1)), "before-release"),
     ];

@@ -1,8 +1,14 @@
 //! Runs one pass of the engine over a relay inbox, and checks what it does with each mail.
 //!
-//! The engine passes a caller-defined *tag* back with each step of a mail. [`CheckedPass`] wraps the caller's
-//! [`Application`] and tags, so that it sees every step. It checks each verdict against an independent
-//! prediction, that of the *oracle*. At the end, each mail that was left or deleted must have a reason.
+//! The caller attaches its own data, a *tag*, to each mail. The engine reports each step of the mail to the
+//! caller's [`Application`], together with that tag. [`CheckedPass`] wraps both, to make two checks:
+//!
+//! - `streams/verification` compares each result of verification with the prediction of the *oracle*, an
+//!   independent implementation.
+//! - `streams/mail-drain` requires, after the pass, a reason for each mail that was left or deleted.
+//!
+//! Each check reports differences through its *auditor*. Both need the node's clock, because a mail must wait
+//! while its hold time is ahead of that clock. The engine's exact readings are unknown, so they use bounds.
 
 use super::Process;
 use crate::protections::streams::conformance::drain::{DrainedMail, check_pass};
@@ -32,7 +38,8 @@ struct CheckedPass<'a, A> {
 }
 
 impl<A> CheckedPass<'_, A> {
-    /// The node's clock, unless the node has crashed or a clock has been adjusted during the pass.
+    /// The node's clock, unless the node has crashed or a clock has been adjusted during the pass. After an
+    /// adjustment, the current reading is no longer a bound on the earlier ones.
     fn now_if_clock_unadjusted(&self) -> Option<WallMs> {
         let node = self.process.node;
         let now = self.process.if_alive(|world| {
@@ -58,8 +65,9 @@ impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> f
             _ => None,
         };
         if let Some(verdict) = verdict {
-            // The engine read its clock before it spent time on verification. For the first mail that was at
-            // the start of the pass. For a later one, the current time is an upper bound.
+            // A mail whose hold time is ahead of even the latest possible reading must not be admitted. The
+            // engine read its clock before it spent time on verification. For the first mail that was at the
+            // start of the pass. For a later one, the current time is an upper bound.
             let latest_clock =
                 if mail.is_first { Some(self.started_at) } else { self.now_if_clock_unadjusted() };
             self.process.oracle().check_mail(
@@ -109,6 +117,7 @@ impl Process {
         let is_alive = self.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1).is_some();
         if is_alive {
             // The start of the pass is a lower bound on the engine's readings, unless a clock was adjusted.
+            // A mail that was already due then cannot have been left because of its hold time.
             let is_clock_unadjusted = pass.now_if_clock_unadjusted().is_some();
             let earliest_clock = is_clock_unadjusted.then_some(started_at);
             check_pass(mails.iter().map(|mail| &mail.history), earliest_clock, &self.mail_drain_auditor);
