@@ -187,7 +187,7 @@ fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
 struct ActionSize {
     count: u64,
     copies: u64,
-    /// The number of accounts in a flood.
+    /// In a flood, this identifies the attacker and is not an amount, so a value above 1 overstates the work.
     keys: u64,
     bytes: u64,
 }
