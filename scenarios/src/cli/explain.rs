@@ -68,11 +68,13 @@ fn unknown_term_error(query: &str, terms: &[Term]) -> String {
 /// Formats a term's name and category, its definition, and its labelled details.
 fn describe_term(Term { category, name, about: definition, details }: &Term) -> String {
     let width = text::width();
+    // A space follows the padded label.
+    let label_columns = LABEL_WIDTH - 1;
     let detail_lines = details.iter().map(|(label, value)| {
         // Commands are not wrapped, so that they can be pasted.
         let is_command = *label == "shown by";
         let value = if is_command { value.clone() } else { wrapped(value, width, LABEL_WIDTH) };
-        format!("{label:<17} {value}\n")
+        format!("{label:<label_columns$} {value}\n")
     });
     let details = detail_lines.collect::<String>();
     let gap = if details.is_empty() { "" } else { "\n" };

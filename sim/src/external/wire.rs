@@ -24,7 +24,8 @@ pub struct Wire {
     pub stamp_ms: u64,
     /// The token of the challenge that this packet answers.
     pub token: Option<u64>,
-    /// The stable id of its message, if the sender declares retries.
+    /// The *stable id* of its message, which stays the same when the sender retries the message in a new
+    /// packet. `None` unless the program declared `retries` at its start.
     pub message: Option<u64>,
     /// The field that no signature covers. It is 0 unless an attacker has altered it.
     pub unsigned: u8,

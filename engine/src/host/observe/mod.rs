@@ -122,7 +122,8 @@ crate::named! {
         OpenDirectoryFlushed = "open-directory-flushed",
         /// Open: a stale temporary file is removed.
         OpenTemporaryRemoved = "open-temporary-removed",
-        /// Open: a record of the last batch is rewritten and renamed into place.
+        /// Open: a record that an earlier boot may have left visible but not durable is rewritten and renamed
+        /// into place.
         OpenRewritten = "open-rewritten",
         /// Open: a missing presence marker is created.
         OpenMarked = "open-marked",

@@ -71,7 +71,8 @@ impl Randomness {
     }
 
     /// The number of seeds that must agree before a trial passes. A worst-case check needs the most, because
-    /// a single bad seed can fail it.
+    /// a single bad seed can fail it, and so does a scenario with outliers. Chance per message needs half as
+    /// many, and the timing of faults or bursts alone a quarter.
     fn seeds_to_pass(self, checks: &[Check]) -> u64 {
         if !self.is_random() {
             // Two seeds show the spread of the jitter.

@@ -22,7 +22,9 @@ pub struct Part {
     pub node: NodeId,
     /// The numbers of the crash points.
     pub points: Range<u64>,
+    /// The results of the sweep at these points.
     pub tally: Tally,
+    /// Counts of what the runs put the program through. Empty if the protection does not keep such counts.
     #[serde(default)]
     pub tested: Tested,
 }

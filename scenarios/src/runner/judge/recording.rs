@@ -20,7 +20,8 @@ use super::records::RecordReader;
 use super::{Answer, Judge, Options};
 use std::io::Read;
 
-/// Answers are written in order, so one slow answer keeps all later ones in memory.
+/// Answers are written in order, so one slow answer keeps all later ones in memory. An answer is slow if its
+/// record simulates a long-running handler with `handler_ms`.
 const MAX_PENDING_ANSWERS: usize = 1_000_000;
 
 /// Judges `input`, which is UTF-8, and passes the answers or the summary to `write`.

@@ -7,8 +7,9 @@ use crate::run::Step;
 
 /// The outline of a systematic sequence.
 pub(super) struct Pattern {
-    /// The positions to offer in each phase. For a window, the phases fill it, jump, and scan it twice. For a
-    /// log, they offer a batch, replay it, offer a second batch, and replay both.
+    /// The positions to offer in each phase. If the filter is a sliding window, the phases fill it, jump, and
+    /// scan it twice. If it is a *log*, which remembers a number of single items, they offer a batch, replay
+    /// it, offer a second batch, and replay both.
     pub phases: [Vec<u64>; 4],
     pub variation: Variation,
     /// The index of the phase that the restart follows, if the variation is a restart.

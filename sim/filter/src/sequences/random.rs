@@ -1,7 +1,8 @@
 //! Random sequences from fixed seeds, for one sender or for several.
 //!
-//! A *position* is a sequence number that never wraps. If the promise has *epochs*, the numbering restarts in
-//! each one. Its `restart_keeps` is set if the filter survives restarts.
+//! The *promise* is what the filter under test guarantees. If it has *epochs*, the numbering restarts in each
+//! one. Its `restart_keeps` is set if the filter survives restarts. A *position* is a sequence number that
+//! never wraps.
 
 use super::builder::{round_down, SequenceBuilder, Signature};
 use super::pattern::Variation;
@@ -26,6 +27,7 @@ pub(super) fn random_sequence(promise: &Promise, seed: u64, sender: u32) -> Vec<
     let start = rng.pick(&start_positions(promise, WORD_BITS, no_jump, Variation::Plain));
     let mut builder = SequenceBuilder::new(promise);
     builder.sender = sender;
+    // If a sender may not begin at `start`, approach it in the longest jumps that the promise allows.
     builder.offer_all(&lead_in(promise, start));
     let mut newest_epoch = 0;
     let mut highest = start;

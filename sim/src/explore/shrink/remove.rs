@@ -166,7 +166,8 @@ fn remove_chunks_once(search: &mut Search<'_>, size: usize) -> Result<bool, OutO
             let chunk_start = chunk_end.saturating_sub(size);
             let removed = items[chunk_start..chunk_end].iter().copied().collect();
             candidates.extend(candidates_without(&search.best, &search.best_run, &removed));
-            // A chunk can give two candidates, which then have the same start.
+            // Removing a crash renumbers the later boots, so a chunk can give two candidates: with and
+            // without adjusted boot numbers in the remaining faults. Both have the same start.
             chunk_starts.resize(candidates.len(), chunk_start);
             chunk_end = chunk_start;
         }
@@ -206,7 +207,8 @@ fn trim_burst_starts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 }
 
 /// Removes single items while shifting the triggers of the remaining faults slightly, because removing a
-/// message renumbers the operations after it.
+/// message renumbers the operations after it. A *trigger* is the moment that a fault waits for, such as the
+/// Nth disk operation.
 fn remove_and_retarget(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let items = items_by_time(&search.best, &search.best_run);
     if items.len() > MAX_ITEMS_FOR_COSTLY_PASSES {

@@ -4,7 +4,8 @@
 //! clock error is therefore taken from the node's `Allowance`, which reduces it if necessary.
 //!
 //! [`Draft`] is the plan that is being generated. [`Draft::roll`] samples a scenario key from a random
-//! stream, and [`Draft::intensity`] scales a sampled value for swarm testing.
+//! stream. [`Draft::intensity`] scales a sampled value for swarm testing: its `size` scales a magnitude, and
+//! its `share` scales a fraction per 1,000.
 
 mod allowance;
 mod faults;
@@ -21,7 +22,8 @@ use std::ops::RangeInclusive;
 /// The largest error that a key can request: the time from 1970 to the start of a run.
 const MAX_ERROR_MS: i64 = EPOCH_MS.cast_signed();
 
-/// The range of a protection's tolerance. Its maximum permits a clock in 1970.
+/// The range of a protection's tolerance. A node's clock may be wrong by half of the tolerance, less a margin
+/// for rounding, so the maximum permits a clock in 1970.
 pub const TOLERANCE_MS: RangeInclusive<i64> = 0..=2 * (MAX_ERROR_MS + MARGIN_MS);
 
 crate::section! {

@@ -58,7 +58,9 @@ crate::section! {
     }
 }
 
-/// The values of the `[guard]` keys in a plan.
+/// The values of the `[guard]` keys in a plan. Fields with a default belong to the optional sections.
+///
+/// A *probe* is a direct call with unusual input, which the node `PROBER` makes to its own guard.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 struct Config {
     copies: u32,

@@ -10,8 +10,9 @@
 //! batch number, the records to write and the records to remove. `machine.fail(operation, text, error)`
 //! fails the next such operation on a path that contains `text`.
 //!
-//! To *renew* a marker is to create it under a temporary name and rename it into place, so that the next
-//! directory flush is certain to write it.
+//! After a failed directory flush, a retry can succeed without writing the same name changes. The store
+//! therefore *renews* the affected markers: it creates each under a temporary name and renames it into place,
+//! so that the next directory flush is certain to write it.
 
 use super::{ANY_PATH, store_with_a_and_b, take_log_by_key, write_and_finish};
 use crate::bugs::Bugs;

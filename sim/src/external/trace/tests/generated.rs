@@ -22,7 +22,8 @@ struct VectoredWrite {
     thread: usize,
     buffers: Vec<Vec<u8>>,
     offset: u64,
-    /// An interrupted call ends just before its thread's next call, or never.
+    /// Whether strace splits the call into an `unfinished` and a `resumed` line. Such a call ends just before
+    /// its thread's next call, or never.
     is_interrupted: bool,
 }
 
@@ -92,6 +93,7 @@ proptest! {
 
     #[test]
     fn writes_are_recovered_from_any_interleaving_and_chunking(
+        // Printable ASCII except `/`, and two characters that strace must escape.
         name in "f[ -.0-~é\n]{0,12}",
         writes in vec(any_write(), 1..20),
         chunk_bytes in 1..400_usize,

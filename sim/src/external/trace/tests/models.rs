@@ -3,7 +3,9 @@
 //! The traces have the format that the [parent module](super) describes: a thread id and a line of strace,
 //! with plain text in backticks. `recorded` returns the operations of a trace that starts with the file
 //! `/d/a` open as descriptor 3. `/d` is the program's data directory, and `OPEN` is the line that opens the
-//! file. `recorder.record` takes one line, and returns what that call wrote to standard output.
+//! file. `recorder.record` takes one line, and returns what that call wrote to standard output. `encoded`
+//! converts the text in backticks to strace's escapes. `(INJECTED)` marks a call that strace skipped and
+//! reported as successful.
 
 use super::{OPEN, encoded, recorded, recorder};
 use crate::external::operation::Operation;
@@ -109,7 +111,8 @@ fn copies_take_their_bytes_from_the_source_and_move_only_implicit_offsets() {
         Operation::Write { path, offset, bytes, .. } if path == "b" => Some((*offset, &bytes[..])),
         _ => None,
     });
-    // Each pair is an offset in `b` and the bytes written there. The read has moved the offset of `a` to 1.
+    // Each pair is an offset in `b` and the bytes written there. Before the copies, `preadv2` reads one byte
+    // of `a` at position -1, which means the current offset, and so moves that offset to 1.
     let expected = [
         // This copy moves the offset of `a` to 3. It names position 7 of `b`, whose offset stays at 0.
         (7, &b"bc"[..]),

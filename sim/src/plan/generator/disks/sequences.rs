@@ -75,7 +75,8 @@ pub(super) fn add_lost_markers(draft: &mut Draft) {
         let span = Span { from_us, until_us: good_wave_us.clamp(from_us + 1, draft.chaos_us) };
         let fault = DiskFault::FailedDirectoryFlush { read_only: false };
         let operations = vec![DiskOperation::FlushDirectory];
-        // Each pair is (flushes to skip, weight).
+        // Markers are created after their batch's directory flush, so only a later flush can make them
+        // durable. Each pair is (flushes to skip, weight).
         let skip = dice.weighted(&[(1, 3), (2, 2), (3, 1)]);
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip, count: 1 });
         let power_failure_delay_us = dice.between(10_000, 60_000);

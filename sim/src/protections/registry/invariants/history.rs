@@ -122,8 +122,8 @@ impl SharedHistory {
     }
 }
 
-/// The observed history of all registries. A node has up to two, distinguished by whether they release
-/// rejected ids.
+/// The observed history of all registries. With `registry.when_rejected = 2`, each node runs two to compare
+/// them: one keeps the ids of rejected messages, and the other releases them.
 #[derive(Debug, Default)]
 struct History {
     /// The number of observed events that have been applied.

@@ -111,7 +111,8 @@ impl Rewrite {
 
 /// What [`receiver_value`] puts into a record.
 struct Contents {
-    /// The number of used slots, counted from the top of the window.
+    /// The number of used slots, counted from the top of the window. A window has one *slot* per sequence,
+    /// which is unrelated to the slot of a connection.
     digests: usize,
     custody_entries: u8,
 }

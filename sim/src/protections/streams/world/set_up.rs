@@ -73,8 +73,8 @@ pub(super) fn set_up_run(
     })
 }
 
-/// Maps each account to the node after which reports name it. A second runtime shares the account of another
-/// node, and is left out.
+/// Maps each account to the node after which reports name it. This leaves out any *second runtime*, which is
+/// an extra node that runs with another node's account and a copy of its disk.
 fn index_nodes_by_account(plan: &StreamsPlan, state: &RunState) -> NodesByAccount {
     let account_owner = plan.accounts();
     let node_ids = plan.nodes.iter().map(|node| node.id);

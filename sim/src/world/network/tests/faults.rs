@@ -235,7 +235,8 @@ fn a_lost_frame_is_given_up_soon_even_at_the_lowest_bandwidth() {
     run.begin_fault(FaultId(0), BothWays(0, 1), LinkFault::Bandwidth { bytes_per_s: 1 });
     run.begin_fault(FaultId(1), BothWays(0, 1), LinkFault::Loss { per_mille: 1_000 });
     let sent = run.send(SimTime(0), FORWARD, 0);
-    // The frame would take 1,000 s to leave, but is given up after one retry interval and a round trip.
+    // The frame would take 1,000 s to leave. The sender's transport gives up on it, which advances the lane's
+    // window, after one retry interval and a round trip.
     let given_up_at = SimTime(RETRY_NS + 20 * MS);
     assert_eq!(sent, Sent::Lost { cause: LossCause::LINK_LOSS, given_up_at });
     assert_eq!(run.lost, [(FrameNumber(0), LossCause::LINK_LOSS)]);

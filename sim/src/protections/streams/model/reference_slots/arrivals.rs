@@ -1,8 +1,17 @@
-//! Follows each admission from its arrival to its answer, and updates the charges of its stream.
+//! Follows each admission from its arrival to its answer, to keep bounds on the number of streams that are
+//! *charged* to each introducer, that is, count against its share of the table.
+//!
+//! The model cannot see when the engine retires a spent stream, so it keeps two sets. The streams that are
+//! *certainly* charged give the lower bounds, and those that are *possibly* charged give the upper bounds.
+//! `list_as_certain` puts a stream into both sets, and `mark_uncertain` removes it from the first.
+//!
+//! A stream's `charge` is its introducer and spent time according to the answers so far. `list_as_possible`
+//! adds that charge to the second set, under the time `possible_key`. If the answers leave an alternative
+//! open, `add_possible_charge` adds an extra entry for it.
 //!
 //! While an arrival is pending, it raises the upper bound of every introducer that it may be charged to. Its
-//! answer shows whether it started the stream, continued it or was refused. After a failed batch or a crash,
-//! the admission may have reached the disk, so it remains a possible charge.
+//! answer shows whether it started the stream, continued it or was refused. After a failed batch, a shutdown
+//! or a crash, the admission may have reached the disk, so it remains a possible charge.
 
 use super::{ReferenceSlots, RefusedNew};
 use crate::protections::streams::model::fair_claim::OverClaim;
@@ -45,7 +54,7 @@ pub(super) struct PendingArrival {
     /// Set if the introducer had certainly used up its fair share at the arrival, so that a new stream must
     /// be refused.
     used_up_claim: Option<OverClaim>,
-    /// The value of `ReferenceSlots::introducer_moves` at the arrival.
+    /// The number of streams that had restarted under another introducer by the time of the arrival.
     moves_at_arrival: u64,
 }
 
@@ -129,6 +138,7 @@ impl ReferenceSlots {
             Answer::Refused(CAPACITY) if copy_introducers.is_empty() => {
                 return Some(SlotFinding::Refused(self.bounds_at_refusal(&arrival)));
             }
+            // `Unscheduled` means that the engine was shutting down.
             Answer::FailedBatch | Answer::Unscheduled => self.note_possibly_durable(stream, &arrival),
             Answer::Verdict(_) | Answer::Refused(_) => {}
         }
@@ -165,6 +175,7 @@ impl ReferenceSlots {
             .spent_answered_early
             .take()
             .map_or(arrival.spent, |early_spent| early_spent.max(arrival.spent));
+        // If the stream existed before, it was retired and has restarted, so its old charge ends.
         if let (Some(key), Some((introducer, _))) = (state.possible_key.take(), state.charge) {
             self.possible.entry(introducer).or_default().remove(&(key, stream));
             self.introducer_moves += u64::from(introducer != arrival.introducer);
@@ -217,9 +228,11 @@ impl ReferenceSlots {
         self.list_as_possible(stream);
     }
 
-    /// Computes upper bounds on the charges of a refused arrival's introducer.
+    /// Computes upper bounds on the charges of a refused arrival's introducer: `most` includes spent streams,
+    /// and `most_unspent` does not. The second is unknown if the clock was set back.
     fn bounds_at_refusal(&mut self, arrival: &PendingArrival) -> RefusedNew {
         let pending = self.pending_counts.get(&arrival.introducer).copied().unwrap_or(0);
+        // Only a slot has a connection. For other introducers, the number of started streams has no bound.
         let started = self.started_by_connection.get(&arrival.introducer).copied().unwrap_or(u64::MAX);
         self.refresh_and_prune(arrival.introducer);
         let possible = self.possible.entry(arrival.introducer).or_default();

@@ -3,6 +3,7 @@
 //! of its mail.
 //!
 //! `draft.roll` samples a scenario key. The *fault period* is the start of the run, up to `draft.chaos_us`.
+//! `OPEN_US` bounds the time from a boot until the node's engine is open.
 
 use super::{CUSTODY_ENTRIES, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
 use crate::plan::Dice;
@@ -85,6 +86,7 @@ impl MailEpisode<'_, '_> {
         let hubs = self.draft.hubs.len() as u64;
         let absences_per_hub = (total_absences / hubs).max(1);
         let part_us = self.draft.chaos_us / absences_per_hub.saturating_add(1);
+        // `index` counts the absences of all hubs together.
         let part_index = self.index / hubs;
         part_index * part_us + self.dice.below(part_us / 8 + 1) + OPEN_US
     }

@@ -1,16 +1,18 @@
-//! The model behind `streams/tables`, which predicts each decision of one incarnation. Windows and quotas
-//! have their own models, so their answers are taken as given.
+//! The model behind `streams/tables`, which predicts each decision of one incarnation (boot) of a node.
+//! Windows and quotas have their own models, so their answers are taken as given.
 //!
-//! The monitor announces each admission or take as a [`Call`]. The engine then reports its side effects, such
-//! as retirements, and finally its decision. The model applies the call to its own tables, and compares the
-//! two outcomes as a [`Ruling`]. This file checks reservations and follows batches, and `receiver` checks
-//! admissions and takes.
+//! The engine decides three kinds of request, and its handling of one request is a *transition*:
 //!
-//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. A
-//! batch *gathers* changes until it *closes*, and is then *in flight* until it is durable or fails. A record
+//! - A *reservation* gives a sender its next sequences. This file checks reservations.
+//! - An *admission* accepts or refuses a transaction, and a *take* hands mail from custody to the
+//!   application. `receiver` checks both. The monitor announces each as a [`Call`]. The engine then reports
+//!   its side effects, such as retirements, and finally its decision.
+//!
+//! The model applies each request to its own tables, and compares the two outcomes as a [`Ruling`]. A record
 //! is *bad* if the node could not restore it at boot.
 //!
-//! A *take* hands mail from custody to the application.
+//! This file also follows batches. A batch *gathers* changes until it *closes*, and is then *in flight* until
+//! it is durable or fails.
 //!
 //! A decision *depends on* the records that it was computed from. The engine must not release a result to its
 //! caller before those records are durable, because a failed batch could still undo them. The engine lists
@@ -114,6 +116,7 @@ impl Model {
                 self.check_reservation(record, decision, now)?;
                 self.transition += 1;
             }
+            // For the receiver table, `check_call` advances `transition` and updates `expected_usage`.
             EngineEvent::Transition { record, decision, .. } => {
                 self.check_call(Some(record), decision, now)?
             }
@@ -145,6 +148,7 @@ impl Model {
                 (first_undone..self.transition).for_each(|transition| self.dependencies.forget(transition));
                 self.newest_records = [None; 2];
             }
+            // The caller has stopped waiting, so there is no release to check.
             CommitEvent::CallerGone { transition } => self.dependencies.forget(transition.0),
             CommitEvent::Released { transition, depends } => {
                 self.dependencies.check_release(transition.0, depends)?
