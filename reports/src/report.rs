@@ -23,7 +23,7 @@ pub struct Report<'a> {
     pub scenarios: &'a [ScenarioFacts],
     /// Checks other than seeds, such as regression cases.
     pub parts: &'a [Part],
-    /// The reasons why it did not pass.
+    /// The reasons why the command did not pass.
     pub failures: &'a [Failure],
     /// The overall verdict.
     pub exit: Exit,

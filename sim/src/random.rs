@@ -19,9 +19,9 @@ pub enum Purpose {
     Duplicate = 3,
     /// How much later the second delivery is.
     DuplicateLatency = 4,
-    /// The latency of a receive credit on its way back to the sender.
+    /// The latency of a credit, with which a receiver allows the sender another frame.
     CreditLatency = 5,
-    /// The latency of a delivery notice on its way back to the sender.
+    /// The latency of a delivery notice, which reports to the sender that a frame has arrived.
     NoticeLatency = 6,
     /// Whether an unflushed change survives a power failure.
     DiskSurvival = 7,

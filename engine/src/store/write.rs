@@ -161,7 +161,9 @@ impl FileStore {
     }
 
     /// Rejects a batch that would exceed the budget or overwrite a bad record, before any disk operation.
-    /// Removed records still count, because their files are unlinked only after the batch.
+    /// A bad record is one that the open could not restore, and the store leaves its file as it is.
+    ///
+    /// Removed records still count against the budget, because their files are unlinked only after the batch.
     fn check_budget(&self, puts: &[Put]) -> Result<(), StoreError> {
         let capacity = self.capacity_bytes;
         let mut required = self.used_bytes;

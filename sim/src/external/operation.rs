@@ -8,8 +8,8 @@ use bytes::Bytes;
 use std::fmt;
 use std::ops::Range;
 
-/// The prefix of the placeholder path of a file opened with `O_TMPFILE`. It cannot collide with a relative
-/// path.
+/// The prefix of the placeholder path of a file opened with `O_TMPFILE`. It starts with a slash, so it cannot
+/// collide with the relative path of a real file.
 pub const UNNAMED: &str = "/unnamed-";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub enum Operation {
     RemoveDirectory(String),
 }
 
-/// The directory that holds a path.
+/// The directory that holds a path. The working directory is the empty path.
 pub fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }

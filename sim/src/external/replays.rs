@@ -1,5 +1,5 @@
-//! Adds replay attacks to a plan, aimed at the packets that a crash or an expiry is most likely to lose. Real
-//! processes are too slow to rely on random replays.
+//! Adds replay attacks to a plan, aimed at the packets that a program is most likely to forget after a crash
+//! or an expiry. Real processes run too slowly for random replays to find those packets.
 //!
 //! A [`ReplaySelection`] chooses among the packets that a node has accepted: the `latest` N of each sender,
 //! optionally also `older` ones, and optionally `altered` in a field that no signature covers.
@@ -45,7 +45,8 @@ pub fn generate(draft: &mut Draft) {
 fn replay_after_timed_crashes(draft: &mut Draft, selection: ReplaySelection) {
     for fault in draft.faults.clone() {
         let FaultKind::Crash { node, .. } = fault.kind else { continue };
-        // Crashes that wait for a trigger have no time yet, and `crashes.recent_replays` covers them.
+        // Crashes that wait for a trigger have no time yet, and `crashes.recent_replays` covers them. A
+        // crash at time 0 is skipped too, because no packet has been accepted by then.
         let When::Time { us: crash_us @ 1.. } = fault.at else { continue };
         if draft.server != Some(node) {
             add_action(draft, crash_us + 1, node, &Attack::ReplayAccepted(selection));

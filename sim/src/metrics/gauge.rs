@@ -71,7 +71,7 @@ impl Readings {
 pub(super) fn add_figures(gauges: ByName<Readings>, figures: &mut ByName<Figure>) {
     let mut samples = ByName::default();
     for (id, mut readings) in gauges {
-        // One more slice shows the level that lasted until the end.
+        // The last slice holds a peak, which can exceed the final level. Add a slice to show that level.
         let next_slice = readings.peaks.len().min(MAX_SLICES - 1);
         readings.extend_to(next_slice);
         let Readings { gauge, limit, peaks: mut over_time, is_sampled, .. } = readings;

@@ -225,6 +225,7 @@ impl World {
         self.close_connections_of_crashed(node);
         self.protection().died(self, node);
         self.end_timers(node, life);
+        // The crash discards all work in progress, so the delays that faults have imposed on it end now.
         self.node(node).fault_record.delays.crash(origin.at);
         self.crash_disk(death, origin, &mut survival);
         // If crash points are being inspected, record the disk that this crash has left.

@@ -45,7 +45,8 @@ fn a_stream_is_spent_only_after_its_spent_time() {
     assert_eq!(index.first_spent(None, WallMs(11), spent_at_10), Some(stream(1)));
     assert_eq!(index.first_spent(Some(introducer(1)), WallMs(11), spent_at_10), None);
 
-    // The spent time is extended to 20 while the indexed time is still 10. A search moves the stream.
+    // The spent time is extended to 20 while the indexed time is still 10. Neither query finds the stream
+    // spent, and `first_spent` indexes it under 20, where `remove` then finds it.
     assert_eq!(index.count_spent(WallMs(11), spent_at_20).map(|(_, spent)| spent).sum::<usize>(), 0);
     assert_eq!(
         index.first_spent(None, WallMs(11), spent_at_20),

@@ -1,8 +1,11 @@
 //! Chooses the [`Caption`] of each event: its text, its place in the diagram and its [`Role`].
 //!
-//! A function that returns `None` makes the event a *detail*, a row that is hidden by default. A caption's
-//! [`Mark`] is the symbol on the node's lifeline, and `Mark::Wrong` marks an error. A `Life` is the number of
-//! a boot. `spaced` turns an id into words.
+//! The role says how important a row is. A `Landmark` is a crash, a boot, a fault or a violation. A `Step` is
+//! an ordinary event, and `Disk` is an operation that changes or flushes the disk. A function that returns
+//! `None` makes the event a *detail*, a row that is hidden by default.
+//!
+//! A caption's [`Mark`] is the symbol on the node's lifeline, and `Mark::Wrong` marks an error. A `Life` is
+//! the number of a boot. `spaced` turns an id into words.
 
 use super::{FIRST_BOOT, Frame, Role, Rows};
 use crate::sequence_diagram::{Mark, Place};
@@ -31,6 +34,8 @@ impl Rows {
                 server_caption(line, step)
             }
             (Event::Engine { .. } | Event::Seen { .. }, Some(describe)) => {
+                // The protection captions its own events. It can note each message's sequence number, for the
+                // labels of frames.
                 describe(line, &mut self.sequence_numbers)
             }
             (Event::Commit { life: boot, event, .. }, _) => commit_caption(line, *boot, event),
@@ -106,8 +111,9 @@ impl Rows {
     }
 
     /// Finds the message that an attacker's frame replays, from the names in the event's text. Adds the
-    /// message to `replays`.
+    /// message to `replays`, so that the description of the plan's action can name it.
     fn replayed_message(&mut self, line: &Line<'_>, attacker: NodeId) -> Option<MessageId> {
+        // `rename` rewrites the names in a text, and also returns the messages that they refer to.
         let message = self.names.rename(None, line.description()).messages.pop_first()?;
         self.replays.insert((line.at.as_us(), attacker), message);
         Some(message)
@@ -126,7 +132,8 @@ impl Rows {
         Some(Caption::at(Place::At(*node, Mark::Plain), text))
     }
 
-    /// Shows an operation that a fault struck, and otherwise only one that writes or flushes data.
+    /// Shows an operation that a fault struck, and otherwise only one that writes or flushes data. The writes
+    /// and flushes of an external program are hidden too, because its system calls already show them.
     fn disk_caption(&self, line: &Line<'_>) -> Option<Caption> {
         use DiskOperation::{CreateDirectory, Length, List, LockDirectory, Open, Read};
         let Event::DiskAnswered { number, operation, error, injected, .. } = *line.event else { return None };

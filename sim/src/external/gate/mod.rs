@@ -49,7 +49,7 @@ struct Call {
     bytes: Vec<u8>,
     /// Whether the replica has closed its side of the connection.
     is_last: bool,
-    /// The message of the packet that the replica was deciding.
+    /// The message of the packet that the replica was *deciding*, that is, about to accept or refuse.
     message: Option<MessageId>,
 }
 

@@ -4,7 +4,7 @@
 //! These handlers of the [`Recorder`] remember the addresses that the node has bound, and check each
 //! destination against them. For the gate, the proxy between replicas and a shared server, they also note
 //! when the server listens on `{port}`, when a replica connects to it, and where each reply falls among the
-//! file operations.
+//! file operations. The recorder's `batch` collects those operations until its caller takes them.
 
 use super::Recorder;
 use super::address::{Address, destinations, parse_port};
@@ -50,7 +50,7 @@ impl Sockets {
     }
 
     fn listen(&mut self, socket: PathBuf) {
-        // If the socket was not bound, the kernel chooses a port.
+        // If the socket was not bound, the kernel chooses a port. `Kernel` stands in for that unknown port.
         let address = self.bound.entry(socket).or_insert(Address::Kernel).clone();
         self.is_listening |= self.is_reserved(&address);
     }
@@ -148,7 +148,8 @@ impl Recorder {
         Ok(())
     }
 
-    /// Fails unless the address belongs to the kernel, to this node or to an allowed socket.
+    /// Fails unless the address belongs to this node or to an allowed socket, or leads to no process at all
+    /// (`Kernel`), as a netlink address does.
     fn check_destination(&mut self, call: &Call<'_>, address: &Address) -> Result<(), String> {
         match address {
             Address::Kernel => {}

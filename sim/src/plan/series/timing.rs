@@ -7,7 +7,7 @@ use crate::plan::Dice;
 use crate::plan::traffic::schedule::exponential;
 use std::ops::Range;
 
-/// An early offset is within about the first tenth of the possible ones.
+/// `Offset::Early` is limited to about the largest possible offset divided by this.
 const EARLY_DIVISOR: u64 = 10;
 
 /// How far into the window the first of several evenly spaced occurrences may start.
@@ -43,13 +43,15 @@ impl Timing {
         if count == 0 {
             return Vec::new();
         }
-        let start_range_us = self.last_start_us() - self.window_us.start;
-        let spacing_us = (self.window_us.end - self.window_us.start) / count;
-        // Use less than the even spacing if the last occurrence would otherwise end after the window.
-        let max_step_us = start_range_us.checked_div(count - 1).unwrap_or(u64::MAX);
-        let step_us = spacing_us.min(max_step_us);
-        let max_offset_us = start_range_us - step_us * (count - 1);
-        let offset_range_us = match offset {
+        let room_for_starts_us = self.last_start_us() - self.window_us.start;
+        let even_spacing_us = (self.window_us.end - self.window_us.start) / count;
+        // The step is the time between starts in the window. It is less than the even spacing if the last
+        // occurrence would otherwise end after the window.
+        let max_step_us = room_for_starts_us.checked_div(count - 1).unwrap_or(u64::MAX);
+        let step_us = even_spacing_us.min(max_step_us);
+        // The room that the steps leave is how far the whole series can be shifted.
+        let max_offset_us = room_for_starts_us - step_us * (count - 1);
+        let offset_bound_us = match offset {
             // Round up to whole cycles, so that the start is equally likely at every point of the traffic's
             // pattern.
             Offset::Early { cycle_us } => {
@@ -58,13 +60,13 @@ impl Timing {
             }
             Offset::Any => max_offset_us,
         };
-        let first_us = self.window_us.start + random_fraction_of(offset_range_us, dice);
+        let first_us = self.window_us.start + random_fraction_of(offset_bound_us, dice);
         // A rate continues backwards from the first start to the beginning of the warm-up.
         let warmup_count = match self.rate_from_us {
-            Some(from_us) => (first_us - from_us).checked_div(spacing_us).unwrap_or(0),
+            Some(from_us) => (first_us - from_us).checked_div(even_spacing_us).unwrap_or(0),
             None => 0,
         };
-        let in_warmup = (1..=warmup_count).rev().map(|index| first_us - index * spacing_us);
+        let in_warmup = (1..=warmup_count).rev().map(|index| first_us - index * even_spacing_us);
         let in_window = (0..count).map(|index| first_us + index * step_us);
         in_warmup.chain(in_window).collect()
     }
@@ -87,8 +89,8 @@ impl Timing {
                 }
             }
             _ => {
-                let start_range_us = self.last_start_us() - start;
-                starts.extend((0..count).map(|_| start + random_fraction_of(start_range_us, dice)));
+                let room_for_starts_us = self.last_start_us() - start;
+                starts.extend((0..count).map(|_| start + random_fraction_of(room_for_starts_us, dice)));
             }
         }
         starts.sort_unstable();
@@ -96,8 +98,8 @@ impl Timing {
     }
 }
 
-/// A uniform value below `bound`. Unlike a remainder, it grows in proportion to `bound` for the same random
-/// bits, so the trials of a capacity search that have similar settings get similar times.
+/// A uniform value below `bound`. For the same random bits it grows in proportion to `bound`, whereas
+/// `bits % bound` would jump. The trials of a capacity search with similar settings thus get similar times.
 fn random_fraction_of(bound: u64, dice: &mut Dice) -> u64 {
     // Treat the 64 random bits as a fraction in [0, 1).
     ((u128::from(bound) * u128::from(dice.bits())) >> u64::BITS) as u64

@@ -6,6 +6,9 @@
 //! - `Sent`: a packet, which holds a message of the workload.
 //! - `Message`: a challenge, which asks a sender to retry that message with a token.
 //! - `()`: a control message, which a program sends on its own.
+//!
+//! An action of the plan can *arm* an attack on a pair of nodes, which their next packet then triggers. A
+//! forgery is sent just before that packet, and a race hands a copy of it to a second receiver.
 
 use super::{CONTROL_SALT, PACKET_SALT, Transport, inbox};
 use crate::ledger::event::Event;
@@ -56,7 +59,7 @@ pub(in crate::program) fn send_frame(
     true
 }
 
-/// Sends the program's packet for `message`, and records it if the plan replays it.
+/// Sends the program's packet for `message`, and keeps a copy if the plan has a replay of this packet.
 pub(in crate::program) fn send_packet(world: &mut World, from: NodeId, message: &Message, bytes: Bytes) {
     let now = world.now();
     let to = message.to;
@@ -97,6 +100,7 @@ pub(in crate::program) fn frame_arrived(world: &mut World, frame: Frame, duplica
     let Outgoing { from, to, copy, carried, bytes, .. } = frame.sent;
     // The metadata is a `Message` for a challenge, a `Sent` for a packet, and `()` for a control message.
     if let Some(retry) = carried.downcast_ref::<Message>() {
+        // The sender retries once per challenge, even if the network delivers the challenge twice.
         if !duplicate {
             inbox(world, to).work.push(Work::Send(*retry));
         }

@@ -63,7 +63,8 @@ pub(super) struct Admission {
 pub(super) enum Authentication {
     NotRun,
     Failed,
-    /// The message is authentic, and has this certificate.
+    /// The message is authentic. It may be signed under a numbered certificate, which the registry compares
+    /// with the newest that it knows for the signer.
     Passed(Option<Certificate>),
 }
 

@@ -5,6 +5,12 @@
 //! After a power failure, the effect's cause depends on why the lost change was not durable: the program had
 //! not flushed it, its flush had failed, or there was a [`FalsePromise`], such as a lying flush. A false
 //! promise is anything that entitled the program to treat a change as durable although it was not.
+//!
+//! An effect that even a correct program would suffer is *lasting*: it stays attached to the file, or to the
+//! missing path, until the program durably writes that file again. A file's lasting effects are its *damage*.
+//!
+//! As in a real file system, an *entry* is a name in a directory, and an *inode* is the file or directory
+//! that it refers to. Their `visible` fields hold what a reader sees, and `changes` what is not durable yet.
 
 use super::history::{EffectOrigin, FalsePromise};
 use super::{Disk, EntryId};
@@ -115,7 +121,8 @@ impl Disk {
         let blamed = promised.or(undone.last());
         let (cause, fault) = cause_of_loss(blamed, state, &remaining, crash_origin.fault);
         let kind = blamed.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
-        // The history copies these two fields into the effect that `record_loss` creates.
+        // The history copies these two fields into the effect that `record_loss` creates: the time, boot and
+        // fault to attribute it to, and the newest operation that was lost, whichever one is blamed.
         self.history.origin = EffectOrigin { fault, ..crash_origin };
         self.history.undone_operation = undone.iter().map(|change| change.operation).max();
         self.record_loss(path, state, cause, kind);

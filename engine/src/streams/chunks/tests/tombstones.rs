@@ -21,6 +21,7 @@ fn tombstones_expire_and_overflow_oldest_first() {
     };
     let (first, second, third) = (1, 2, 3);
     assert_eq!([take(first, NOW), take(second, NOW)], ["complete"; 2]);
+    // A message and its tombstone last up to and including the time of expiry.
     assert_eq!([take(first, expiry), take(second, expiry)], ["already complete"; 2]);
 
     // There is room for only two tombstones.

@@ -137,11 +137,9 @@ fn measure(retained: u32, admissions: u32) -> Result<(u64, Duration), Box<Failur
 
 /// A flood opens the retained streams at the receiver, and then the timed messages follow.
 fn plan(retained: u32, admissions: u32) -> Plan {
-    let mut plan = benchmark_plans::admissions(
-        benchmark_plans::FEWEST_NODES,
-        admissions / ACTIVE_STREAMS,
-        Crypto::KeyedHash,
-    );
+    let messages_per_stream = admissions / ACTIVE_STREAMS;
+    let mut plan =
+        benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, messages_per_stream, Crypto::KeyedHash);
     // Keep the messages to the receiver, and delay them until the flood is over. Id 0 is left for the flood.
     plan.actions.retain(|action| action.act.number("to") == RECEIVER);
     for (action, id) in plan.actions.iter_mut().zip(1..) {

@@ -1,7 +1,8 @@
 //! Describes how two runs of one plan differ.
 //!
-//! In these failures, "here" is the parent's run, which is the `left` side of a comparison. "There" is the
-//! child's run, which is the `right` side.
+//! The determinism check runs a plan in this process, the parent, and again in a child process. In these
+//! failures, "here" is the parent's run, which is the `left` side of a comparison. "There" is the child's
+//! run, which is the `right` side.
 
 use super::MAX_PAIRS;
 use crate::support::external;

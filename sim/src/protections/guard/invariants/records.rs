@@ -2,6 +2,9 @@
 //!
 //! The invariants use [`GuardRecord`] to decide whether a fault excuses a violation, and to explain those
 //! that remain. An [`Effect`] is the simulator's note of what one fault did to one file.
+//!
+//! An effect is *unavoidable* if even a correct guard loses data to it, as with a lying flush or a restored
+//! backup. Only such an effect excuses a violation. A power failure or a reported disk error does not.
 
 use crate::accounts::account;
 use crate::invariants::{Effect, EffectKind, FileId, RecordImage, View};
@@ -57,23 +60,23 @@ impl GuardRecord {
         view.effects_on(self.node, FileId::Record(self.name), since)
     }
 
-    /// Whether a fault has destroyed a content of this record that protected the sequence, and left none that
-    /// does.
+    /// Whether an unavoidable effect, in the incarnation `since` or later, has replaced a version of this
+    /// record that protected the sequence with one that does not.
     pub fn has_lost(&self, view: &dyn View, since: Life, sequence: u64, record_version: u32) -> bool {
         // An unusable record protects too: it blocks the peer, or keeps the node from sending.
         let protects = |image: &RecordImage| self.covers(image, sequence, record_version) != Some(false);
         self.effects(view, since).iter().any(|effect| effect.destroyed(protects))
     }
 
-    /// Whether the record or its marker has suffered an effect that a correct guard cannot avoid. The marker
-    /// is a second file, which lets the store notice that the record is missing.
+    /// Whether the record or its marker has suffered an unavoidable effect in the incarnation `since` or
+    /// later. The marker is a second file, which lets the store notice that the record is missing.
     pub fn has_fault_effect(&self, view: &dyn View, since: Life) -> bool {
         let on_marker = view.effects_on(self.node, FileId::Marker(self.name), since);
         self.effects(view, since).iter().chain(&on_marker).any(|effect| effect.cause.is_unavoidable())
     }
 
     /// The record as the subject of a violation. The report lists the effects of faults on the record and its
-    /// related files from `since` on, and the node's latest crash in that time.
+    /// related files from the time `since` on, and the node's latest crash in that time.
     pub fn subject(&self, view: &dyn View, since: SimTime) -> ViolationSubject {
         let recent = |mut effects: Vec<Effect>| {
             effects.retain(|effect| effect.at >= since);
@@ -106,7 +109,8 @@ fn lease_covers(fields: &[u64], sequence: u64) -> Option<bool> {
 fn peer_record_covers(fields: &[u64], sequence: u64, record_version: u32) -> Option<bool> {
     let &[version, regime, highest] = fields else { return None };
     let migrating = regime_tag(Regime::Migrates);
-    // `migrating` is the highest tag that a regime has.
+    // A peer is migrating from the time when it declares a durable counter until the messages of its old
+    // counter are stale. No regime has a higher tag.
     let is_known_regime = regime <= migrating;
     if version != u64::from(record_version) || !is_known_regime {
         return None;

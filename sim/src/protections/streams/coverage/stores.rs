@@ -70,6 +70,7 @@ impl Monitor for Stores {
             // The remaining points count streams and custody that a store act has reset. Skip their
             // bookkeeping if the run has no such acts.
             _ if now.acts.is_empty() => {}
+            // A signed transaction leaves its sender for the first time.
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
                 self.count_sent(node, &transaction, now, found);
             }
@@ -162,6 +163,7 @@ fn point_of_effect(act: &StoreAct, event: &Event<'_>) -> Option<Point> {
             (StoreAct::RemoveStore, CommitEvent::Opened { restored: 0, unrestorable: 0, .. }) => {
                 Some(Point::StoreRemoved)
             }
+            // `OpenMarked` is the step in which an opening store creates a missing marker.
             (StoreAct::RemoveMarker { .. }, CommitEvent::Step { step: Step::OpenMarked, .. }) => {
                 Some(Point::MarkerRemoved)
             }

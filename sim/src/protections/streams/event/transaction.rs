@@ -15,7 +15,8 @@ use std::fmt;
 /// A signed transaction, identified by the fields that its signature covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transaction {
-    /// The stream, with the delegating account as its origin, even if a buggy engine uses another key.
+    /// The stream. Its origin is always the account, and never the delegated key that signs for it, even if
+    /// a buggy engine identifies the stream differently.
     pub stream: StreamKey,
     /// Its sequence.
     pub sequence: Sequence,
@@ -131,7 +132,7 @@ impl MailGone {
     }
 }
 
-/// How an admission or a reservation ended, as its caller saw it.
+/// How an admission ended, as its caller saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// The window returned a verdict, which determines whether it is dispatched.

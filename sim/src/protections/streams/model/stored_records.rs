@@ -1,8 +1,8 @@
 //! Decodes leases and windows from record files, and implements a reference window.
 //!
 //! The reference window follows `docs/streams.md` and shares no code with the engine's. It stores each digest
-//! as a *word*: its first 64 bits, which are never 0. A record's *image* is the state of its file on the
-//! simulated disk.
+//! as a *word*: its first 64 bits, with 0 replaced by 1 so that 0 can mark an empty slot. A record's *image*
+//! is the state of its file on the simulated disk.
 
 use super::prelude::*;
 use super::record_format::{parse, storage_key};

@@ -1,4 +1,5 @@
-//! Bounds when the upgrade quarantines at one receiver have begun and ended.
+//! Bounds when the upgrade quarantines at one receiver have begun and ended. The invariants use this to
+//! decide whether a refusal as `quarantined` is justified, and whether the quarantine has lasted too long.
 //!
 //! An *upgrade* replaces the *legacy* release, which keeps its counter in memory, with the current one. It
 //! can quarantine a sender in two ways:
@@ -6,6 +7,9 @@
 //! - A *boot quarantine* starts when a receiver boots and finds a record that its legacy release wrote.
 //! - A *migration quarantine* starts when a sender first declares that its counter is durable. The guard
 //!   ignores declarations during a boot quarantine, so this one can follow the other.
+//!
+//! The history does not know whether there is a boot quarantine, or exactly when it ends. It therefore keeps
+//! the latest possible start of a migration quarantine, so that a correct guard never seems to wait too long.
 
 use crate::invariants::ClockSpan;
 use crate::sorted::SortedMap;
@@ -23,7 +27,8 @@ pub(super) struct UpgradeQuarantines {
 struct MigrationQuarantine {
     /// The latest time at which the quarantine can have begun.
     since: SimTime,
-    /// Whether the guard may have ignored the declaration at `since`, so that a later one may be the start.
+    /// Whether the declaration at `since` may have arrived during a boot quarantine. The guard would have
+    /// ignored it, and a later declaration would then begin the quarantine.
     may_restart: bool,
 }
 
@@ -57,8 +62,8 @@ impl UpgradeQuarantines {
         decided_at: SimTime,
         boot_quarantine_end: BootQuarantineEnd,
     ) {
-        // The first declaration always counts, because there may be no boot quarantine. A later one can move
-        // the start only once the boot quarantine may be over.
+        // The first declaration always counts, because there may be no boot quarantine. A later one matters
+        // only if there is one, and the guard certainly ignores it until that quarantine's earliest end.
         if decided_at >= boot_quarantine_end.earliest || !self.migrations.contains_key(&sender) {
             let may_restart = arrived_at <= boot_quarantine_end.latest;
             self.migrations.insert(sender, MigrationQuarantine { since: decided_at, may_restart });
@@ -75,6 +80,8 @@ impl UpgradeQuarantines {
         self.ended_at.entry(sender).or_insert(at);
     }
 
+    /// Allows the sender another quarantine, because a fault may have changed the record which shows that it
+    /// has completed one.
     pub fn forget_end(&mut self, sender: NodeId) {
         self.ended_at.remove(&sender);
     }
@@ -83,6 +90,8 @@ impl UpgradeQuarantines {
         self.ended_at.get(&sender).is_some_and(|ended_at| *ended_at <= time)
     }
 
+    /// Forgets the starts, which apply to one boot. The ends are kept, because the receiver's records show
+    /// the next boot which quarantines are complete.
     pub fn record_crash(&mut self) {
         self.migrations.clear();
     }

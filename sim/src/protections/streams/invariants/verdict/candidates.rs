@@ -16,10 +16,11 @@ use smallvec::{SmallVec, smallvec};
 /// The most candidate windows for one stream. Beyond this, the stream is not checked until its node restarts.
 const MAX_CANDIDATES: usize = 8;
 
-/// One possible state of a stream: its window and its spent time.
+/// One possible state of a stream.
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Candidate {
     window: Box<ReferenceWindow>,
+    /// The wall time after which no copy of an admitted transaction is valid, so the stream can be retired.
     spent: WallMs,
 }
 
@@ -70,6 +71,7 @@ impl Candidates {
             None if *image == RecordImage::Absent => Some(Candidate::default()),
             _ => None,
         };
+        // There is no candidate if the record exists but is not a valid window of this stream.
         let is_damaged = candidate.is_none();
         Self { states: candidate.into_iter().collect(), is_damaged }
     }

@@ -8,8 +8,11 @@
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 //! An admission is *abandoned* if its caller stops waiting, so that its result is never observed.
 //!
-//! This file passes events to each stream's `WindowModel`. It also counts the errors that may have failed a
-//! batch, because only those can keep an abandoned admission from taking effect.
+//! This file passes events to each stream's `WindowModel`. Answers can come in another order than arrivals,
+//! so a verdict waits there until all earlier arrivals have ended.
+//!
+//! An abandoned admission takes effect unless its batch fails. To know whether that is possible, this file
+//! counts the errors at each node. If the count has not risen since the arrival, the batch has succeeded.
 
 mod candidates;
 mod window_model;
@@ -29,13 +32,16 @@ struct EndedAdmission<'a> {
     transaction: &'a Transaction,
     /// How the transaction was delivered, or `None` if the admission was abandoned.
     passage: Option<Passage>,
-    /// `Unscheduled` if the admission was abandoned.
+    /// An abandoned admission has no answer. The model represents it as `Unscheduled`, which is otherwise the
+    /// answer of an engine that is shutting down.
     answer: Answer,
 }
 
 /// Compares each verdict of a durable window with its reference window.
 #[derive(Default)]
 pub struct Verdict {
+    /// The model of each stream, by the number of its record. `now.record()` is that number for the stream
+    /// of the current event.
     streams: DenseMap<RecordNumber, Option<WindowModel>>,
     /// Counts the events at each node that may have failed a batch.
     error_count: PerNode<u32>,

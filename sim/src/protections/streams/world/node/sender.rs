@@ -54,6 +54,7 @@ impl Reservations {
             let job = ready!(world.take_job(process.node, class, task.waker()));
             // If the node crashes, the messages in this set are recorded as lost.
             world.volatile(process.node).unsent_messages.insert(job.message);
+            // `signed_for` is the node that the signature names as the destination.
             Poll::Ready((job, world.account_of(job.signed_for)))
         };
         while let Some(Poll::Ready((job, destination))) = process.if_alive(take_job) {
@@ -181,7 +182,8 @@ fn message_data(process: &Process, message: MessageId) -> Vec<u8> {
     match &process.namespace {
         Some(namespace) if group_size > 0 => {
             let epoch = process.with_world(|world| world.node_state(burst.to).epoch);
-            // A destination that has never booted has no epoch yet.
+            // An epoch identifies one incarnation of the receiving application. A destination that has never
+            // booted has none yet.
             let epoch = epoch.unwrap_or(Epoch([0; 16]));
             namespace.payload(message, group_size, epoch, &data)
         }
