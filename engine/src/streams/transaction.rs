@@ -104,7 +104,7 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    /// Signs a transaction. Costs [`Transaction::signing_work`].
+    /// Signs a transaction. [`Transaction::signing_work`] returns the processor work that this takes.
     ///
     /// # Errors
     /// [`DraftError`].
@@ -201,7 +201,7 @@ impl Transaction {
         Statement::new(purpose, network_id, &self.signed_hash(), [self.issued.0, self.lifetime_ms])
     }
 
-    /// The cost of signing it.
+    /// The processor work of signing it.
     #[doc(hidden)]
     pub fn signing_work(&self) -> Work {
         signing_work(&self.data, &self.encoded)

@@ -1,4 +1,8 @@
-//! Tests of archiving, resuming, locking and writing. Weekdays stand in for the start times of runs.
+//! Tests of archiving, resuming, locking and writing in an output folder.
+//!
+//! `RunFolder::begin(path, start_time, resume_file)` locks the folder and moves the previous run's files to
+//! `earlier/`, under that run's start time. If `resume_file` is present, it continues that run instead.
+//! Weekdays stand in for start times. `moved` finds the newest archived copy of a file.
 
 use super::{EARLIER, MARKER, ReportError, RunFolder, moved, write_files};
 use std::fs;
@@ -8,7 +12,7 @@ fn file(name: &str, content: &str) -> (String, String) {
     (name.to_owned(), content.to_owned())
 }
 
-/// Every file below a folder, with its text.
+/// Every file below a folder, with its text. The marker file, which identifies an output folder, is omitted.
 fn files_under(folder: &Path) -> Vec<(String, String)> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {

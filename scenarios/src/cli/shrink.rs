@@ -122,7 +122,7 @@ fn write_and_report(
     let written_path = write_errors.record(write_result).map(|()| file.display().to_string());
     let repeat = with_program(command(["replay", written_path.as_deref().unwrap_or(path)]));
     let mut failure = violation_failure(&minimal_case.shrunk.violation, repeat);
-    // A diagnosis is what the run shows about an external program. Passing it on saves another run.
+    // A diagnosis lists what an external program lost. Without a known one, `details` runs the plan again.
     let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
     failure.details.extend(diagnosis::details(
         &minimal_case.shrunk.plan,

@@ -57,7 +57,8 @@ pub fn current_command_line() -> String {
     command(std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()))
 }
 
-/// The named options as they were passed to this process, each preceded by a space.
+/// Repeats those of `options` that were passed to this process, as ` --name value`. Each is given by its long
+/// name, without the leading dashes.
 pub fn passed_options(options: &[&str]) -> String {
     let Some((mut command, mut matches)) = INVOCATION.get().cloned() else { return String::new() };
     // Descend to the innermost subcommand, which owns the options.

@@ -2,7 +2,7 @@
 //!
 //! The ledger passes every event once, in order, to the fingerprint and to the protection's checkers. If the
 //! run has a sink, a callback that receives the timeline, the ledger also formats each event as a line for
-//! it.
+//! it. With each event, the checkers get a `View`: read access to the nodes' stores, clocks and faults.
 
 #[doc(hidden)]
 pub mod actor;

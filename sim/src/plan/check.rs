@@ -24,7 +24,8 @@ pub struct PlanError(pub(super) String);
 /// The longest run, in microseconds: a hundred days.
 pub(crate) const MAX_RUN_US: u64 = 100 * 86_400 * 1_000_000;
 
-/// The longest clock error or lifetime, in milliseconds: about 274 years, so a clock can show 1970.
+/// The longest clock error or lifetime, in milliseconds: about 274 years. That is enough for a plan to set a
+/// clock back to 1970.
 pub(crate) const MAX_CALENDAR_SPAN_MS: u64 = 100_000 * 86_400 * 1_000;
 
 /// The longest that one frame or one disk operation takes without a fault, in microseconds: a minute.
@@ -172,6 +173,7 @@ impl Plan {
             ensure(a <= b, location, "the lower node id must come first")?;
             // Node ids are consecutive, so `a` exists if `b` does.
             self.node_exists(b, location)?;
+            // A simulated connection has a fixed array of `MAX_CHANNELS`, which is 4.
             let problem = format_args!("{channels} channels, but 1 to 4 are allowed");
             ensure((1..=4).contains(&channels), location, problem)?;
             ensure(link.loss_per_mille.max(link.duplicate_per_mille) <= 1_000, location, SHARE_TOO_HIGH)?;

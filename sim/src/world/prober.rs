@@ -1,5 +1,13 @@
-//! Carries out a [`Probe`]: records each crash point of one incarnation (one boot of a node, `Life`), with
-//! the disk states that a crash there could leave. The module `probe` defines the results and their terms.
+//! Carries out a [`Probe`], from which a crash sweep learns where a node can crash. It records each crash
+//! point of one incarnation (one boot of a node, `Life`), with the disk states that a crash there could
+//! leave. The module `probe` defines the results.
+//!
+//! An *image* is such a state, together with its *survivors*: the unflushed changes that the crash keeps. A
+//! plan can list the survivors of a crash, to reproduce one image.
+//!
+//! Each point also has a digest of the *externally visible* events before it. A sweep skips a run as a repeat
+//! only if both the state and this digest are equal. If a message was acted on before only one of two
+//! crashes, the same state can be safe after one and unsafe after the other.
 //!
 //! The world calls a `probe_*` method at each phase of a disk operation, at each step of the engine and after
 //! each crash. These calls do nothing in a run without a probe.
@@ -59,7 +67,8 @@ impl Prober {
         match event {
             Event::Booted { .. } if concerns_target => {
                 self.is_running = true;
-                // `late` means that quiescence, the end of all faults, came during the probed startup. Assume
+                // No crash may follow quiescence, the end of all faults. `late` tells the sweep that
+                // quiescence came during the probed startup, whose remainder therefore has no points. Assume
                 // that it will, until the node becomes ready or crashes.
                 self.results.late = is_startup_only;
             }
@@ -139,7 +148,8 @@ impl World {
         self.record_point(at, due_faults);
     }
 
-    /// Records the disk state after a crash, if the plan lists its survivors.
+    /// Records the disk state that a crash left, and how many unflushed changes it kept or lost. Does nothing
+    /// unless the plan lists the survivors of this crash.
     pub(super) fn probe_crash(&mut self, survival: &Survival) {
         let Some(prober) = &mut self.prober else { return };
         let Some(fault) = survival.fault else { return };
@@ -164,7 +174,8 @@ impl World {
             return false;
         };
         let is_target = target.node == node && target.life == life;
-        let is_in_probed_stage = !target.opening || self.nodes[node.index()].status == Status::Opening;
+        let is_startup_only = target.opening;
+        let is_in_probed_stage = !is_startup_only || self.nodes[node.index()].status == Status::Opening;
         is_target && is_in_probed_stage && !self.quiesced && self.is_alive(node, life)
     }
 
@@ -174,17 +185,18 @@ impl World {
         let mut prober = self.prober.take().expect("a probe is active");
         let target = prober.target.clone().expect("an incarnation is being probed");
         let faults = due_faults.iter().map(|index| &self.plan.faults[*index]);
-        let crashes = faults.filter(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
+        let planned_crashes = faults.filter(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
         let mut point = Point {
             at,
             time: self.now(),
             given_out: prober.visible_events_digest,
-            own: crashes.map(|fault| fault.id).collect(),
+            own: planned_crashes.map(|fault| fault.id).collect(),
             process: CrashImages::default(),
             power: CrashImages::default(),
         };
         let point_index = prober.results.points.len() as u64;
-        if target.images_of.contains(&point_index) {
+        let are_images_requested = target.images_of.contains(&point_index);
+        if are_images_requested {
             let states = self.crash_states(&mut prober, &target, at);
             let only_new = target.once;
             point.process = prober.report_images(Death::Process, states.process, only_new);

@@ -2,7 +2,7 @@
 //! task when its node crashes.
 //!
 //! Each task has its own waker, so that [`ReadyTasks`] can count the tasks that can run. Simulated time
-//! advances only when there are none.
+//! advances only when there are none: the last task to become idle wakes the *driver*, which advances it.
 //!
 //! An incarnation (`Life`) is the time from one boot of a node to its next crash.
 
@@ -132,7 +132,7 @@ impl NodeTask {
     fn report_panic(&self) {
         let panic = last_panic();
         if self.shared.is_broken() {
-            // The simulator itself panicked while the task ran, so abort the run.
+            // The world's lock is poisoned: the simulator itself panicked while the task ran. Abort the run.
             self.shared.with(|world| world.abort(panic.to_string()));
         } else {
             self.shared.with(|world| world.handle_task_panic(self.node, self.life, self.task, &panic));
@@ -175,7 +175,8 @@ impl Future for NodeTask {
             self.task_waker.ready_tasks.remove_ready();
         }
         let tracks_task = self.task_waker.ready_tasks.tracks_task;
-        // The world attributes events to its actor, which is this task for the duration of the poll.
+        // If the timeline needs the task that caused each event, make this task the world's actor for the
+        // duration of the poll.
         let previous_actor = tracks_task.then(|| {
             let actor = Actor::Task { node: self.node, life: self.life, task: self.task };
             self.shared.with(|world| std::mem::replace(&mut world.actor, actor))

@@ -12,7 +12,7 @@ async fn node_with_two_spellings() -> (Node, RecordName) {
     let mut node = Node::start().await;
     // `upper_case` respells the hex digits of the DID.
     let alias = upper_case(&ALICE.to_string());
-    // Each value is the version, the regime and the highest sequence.
+    // Each value is the current record version (`SEMANTICS`), the regime and the highest sequence.
     node.put_record(&ALICE.to_string(), vec![SEMANTICS as u8, Regime::Unproven as u8, 4]);
     node.put_record(&alias, vec![SEMANTICS as u8, Regime::Unproven as u8, 40]);
     node.restart().await;

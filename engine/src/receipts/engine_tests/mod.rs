@@ -221,7 +221,8 @@ fn frame(message: Message, attempt: u32) -> Bytes {
     Frame::Message { message, attempt }.encode()
 }
 
-/// Hands `device` one attempt of Alice's reply with id 1, bypassing the wire. Her identity is only claimed.
+/// Hands `device` one attempt of Alice's introduction reply with id 1, bypassing the wire. Her identity is
+/// only claimed.
 fn deliver_reply(device: &Receipts, attempt: u32) -> Result<Received, Dropped> {
     device.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), attempt))
 }

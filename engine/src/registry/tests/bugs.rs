@@ -39,6 +39,7 @@ fn long_lived(id: u8) -> Submission {
     Submission { expires_at_s: START_S + 90, ..message(id) }
 }
 
+/// A capacity of 0 selects the default, and a negative one refuses every message.
 fn with_capacity(max_entries: i64) -> RegistryConfig {
     RegistryConfig { max_entries, ..Default::default() }
 }

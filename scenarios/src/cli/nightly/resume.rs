@@ -1,7 +1,11 @@
 //! Decides whether a nightly run resumes the unfinished one in its output folder.
 //!
-//! A [`ShardSet`] identifies a run's work: its seed list (`spec`), its shards, its build and the command that
-//! repeats it. It is saved with the results. A run is resumed if this call requests the same work.
+//! It does if this call requests the same work. A [`ShardSet`], which is saved with the results, identifies
+//! that work: the seed list (`spec`), the shards, the build and the command that repeats the run.
+//!
+//! The seed list holds the first seed, the *shares* (each scenario's number of seeds per thousand) and the
+//! *backlog* (what the last run in the history had no time for). In every function, `time` is the run's time
+//! limit.
 
 use super::Arguments;
 use super::list::unweighted_shares;
@@ -57,7 +61,8 @@ pub fn should_resume(arguments: &Arguments, time: Duration, requested: &ShardSet
 /// The seed list that this call would have derived when the saved run started.
 ///
 /// The default first seed, the backlog and the shares depend on the date and the history, which may have
-/// changed since then. They are therefore taken from `saved`, unless that run is old or `--list` fixes them.
+/// changed since then. They are therefore taken from `saved`, unless `--list` fixes them, or that run was
+/// last saved so long ago that it may be the previous day's.
 fn spec_at_original_start(
     arguments: &Arguments,
     requested: &NightlySpec,
@@ -67,6 +72,7 @@ fn spec_at_original_start(
     if arguments.list.is_none() && Saved::is_recent(&arguments.out) {
         spec.first_seed = arguments.from.unwrap_or(saved.first_seed);
         spec.backlog = saved.backlog.clone();
+        // Copy only the numbers. The names stay, so a different list of scenarios still compares unequal.
         for ((_, share), (_, saved_share)) in spec.shares.iter_mut().zip(&saved.shares) {
             *share = *saved_share;
         }

@@ -107,7 +107,8 @@ fn describe(metrics: &Metrics, name: &str, glossary: &[Term]) -> String {
         let statistic = if statistic == "max" { "highest" } else { statistic };
         return format!("The {statistic} latency of the class `{class}`.");
     }
-    // Look up the whole name first, then the part of a built-in metric, and else use the metric's title.
+    // Look up the whole name first. If `ID` is built in, look up `PART` alone next. Otherwise use the
+    // metric's title.
     if let Some(description) = definition(name, &CATEGORIES) {
         return description;
     }

@@ -3,10 +3,10 @@
 //! A *crash point* is a moment at which a node can crash: a phase of a disk operation, or a step of a commit.
 //! An *image* is a disk state that such a crash can leave. A [`Survey`] first runs the unmodified plan to
 //! list each node's points. The sweep then runs the plan once for each image of each point, and saves failing
-//! points as plans.
+//! points as plans. It works in *parts* of a few points each, and appends each finished part to a *journal*.
 //!
 //! This file holds the options and the shared state. `execution` runs the sweep, `journal` lets it resume
-//! after an interruption, and `report` prints the result with its `findings` and `statistics`.
+//! after the last finished part, and `report` prints the result with its `findings` and `statistics`.
 
 mod execution;
 mod findings;
@@ -140,7 +140,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     sweep.progress.finish();
     let reason = sweep.monitor.reason();
     let should_shrink = reason.is_none() && !arguments.no_shrink;
-    // `finish` shrinks the failing plans only if it gets a handler for a shrinker that hangs.
+    // The second argument is `None` to skip shrinking. Otherwise it is the handler to call if shrinking
+    // hangs.
     let exit = sweep.finish(reason.as_ref(), should_shrink.then_some(&on_forced_exit));
     if is_complete {
         // All findings are saved now. A leftover journal is harmless.

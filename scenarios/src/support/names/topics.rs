@@ -21,6 +21,7 @@ pub fn all(kind: Kind) -> Vec<Term> {
         Kind::Scenarios => {
             let scenario =
                 |entry: &Entry| new_term(entry.name, &entry.about(), scenario_coverage(entry.name));
+            // The built-in plans, such as `group-commit`, are listed after the scenarios.
             CATALOGUE.iter().chain(plans()).map(scenario).collect()
         }
         Kind::Questions => {
@@ -73,6 +74,7 @@ fn fault_terms() -> Vec<Term> {
         let key_detail = ("key", key.path.to_owned());
         match terms.iter_mut().find(|term| term.name == kind.id) {
             Some(term) if term.details.contains(&key_detail) => {}
+            // Insert at the front, so that all keys precede the "heavy" line.
             Some(term) => term.details.insert(0, key_detail),
             None => terms.push(Term {
                 category: Kind::Faults.singular_noun(),

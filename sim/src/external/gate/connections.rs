@@ -3,6 +3,8 @@
 //!
 //! What the replica writes to a connection is sent to the server as a [`Call`], and the server's replies are
 //! written back. Nothing here waits: [`replica`](super::replica) decides when each step happens.
+//!
+//! A *request* is what Groundhog asks of the replica, such as to decide one packet. It can take many calls.
 
 use super::socket::{Received, Socket};
 use super::{Call, ConnectionId, Gate, with_peer_gate};
@@ -131,6 +133,7 @@ impl Connections {
         self.clients.values().any(|client| client.is_broken)
     }
 
+    /// Closes the broken connections. This is used if the replica stays blocked without touching them.
     pub(super) fn close_broken(&mut self) {
         self.clients.retain(|_, client| !client.is_broken);
     }

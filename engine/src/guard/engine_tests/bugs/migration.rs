@@ -4,6 +4,8 @@
 //! `receive_declaring_durable` is like `receive`, but the connection declares a durable counter. A peer's
 //! first such message starts a *migration*, which quarantines the peer. `HORIZON_MS` is the longest time for
 //! which a message stays fresh, and a quarantine lasts 1 ms longer.
+//!
+//! `assert_symptom` runs a closure with the bug and without it, and checks both results.
 
 use super::*;
 
@@ -32,7 +34,8 @@ async fn wait_ends_at_restart_cuts_the_quarantine_short() {
     .await;
 }
 
-/// A node at which Alice has migrated from a high sequence, and her quarantine has just ended.
+/// A node at which Alice has migrated from a high sequence, and her quarantine has just ended. The node has
+/// restarted during the quarantine, so its state of Alice comes from her stored record.
 async fn node_after_migration_quarantine(bugs: Bugs) -> Node {
     let mut node = start_asking_for_counter(bugs).await;
     node.receive(ALICE, HIGH_SEQUENCE).await;

@@ -1,4 +1,4 @@
-//! Signs the transactions of a log.
+//! Signs the transactions of a real node's log, for `groundhog judge streams`.
 //!
 //! The engine needs signed transactions, but a log has only names. [`Signers`] derives keys from each name
 //! and signs on its behalf.
@@ -55,6 +55,7 @@ impl Signers {
         data.resize(data.len().max(padded_length), 0);
         let draft = Draft {
             destination: self.signer(&arriving.destination).account(),
+            // The logged digest becomes the id, so that different digests give different transactions.
             id: TransactionId(id_from_name(&arriving.digest)),
             sequence: Sequence(arriving.sequence),
             reply_via: None,
@@ -67,6 +68,7 @@ impl Signers {
             DraftError::DataTooLong { .. } => "data-too-long",
             DraftError::InvalidMessage(_) => "invalid-message",
         })?;
+        // A payload adds the signature of the node that sends it over the last hop, here the origin itself.
         Ok(Payload::sign(transaction, &from, NETWORK, CRYPTO))
     }
 }

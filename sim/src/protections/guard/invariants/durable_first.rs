@@ -1,8 +1,8 @@
 //! Checks `guard/durable-first` against every disk state that a power failure could leave.
 //!
-//! When a node signs a sequence, its lease must cover it in all those states. When a node accepts a sequence,
-//! its record of the sender must. Otherwise a power failure could make it reuse the sequence or accept it
-//! again.
+//! In all those states, a node's lease must cover each sequence that it signs, and its record of a sender
+//! must cover each sequence that it accepts from that sender. Otherwise a power failure could make it reuse
+//! the sequence or accept it again.
 
 use super::records::{GuardRecord, peer_record_names};
 use crate::invariants::RecordImage;
@@ -69,7 +69,8 @@ impl Judge for DurableFirst {
             let signed = SignedMessage { sender: node, sequence: sequence.0, stamped, signed_at: found.at };
             self.signed.insert(message, signed);
             let lease = GuardRecord::lease(node);
-            // The legacy release keeps its counter only in memory, so it has no lease to check.
+            // A node's first boots may emulate an old release that keeps its counter only in memory. It then
+            // has no lease to check.
             if !self.config.is_legacy(node, life) && self.is_at_risk(found, lease, life, sequence.0) {
                 let did = format!("signed #{sequence}, which it could use again after a power failure");
                 // The report lists what faults have done to the lease since the run began.

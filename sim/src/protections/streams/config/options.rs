@@ -34,6 +34,7 @@ fn is_default_lane_window(window: &NonZero<u64>) -> bool {
 
 impl Default for Options {
     fn default() -> Self {
+        // These are the checkers' own copy of the production values, independent of the engine's defaults.
         let Tuning { lease_length, custody_entries, lane_window, .. } = specified::tuning();
         Self { lease_length, custody_entries, lane_window, nodes_without_store: BTreeSet::new() }
     }

@@ -97,6 +97,7 @@ mod tests {
         let mut sent = first_transaction();
         sent.stream.origin = flood.account(plan.seed, account).public().did();
         let mut ledger = Ledger::checking(Authentic::ID, plan);
+        // Mark it as a retransmission, because it is not new, in-order traffic of the workload.
         ledger.arrived(RECEIVER, &sent, RETRANSMITTED);
         ledger.finish().len()
     }

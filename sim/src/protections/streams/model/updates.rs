@@ -1,8 +1,17 @@
-//! Passes each event to the parts of the `SharedModel`.
+//! Updates the `SharedModel`, the state that the monitors of streams share, from each event.
 //!
 //! Most parts are updated before the monitors run, so monitors see the event's effect on them. Custody,
 //! lifespans, readiness and the count of arrivals are updated afterwards, so monitors can compare the event
 //! with the state that preceded it.
+//!
+//! These parts have names that need explaining:
+//!
+//! - `numbers` holds the indices of the stream, record and transaction that the current event refers to.
+//! - `fates` holds what became of each message, and `budget` bounds the growth of each store.
+//! - `lifespans` holds the clock readings at admissions, and the time at which each record is spent.
+//! - `acts` holds what the plan does to stores, and `stalls` the active faults that hold up traffic.
+//! - `told` is what the slot model concludes from the current event, such as that a share was exceeded.
+//! - `link` is the connection of the current event's transaction if it is link-local, and otherwise `None`.
 //!
 //! A link-local transaction is checked only in memory and has no record. It is therefore charged to no slot,
 //! and is left out of the count of arrivals.
@@ -44,6 +53,7 @@ impl SharedModel {
                 *self.last_answer_link.at(*node) = passage.link;
                 self.update_slots(*node, event);
             }
+            // A dispatch immediately follows its node's answer, so it has the same connection.
             Event::Seen(Observed::Dispatched { node, .. }) => self.link = *self.last_answer_link.at(*node),
             Event::Seen(Observed::ConnectionAdmitted { node, .. })
             | Event::Seen(Observed::ConnectionRetired { node, .. }) => self.update_slots(*node, event),
@@ -130,7 +140,8 @@ impl SharedModel {
             let Some(record) = self.numbers.of_name(node, name) else { continue };
             let (Table::Receiver, stream) = self.numbers.identity(record) else { continue };
             let stored = store.open.restored.get(&name).map(|restored| &restored.stored);
-            // A missing or bad record has no charge and holds no mail.
+            // A charge is the introducer that the stream counts against, and the time at which it is spent. A
+            // missing or bad record has no charge and holds no mail.
             let mut charge = None;
             if let Some(Stored::Receiver { introducer, spent, custody, .. }) = stored {
                 charge = Some((*introducer, *spent));

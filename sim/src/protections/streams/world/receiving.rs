@@ -3,8 +3,9 @@
 //! A task of the node takes each frame from its lane. When the engine has finished with the frame, its
 //! flow-control credit returns to the sender.
 //!
-//! The *mailbox* counts the messages that were dispatched to the application and are not handled yet. A
-//! message that does not fit is dropped and counted. Its admission is not undone.
+//! A node has one *mailbox* per class, each with the full capacity. It counts the messages that were
+//! dispatched to the application and are not handled yet. A message that does not fit is dropped and counted.
+//! Its admission is not undone.
 //!
 //! `self.volatile(node)` is the state that the node loses when it crashes.
 
@@ -21,7 +22,8 @@ pub struct Inbound {
     pub(super) message: Option<MessageId>,
     /// The workload's copy number, from 0, or [`REPLAYED`] for an adversary's frame.
     pub(super) copy: u32,
-    /// Whether the network has duplicated it. A duplicate returns no credit, and its loss is not recorded.
+    /// Whether it returns no credit and its loss is not recorded. This is true for a copy that the network
+    /// has made, and for a frame that is delivered without a connection.
     pub(super) duplicate: bool,
     pub(super) payload: Bytes,
     pub(super) class: Class,
@@ -56,7 +58,6 @@ impl Inbound {
             frame,
             message: None,
             copy: REPLAYED,
-            // Like a duplicate, it needs no credit and is excluded from delivery accounting.
             duplicate: true,
             payload,
             class: tag.name.class,
@@ -68,8 +69,8 @@ impl Inbound {
 }
 
 impl StreamsWorld<'_> {
-    /// Puts a frame from `peer` into the lane of its class at `node`. A new lane is announced, so that the
-    /// node starts a task for it.
+    /// Puts a frame from `peer` into the lane of its class at `node`. A new lane is added to `new_lanes`,
+    /// so that the node starts a task to read it.
     pub(super) fn push_to_lane(&mut self, peer: NodeId, node: NodeId, inbound: Box<Inbound>) {
         let class = inbound.class;
         let volatile = self.volatile(node);
@@ -116,7 +117,7 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Reserves space in the application's mailbox. Returns `false` if the mailbox is full.
+    /// Reserves space in the application's mailbox for `class`. Returns `false` if that mailbox is full.
     pub(super) fn reserve_mailbox_space(&mut self, node: NodeId, class: Class) -> bool {
         let capacity = self.streams().plan.config.links.mailbox_messages;
         let is_unlimited = capacity == 0;

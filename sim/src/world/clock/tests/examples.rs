@@ -131,6 +131,7 @@ fn a_wrong_clock_at_boot_is_corrected_later_once() {
     assert_eq!(error_ms(&clock, at_s(12)), -9_000);
 }
 
+/// `BehindAtBoot` models a machine that is restored from a snapshot, and so boots with an old wall clock.
 #[test]
 fn a_restored_snapshot_is_behind_from_the_next_machine_boot_until_the_fault_ends() {
     let mut clock = booted(ClockPlan::default());
