@@ -148,8 +148,11 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// The name and generation of each distinct record in `keys`, which it sorts and deduplicates. Skips
-    /// records that do not exist or that the batch in flight removes, because they have no version on disk.
+    /// The record versions on which a transition's result depends, given the `keys` that it read or changed.
+    /// Each version is a name and a generation. Sorts and deduplicates `keys`.
+    ///
+    /// Skips records that do not exist or that the batch in flight removes, because they will have no version
+    /// on disk.
     pub(super) fn generations_of(&self, keys: &mut SmallVec<[S::Key; 4]>) -> Dependencies {
         if keys.len() > 1 {
             keys.sort_unstable();

@@ -70,7 +70,7 @@ pub(super) struct Slowdown {
 }
 
 impl Measured {
-    /// Whether flushes, writes and bytes were counted. Earlier releases did not count them.
+    /// Whether every one of the `COSTS` was counted. Earlier releases did not count them.
     pub fn has_costs(&self) -> bool {
         COSTS.iter().all(|cost| self.figures.contains_key(&cost.key()))
     }
@@ -84,8 +84,8 @@ impl Measured {
 /// The permitted rise by threshold name: the defaults, overridden by the scenario file of `after`.
 fn applicable_thresholds<'a>(before: &Measured, after: &'a Measured) -> BTreeMap<&'a str, u64> {
     let mut thresholds: BTreeMap<&str, u64> = BTreeMap::new();
-    // Skip the defaults if `before` has no costs. It is then from a release that had no defaults, and
-    // that generated different crashes from the same seeds.
+    // Skip the defaults if `before` has no costs at all. It is then from a release that had no defaults,
+    // and that generated different crashes from the same seeds.
     if COSTS.iter().any(|cost| before.figures.contains_key(&cost.key())) {
         thresholds.extend(DEFAULT_LATENCY_PERCENT);
         thresholds.extend(COSTS.iter().map(|cost| (cost.threshold, DEFAULT_COST_PERCENT)));

@@ -50,6 +50,7 @@ pub(super) fn layout(labels: &[FaultLabel], column_of: impl Fn(f64) -> f64, widt
     let place_each = |text: fn(&FaultLabel) -> String| {
         place_in_rows(labels.iter().map(|label| (label.start_ns, text(label))), &column_of, width)
     };
+    // Groups start at least a label's width apart, so the last form fits unless the chart is very narrow.
     place_each(FaultLabel::text)
         .or_else(|| place_each(FaultLabel::target))
         .or_else(|| place_in_rows(groups(labels, &column_of).into_iter(), &column_of, width))

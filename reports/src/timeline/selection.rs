@@ -41,7 +41,7 @@ enum Visibility {
 enum Priority {
     Violation,
     Landmark,
-    /// A step that names a message in focus.
+    /// An ordinary event (`Role::Step`) that names a message in focus.
     NamesFocus,
     /// Any other row that is part of the work on such a message.
     InFocus,
@@ -62,7 +62,8 @@ pub struct Selection<'a> {
 }
 
 impl Selection<'_> {
-    /// Splits the rows into steps and folds. `messages` gives the index of each message's name.
+    /// Splits the rows into shown rows and folds. `messages` gives each message's index in
+    /// `Timeline::messages`.
     pub fn parts(&self, rows: &[Row], messages: &BTreeMap<MessageId, usize>) -> Vec<Part> {
         let mut visibility: Vec<Visibility> = rows.iter().map(|row| self.initial_visibility(row)).collect();
         if let Some(height) = self.height {

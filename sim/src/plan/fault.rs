@@ -29,8 +29,8 @@ pub struct Fault {
     /// What it does.
     #[serde(flatten)]
     pub kind: FaultKind,
-    /// When it ends, if it has a duration; at `quiesce_us` at the latest. For a crash with a trigger, its
-    /// deadline.
+    /// When it ends, if it has a duration. All faults end by the plan's `quiesce_us`. If a crash waits for a
+    /// trigger, such as a step of a commit, this is the deadline at which it strikes anyway.
     pub until_us: Option<u64>,
 }
 
@@ -136,6 +136,8 @@ pub struct Survivors {
     pub kept: Vec<u32>,
 }
 
+// With `remote = "Self"`, serde derives inherent functions instead of its traits. The module `json`
+// implements the traits: it calls those functions for the built-in kinds, and handles `Own` itself.
 /// What a fault does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields, remote = "Self")]

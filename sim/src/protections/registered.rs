@@ -26,8 +26,8 @@ pub fn bring(protections: Vec<Protected>) {
     assert!(is_first, "call `bring` once, before reading any plan or scenario");
 }
 
-/// Appends a protection to the list, or replaces the one with the same id. Existing plans and scenarios keep
-/// theirs.
+/// Appends a protection to the list, or replaces the one with the same id. Plans and scenarios that
+/// already exist keep the protection that they were created with.
 ///
 /// ```
 /// # use groundhog_sim::plan::{Scenario, generate};
@@ -46,6 +46,7 @@ pub fn bring(protections: Vec<Protected>) {
 pub fn register(protection: Protected) {
     let mut current = lock_list();
     let mut list = current.to_vec();
+    // Protections are equal if their ids are.
     match list.iter_mut().find(|known| **known == protection) {
         Some(known) => *known = protection,
         None => list.push(protection),

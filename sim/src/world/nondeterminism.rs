@@ -1,8 +1,9 @@
 //! Nondeterminism that `groundhog run --plant` injects to test the determinism check. Plans cannot enable it.
 //!
-//! The executor, madsim, intercepts libc calls for time, entropy, hash keys, the core count and threads.
+//! The madsim executor intercepts libc calls for time, entropy, hash keys, the core count and threads.
 //! According to its source, it does not intercept files, the process id, the environment, raw system calls,
-//! or threads that C code starts without attributes. Only a comparison of two runs reveals those.
+//! or threads that C code starts without attributes. Only a comparison of two runs reveals those. The
+//! portable executor intercepts nothing.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::nondeterminism::*;

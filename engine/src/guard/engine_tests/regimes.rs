@@ -122,10 +122,11 @@ async fn no_migration_starts_if_peers_are_not_asked() {
 #[tokio::test]
 async fn no_migration_starts_through_a_relay() {
     let node = start_asking_for_counter().await;
-    let alice = KeyPair::from_seed(&[1; 32]);
+    let signer = KeyPair::from_seed(&[1; 32]);
     let header = (Sequence(1), WallMs(START_MS));
-    let envelope = Envelope::sign(&alice, header, (PAYLOAD_KIND, "".into()), NetworkId(1), Crypto::KeyedHash);
-    // Bob's connection declares Bob's counter, which proves nothing about Alice's.
+    let envelope =
+        Envelope::sign(&signer, header, (PAYLOAD_KIND, "".into()), NetworkId(1), Crypto::KeyedHash);
+    // Bob's connection declares Bob's counter, which proves nothing about the signer's.
     let relay = Connection { peer: BOB, shown: Some(Shown::Durable) };
     assert_eq!(verdict(&node.guard.receive(&envelope, relay).await), "accept");
 }
@@ -161,7 +162,7 @@ async fn complete_migration(node: &mut Node, peer: Did) {
     assert_eq!(node.receive_declaring_durable(peer, 1).await, "accept");
 }
 
-/// Peers that have never sent a message.
+/// The identities of peers that have never sent a message.
 const NEW_KEYS: [Did; 3] = [Did([0; 20]), Did([1; 20]), Did([2; 20])];
 
 #[tokio::test]

@@ -47,6 +47,7 @@ pub struct Node {
     chunk_bytes: Option<usize>,
     reassembly: Mutex<Reassembly>,
     /// Mail that this incarnation has dispatched and the application has not taken yet, with its spent time.
+    /// A later pass over the relay inbox skips this mail instead of dispatching it again.
     untaken_mail: Mutex<BTreeMap<Digest, WallMs>>,
     /// Each peer's first connection. Only [`Bug::VolatileWindowOutlivesLink`] uses this.
     first_links: Mutex<BTreeMap<Did, Arc<Link>>>,

@@ -3,6 +3,9 @@
 //! The receiver rebuilds the original payload byte for byte, so digests and signatures do not depend on how a
 //! delegation was sent.
 //!
+//! A payload is signed by its origin and by its *hop*, the node that sends it over this link. The hop is the
+//! origin itself or a relay.
+//!
 //! A link frame has these fields, in order:
 //! 1. [`LINK_FRAME_MARKER`].
 //! 2. Two [`Slot`]s, for the delegations of the origin and the hop. Each holds the delegation or its digest.

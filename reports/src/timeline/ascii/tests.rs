@@ -6,7 +6,7 @@ use crate::timeline::Timeline;
 use crate::timeline::rows::Row;
 use crate::timeline::selection::Selection;
 use groundhog_sim::units::{NodeId, SimTime};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 fn row(time_us: u64, place: Place, text: &str) -> Row {
     Row::new(SimTime::from_us(time_us), place, text)
@@ -47,7 +47,8 @@ fn picture(rows: &[Row], nodes: &[NodeId], width: usize) -> String {
     let selection =
         Selection { columns: nodes, disks: &BTreeSet::new(), focus: &BTreeSet::new(), width, height: None };
     let diagram = SequenceDiagram { nodes: nodes.to_vec(), ..SequenceDiagram::default() };
-    let timeline = Timeline::new(diagram, selection.parts(&rows, &Default::default()), Vec::new());
+    let no_messages = BTreeMap::new();
+    let timeline = Timeline::new(diagram, selection.parts(&rows, &no_messages), Vec::new());
     // `story` is the diagram without the rows that were filtered out.
     render(timeline.story(), width)
 }

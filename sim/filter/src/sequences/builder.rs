@@ -12,7 +12,8 @@ pub(super) enum Signature {
     Forged,
 }
 
-/// Builds a sequence in which duplicates keep their timestamps and time never goes backwards.
+/// Builds a test sequence for a filter, whose declared behaviour is its `Promise`.
+/// In the sequence, duplicates keep their timestamps and time never goes backwards.
 pub(super) struct SequenceBuilder<'a> {
     promise: &'a Promise,
     pub steps: Vec<Step>,
@@ -51,6 +52,8 @@ impl<'a> SequenceBuilder<'a> {
         let (Memory::Window(size) | Memory::Capacity(size, _)) = self.promise.memory;
         for position in positions {
             if self.adds_forgeries {
+                // A forgery must change no state. If the filter remembered one of these, far ahead or with
+                // the same number, it could refuse the authentic item.
                 self.offer(position.saturating_add(size), Signature::Forged);
                 self.offer(*position, Signature::Forged);
             }

@@ -5,7 +5,7 @@
 //! limit a value.
 //!
 //! A [`Draw`] is the value that a scenario gives to a key: a fixed number, or a distribution that each seed
-//! samples. `scenario.draws` holds those of the keys that the scenario sets.
+//! samples. `scenario.draws` has an entry only for the keys that the scenario sets.
 
 use super::{Draft, Span};
 use crate::plan::{Adjustment, Dice, Draw, Key, Scenario};
@@ -74,7 +74,8 @@ impl Draft {
         requested.min(limit)
     }
 
-    /// Scales a count to the number of nodes, and reports a change.
+    /// Scales a count from the number of nodes that the scenario was written for to the number in this run.
+    /// Reports if that changes the count.
     pub(crate) fn scale_to_nodes(&self, key: &Key, count: u64) -> u64 {
         let scaled = self.scenario.for_nodes(count);
         self.report_adjustment(

@@ -42,7 +42,8 @@ pub(crate) struct SeriesKeys {
 }
 
 /// For each section name, declares a module of that name with the keys, and lists them in the static `ALL`.
-/// An `aimed` section gets all three keys, and an `unaimed` one only `period_ms`.
+/// An `aimed` section gets all three keys. An `unaimed` one, whose faults choose their own place and time,
+/// gets only `period_ms`.
 macro_rules! series_keys {
     (aimed: $($aimed:ident)*; unaimed: $($unaimed:ident)*;) => {
         $(mod $aimed {

@@ -1,7 +1,8 @@
 //! Executes the actions of a plan when they are due.
 //!
 //! An action hands messages to a sender, replays a packet, restores a disk, or *arms* an attack, which then
-//! waits for the next suitable packet. An action with several steps schedules its own next execution.
+//! waits for the next suitable packet. Each attack is described in its module of `program::attacks`. An
+//! action with several steps schedules its own next execution.
 
 use super::{Transport, inbox, replays};
 use crate::ledger::event::Event;
@@ -88,6 +89,7 @@ fn offer_message(world: &mut World, index: u32, ordinal: u32, burst: &Burst, ski
         return world.record(&Event::NotSent { message: id, node, cause: LossCause::NOT_READY });
     }
     let intended = world.now();
+    // This is the original. Only a retransmission or a retry has a later copy number or a challenge's token.
     let message =
         Message { id, copy: 0, first_copy: 0, token: None, skip_to, is_repeat: false, intended, to, bytes };
     inbox(world, node).work.push(Work::Send(message));

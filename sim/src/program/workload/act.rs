@@ -5,8 +5,8 @@ use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
 use serde::{Deserialize, Serialize};
 
-/// An action in a program's plan. Plans can also have the actions of `[attacks]` and of
-/// `guarantee.scope = "group"`, which this type does not cover.
+/// An action in a program's plan, which also specifies the action's time and node. Plans can also have the
+/// actions of `[attacks]` and of `guarantee.scope = "group"`, which this type does not cover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Act {

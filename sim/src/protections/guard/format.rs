@@ -6,7 +6,8 @@ use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::identity::Did;
 use std::sync::Arc;
 
-/// The record version of the legacy release, whose counter restarts at each boot.
+/// The record version of the *legacy release*: simulated older software that a node runs until it upgrades.
+/// Its counter restarts at each boot.
 pub(super) const LEGACY_VERSION: u32 = 0;
 pub(super) const CURRENT_VERSION: u32 = 1;
 

@@ -70,6 +70,7 @@ proptest! {
     ) {
         let messages: Vec<_> =
             sizes.iter().zip(0u8..).map(|(bytes, id)| chunked_message(id, *bytes, CHUNK_BYTES)).collect();
+        // Three messages of up to 6,000 bytes can exceed these limits, so some chunks find no room.
         let limits = ReassemblyLimits {
             pending_messages: 2,
             cost_bytes: 9_000,

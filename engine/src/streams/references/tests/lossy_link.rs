@@ -114,12 +114,13 @@ fn busy_link() -> Vec<FramePlan> {
     };
     (0..1_200u64)
         .map(|frame_index| {
+            // Every fourth frame is slow, except at the start. Frame 0 is fast and brings delegation 0, so
+            // the sender has a lease for it before the first slow frame.
             let is_slow = frame_index >= 8 && frame_index % 4 == 0;
             if is_slow {
                 FramePlan { pause_ms: 400, delegation: 0, transit_ms: TWO_DELIVERY_BOUNDS_MS - 1, ..quick }
             } else {
-                // Each fast frame brings a new delegation, which fills the receiver's table. Frame 0 brings
-                // delegation 0, so the sender has a lease for it before the first slow frame.
+                // Each fast frame brings a new delegation, which fills the receiver's table.
                 FramePlan { pause_ms: 200, delegation: frame_index, ..quick }
             }
         })
@@ -145,7 +146,8 @@ fn a_receiver_that_retains_too_briefly_misses_on_a_busy_link() {
     run_over_link(&busy_link(), &mut receiver);
     assert!(receiver.counters().missed > 0);
     // A retention of two delivery bounds, without the lease, is not enough either.
-    let mut receiver = ReceivedReferences::with_retention(TWO_DELIVERY_BOUNDS_MS * 1_000_000);
+    let retention_ns = TWO_DELIVERY_BOUNDS_MS * 1_000_000;
+    let mut receiver = ReceivedReferences::with_retention(retention_ns);
     run_over_link(&busy_link(), &mut receiver);
     assert!(receiver.counters().missed > 0);
 }

@@ -88,7 +88,7 @@ pub(super) async fn check_limit(peer: &Peer) {
     }
     check("a message beyond the backlog limit", message_frame(limit), "busy");
     check("a duplicate beyond the backlog limit", message_frame(0), "busy");
-    // A receipt does not enter the backlog, so it is still looked up.
+    // A receipt needs no room in the backlog. This one is refused only because no send is waiting for it.
     let receipt = Frame::Receipt { id: MessageId(numbered_id(0)), attempt: 1 };
     check("a stray receipt at a full backlog", receipt, "nobody-waits");
 

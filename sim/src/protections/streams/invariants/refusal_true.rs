@@ -1,13 +1,16 @@
 //! `streams/refusal-true`: a replay, fork or stale verdict is returned only when no power failure could undo
 //! the record that justifies it.
 //!
-//! That record may have been retired before the verdict is returned, if a later admission's clock was past
-//! its spent time.
-//!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! The *surviving images* of a record are the versions of its file that a power failure could leave.
+//! At each refusing answer, the check reads the record's *surviving images*: the versions of its file that a
+//! power failure could leave.
+//!
+//! A transaction's *spent time* is the last instant at which a copy of it can be valid. A record's spent time
+//! is the latest among the transactions that it accepted. Any admission after that time may retire the
+//! record, even while a refusal is waiting to be answered. The check skips such a refusal.
 //!
 //! `now.record()` and `now.transaction()` identify the current event's record and transaction.
+//! `now.lifespans` tracks the spent times of records, and each node's clock at its admissions.
 
 use super::excuses;
 use super::prelude::*;
@@ -37,12 +40,13 @@ impl Monitor for RefusalTrue {
         if !images.is_empty() && images.iter().all(|image| justifies(image, transaction, *verdict)) {
             return findings.checked();
         }
-        // The record may have been retired since, so find the time until which it was certainly needed. For a
-        // replay, that is at least the spent time of the transaction, which the record had accepted.
+        // The record may have been retired since, so find the time until which it was certainly needed. That
+        // is the later of two bounds. First, a replay means that the record had accepted this transaction.
         let replay_spent = (*verdict == VerdictKind::Replay).then(|| spent(transaction));
-        // Prefer the record's spent time at the arrival. A slow handler can delay this answer until the
-        // stream has started again, with a later spent time.
+        // The second bound is the record's spent time at the arrival.
         let spent_at_arrival = now.lifespans.spent_at_arrival(now.transaction());
+        // Use its current spent time only if neither bound is known. A slow handler can delay this answer
+        // until the stream has been retired and has started again, with a later spent time.
         let current_record_spent = || now.lifespans.of(now.record());
         let needed_until = spent_at_arrival.max(replay_spent).or_else(current_record_spent);
         // `is_past` is true if the node's clock was past that time at any admission.
@@ -89,13 +93,18 @@ mod tests {
     fn a_retired_record_need_not_justify_a_refusal() {
         let sent = short_lived(SENDER, RECEIVER, 7);
         let fork = Transaction { digest: [8; 32], expires: WallMs(90_000), ..sent };
-        // The record is gone. That is legal only if the clock has passed a spent time that is known.
-        for (clock_ms, was_admitted, is_fork_a_violation) in [
-            (SHORT_LIVED_SPENT_MS, true, true),
-            (SHORT_LIVED_SPENT_MS + 1, true, false),
-            (SHORT_LIVED_SPENT_MS + 1, false, true),
+        // In every case the record is gone. That is legal only if the clock has passed a known spent time.
+        for (clock_ms, was_admitted, replay_violations, fork_violations) in [
+            // The record is not spent yet.
+            (SHORT_LIVED_SPENT_MS, true, 1, 1),
+            // The record is spent, as the earlier admission shows.
+            (SHORT_LIVED_SPENT_MS + 1, true, 0, 0),
+            // Without that admission, only a replay shows a spent time of the record: its own.
+            (SHORT_LIVED_SPENT_MS + 1, false, 0, 1),
         ] {
-            for (refused, verdict) in [(sent, VerdictKind::Replay), (fork, VerdictKind::Fork)] {
+            for (refused, verdict, expected_violations) in
+                [(sent, VerdictKind::Replay, replay_violations), (fork, VerdictKind::Fork, fork_violations)]
+            {
                 let mut ledger = Ledger::checking(RefusalTrue::ID, Ledger::plan());
                 ledger.view.set_surviving(RECEIVER, record_of(&sent), &[Image::Absent]);
                 if was_admitted {
@@ -103,9 +112,7 @@ mod tests {
                 }
                 ledger.receiver_reads_clock_ms(clock_ms);
                 ledger.answered(RECEIVER, &refused, RETRANSMITTED, Answer::Verdict(verdict));
-                // Even without an earlier admission, a replay shows the spent time of its record.
-                let is_violation = is_fork_a_violation && (was_admitted || verdict == VerdictKind::Fork);
-                assert_eq!(ledger.finish().len(), usize::from(is_violation), "{verdict:?} at {clock_ms}");
+                assert_eq!(ledger.finish().len(), expected_violations, "{verdict:?} at {clock_ms}");
             }
         }
     }

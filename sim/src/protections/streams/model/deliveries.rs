@@ -1,14 +1,19 @@
-//! Follows each message through senders, relays and carriers, for the common delivery accounting.
+//! Determines whether each message of the workload was dispatched, is held as mail, or was lost, and why.
 //!
-//! No event reports the messages that a crashed node held, so this module tracks who holds each one. It reads
-//! only what the simulator observes, and none of the engine's reports. A `Life` is the number of one of a
-//! node's incarnations.
+//! No event reports the messages that a crashed node held, so this module follows each one through senders,
+//! relays and carriers. It reads only what the simulator observes, and none of the engine's reports. An
+//! *incarnation* is one boot of a node, and a `Life` is its number.
 //!
 //! The simulator labels each honest frame with the workload's message that it carries. An attacker's copy has
-//! no label, so the events that it causes have `message: None`. This matters if a long message is sent in
-//! chunks, and a replayed chunk arrives before the original and completes the message. The events then show
-//! a dispatch without a message, and possibly the rejection of the original chunk. `follow_replayed_chunks`
-//! handles the dispatch, and `note_chunk` the rejection.
+//! no label, so the events that it causes have `message: None`.
+//!
+//! A long message is sent in chunks, and an attacker's copy of a chunk can overtake the original and complete
+//! the message. Its dispatch then has no label, and the status depends on the original chunk:
+//!
+//! - If reassembly rejects it because the message is complete, the message counts as lost to a verdict,
+//!   although the copy was dispatched. `note_chunk` records this.
+//! - If neither that nor any other loss applies, the message counts as dispatched. `follow_replayed_chunks`
+//!   identifies it by its digest.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::deliveries::*;

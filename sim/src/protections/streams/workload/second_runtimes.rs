@@ -1,5 +1,6 @@
 //! Generates *second runtimes*. Each is an extra node that runs with the account of another node, the *first
-//! runtime*, and a copy of its disk. The two compete on one stream, and share some other traffic.
+//! runtime*, and a copy of its disk. The two compete on one stream, so they can sign different messages with
+//! the same sequence, which the receiver must refuse as forks. They also share some other traffic.
 //!
 //! The `Draft` is the plan under construction. Its *fault period* is the start of the run, up to
 //! `draft.chaos_us`. Each second runtime samples from its own random stream, `dice`.
@@ -57,6 +58,7 @@ fn copyable_bursts(draft: &Draft<'_>) -> Vec<PlannedBurst> {
     let scenario_nodes = draft.scenario.nodes as usize;
     let is_candidate = |PlannedBurst { from, burst, .. }: &PlannedBurst| {
         let is_direct = burst.via.is_none() && burst.route == Route::Links;
+        // `envelopes` is the number of consecutive messages that carry the same namespace payload.
         let uses_namespace = burst.envelopes > 0;
         is_direct && !uses_namespace && from.index() < scenario_nodes
     };

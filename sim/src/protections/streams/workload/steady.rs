@@ -2,7 +2,8 @@
 //! stream to the receiver, directly or through a relay.
 //!
 //! The shared [`Traffic`] decides who sends and when. This file adds the relays, the links and one send
-//! action per sender to the `Draft`, the plan under construction. `draft.roll` samples a scenario key.
+//! action per sender to the `Draft`, the plan under construction. `draft.roll` samples a scenario key from
+//! a random stream, and `draft.dice(purpose, 0)` is the first such stream for that purpose.
 
 use super::adversaries::add_reconnect;
 use super::draft::prelude::*;
@@ -68,11 +69,11 @@ fn connect_late(draft: &mut Draft<'_>, senders: &[Sender], relays: &[NodeId]) {
     let Some(earliest) = senders.iter().min_by_key(|sender| sender.at_us) else { return };
     // Close after 5% of the time until the first send, and reopen after 95% of it.
     let margin_us = earliest.at_us / 20;
-    let closed_us = earliest.at_us - 2 * margin_us;
+    let closed_for_us = earliest.at_us - 2 * margin_us;
     let sender_nodes: Vec<NodeId> = senders.iter().map(|sender| sender.node).collect();
     let receiver_peers = if relays.is_empty() { &sender_nodes } else { relays };
     for node in receiver_peers {
-        add_reconnect(draft, margin_us, closed_us, *node, earliest.to);
+        add_reconnect(draft, margin_us, closed_for_us, *node, earliest.to);
     }
 }
 

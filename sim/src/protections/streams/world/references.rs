@@ -40,7 +40,8 @@ impl StreamsWorld<'_> {
         let sending = self.streams_mut().sending.get_mut(&direction);
         let Some(table) = sending.and_then(|sending| sending.references.as_mut()) else { return payload };
         let Ok(decoded) = Payload::decode(payload.clone()) else { return payload };
-        // The growth of the table's counter is the number of references in this frame.
+        // The growth of the table's counter is the number of references in this frame. There are at most two:
+        // one for the origin's delegation, and one for that of the node that sends the frame.
         let referenced_before = table.counters().referenced;
         let frame = table.frame(&decoded, now);
         let references = u8::try_from(table.counters().referenced - referenced_before)
@@ -141,7 +142,8 @@ impl StreamsWorld<'_> {
         payload
     }
 
-    /// Records a receiver's answers, and sends them back to the frame's sender.
+    /// Sends a receiver's answers back to the frame's sender. Records a `Told` event for each, in which
+    /// `known` is whether the receiver has cached the delegation.
     fn send_answers(&mut self, path: &ReturnPath, answers: Answers) {
         for answer in &answers {
             let known = matches!(answer, Answer::Known { .. });

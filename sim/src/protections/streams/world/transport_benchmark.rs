@@ -43,7 +43,7 @@ impl Protection for TransportAlone {
         Streams.set_up(plan, invariants)
     }
 
-    /// A node is ready as soon as it boots.
+    /// A node is ready as soon as it boots. It has no state to publish to invariants.
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {
         Box::pin(async move { node.ready(None) })
     }

@@ -177,7 +177,6 @@ pub(super) fn after_power_failure(
 ) -> Option<Bytes> {
     let mut copy = disk.clone();
     copy.power_failure(&mut choose);
-    // Prepare the disk for the next boot.
     copy.prepare_boot();
     copy.visible(&path(name))
 }

@@ -1,4 +1,5 @@
-//! The model of a guard's peer table and lease, with a journal of the changes that are not durable yet.
+//! The reference model's copy of a guard's peer table and lease, from which it predicts each verdict and each
+//! issued sequence. A journal holds the changes that are not durable yet.
 //!
 //! Each change is attributed to a *transition*, one numbered step of the guard's state. When a batch becomes
 //! durable, the journal entries of its transitions are dropped. When it fails, all remaining entries are
@@ -38,21 +39,23 @@ enum Change {
     Extended { previous: Lease },
 }
 
-/// The end of the lease and each peer's highest sequence. Tables with different summaries have different
-/// states.
+/// The end of the lease and each peer's highest sequence. The engine reports a digest of its state after each
+/// rollback. If the summaries after two rollbacks differ, those digests must differ too.
 pub(super) type Summary = (Option<u64>, Vec<(RecordName, u64)>);
 
 pub(super) struct Tables {
     limits: GuardLimits,
-    /// The active and dormant peers. The key is the peer's record under the canonical spelling of its name.
+    /// The active and dormant peers, by the name of the record that the guard writes for each.
     pub peers: SortedMap<RecordName, PeerModel>,
     /// `None` if the node's lease is unreadable.
     pub lease: Option<Lease>,
-    /// The records that the next batch must write or remove, possibly repeated.
+    /// The records that the next batch must write or remove, possibly repeated. `Commits` empties this list
+    /// when it checks that batch.
     pub dirty: Vec<RecordName>,
     /// The transition to which changes are attributed.
     pub transition: u64,
-    /// The number of changes that can no longer be rolled back.
+    /// The number of changes that can no longer be rolled back. Two rollbacks must restore the same state
+    /// unless this has grown between them.
     pub committed_changes: u64,
     cleaned_at_ns: u64,
     /// The changes that can still be rolled back, oldest first, each with its transition.
@@ -152,8 +155,8 @@ impl Tables {
         self.peers.len() >= limit && self.peers.len() - self.dormant_count() >= limit
     }
 
-    /// Whether the table holds more than `max_peers` entries. That can happen because dormant peers do not
-    /// count against the limit.
+    /// Whether the table holds more than `max_peers` entries. That is legal, because dormant peers do not
+    /// count against the limit. A coverage point counts the messages that are accepted in this state.
     pub fn exceeds_peer_limit(&self) -> bool {
         self.peers.len() > self.limits.max_peers
     }
@@ -169,7 +172,7 @@ impl Tables {
     ) -> Ruling {
         match self.peers.get(&name) {
             Some(peer) => match peer.expected_ruling(sequence, advertised, now_ns) {
-                // A dormant peer needs a free entry to become active again.
+                // Accepting a new highest sequence makes a dormant peer active, which needs a free entry.
                 Ruling::Advance if peer.status.is_dormant && self.is_full() => Ruling::Refuse("full"),
                 ruling => ruling,
             },
