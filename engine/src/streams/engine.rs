@@ -59,7 +59,7 @@ pub struct StreamsConfig {
     pub network_id: NetworkId,
     /// This node's account.
     pub account: Did,
-    /// How evidence is signed.
+    /// The signature scheme for fork evidence.
     pub crypto: Crypto,
     /// Where the tables are kept.
     pub storage: Storage,
@@ -231,7 +231,8 @@ impl Streams {
     }
 
     /// The part of an admission that changes the tables. It first removes spent mail and retires spent
-    /// streams, so that they cannot cause a refusal. It then decides on `arriving`, and reports the events.
+    /// streams (`sweep`), so that they cannot cause a refusal. It then decides on `arriving`, and reports the
+    /// events.
     fn admit_and_report(
         &self,
         arriving: &ArrivingTransaction<'_>,
@@ -253,6 +254,7 @@ impl Streams {
             Ok(_) if entered_custody => Some(CustodyChange::TakenIn { spent: arriving.spent }),
             _ => None,
         };
+        // A change is reported with the custody entry that it affects.
         let change = change.map(|change| (arriving.held_delivery(), change));
         self.report_custody(custody_before, &expired, change, tables, staging);
 
@@ -344,7 +346,8 @@ impl Streams {
         self.host.report(&event);
     }
 
-    /// Reports a transition's events in order: its quota charge, its decision, and any change in table use.
+    /// Reports a transition's events in order: its quota charge, its decision, and any change in how much of
+    /// the receiver table's limits is used.
     fn report_transition<T, E>(
         &self,
         table: Table,

@@ -178,7 +178,8 @@ fn fuzz_store_names() {
             );
         }
         let did = Did::parse(text).inspect(|did| assert_eq!(Did::parse(&did.to_string()), Some(*did)));
-        let is_store_file = FileName::parse(text) != FileName::parse("unrelated");
+        let foreign_file = FileName::parse("unrelated");
+        let is_store_file = FileName::parse(text) != foreign_file;
         is_store_file || key.is_some() || did.is_some()
     });
 }

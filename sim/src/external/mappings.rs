@@ -39,7 +39,8 @@ impl Mappings {
     }
 
     /// Returns one unflushed write for each mapped file below `root` that differs from `expected`. Fails if a
-    /// file was both changed through its mapping and flushed, because their order is unknown.
+    /// file was both changed through its mapping and flushed. The trace does not show which came first, so it
+    /// is unknown whether the change is durable.
     pub fn changes(&mut self, root: &Path, expected: &Directory) -> Result<Vec<Operation>, String> {
         let mut writes = Vec::new();
         for (file, MappedFile { is_changed, is_flushed }) in self.files.iter_mut() {

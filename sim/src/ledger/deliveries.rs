@@ -63,7 +63,8 @@ pub(crate) fn tally(statuses: impl Iterator<Item = DeliveryStatus>) -> (u64, BTr
     (dispatched, losses)
 }
 
-/// A value for each message. The messages of an action are numbered from zero, so they are stored densely.
+/// A value for each message. A message is identified by the plan's action that sends it, and by its *ordinal*
+/// within that action. Ordinals count from zero, so the values are stored densely.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PerMessage<T> {
     /// Each vector is indexed by the message's ordinal.

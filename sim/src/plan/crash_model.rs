@@ -63,7 +63,8 @@ pub(crate) enum Point {
     /// The same, but consecutive operations of one kind count once, so that many writes do not hide one
     /// rename.
     OperationKind(Phase),
-    /// Steps of a commit or an open that the engine reports. With `table`, only those that touch it.
+    /// Steps of a commit or an open that the engine reports. If `table` is set, only the steps on records of
+    /// that table count.
     Step { step: Step, table: Option<Table> },
     /// Polls of the node's tasks while it is ready.
     Poll,
@@ -91,7 +92,8 @@ impl CrashModel {
         }
     }
 
-    /// Replaces the ids of faults, and drops the references for which `new_id` returns `None`.
+    /// Replaces the ids of faults. If `new_id` returns `None` for a crash, its own trigger is dropped, and
+    /// any `after` that names it is cleared.
     pub fn renumber(&mut self, new_id: impl Fn(FaultId) -> Option<FaultId>) {
         let renumbered = |trigger: &Trigger| {
             let after = trigger.after.and_then(&new_id);

@@ -4,8 +4,8 @@ use super::WITHHELD;
 use crate::tested::Topic;
 use bytes::Bytes;
 
-/// `forge(genuine, ahead)` builds a packet whose authentication is invalid, and whose number is higher than
-/// that of `genuine` by `ahead`, which may be 0.
+/// `forge(genuine, ahead)` builds a packet whose authentication is invalid, and whose sequence number is
+/// higher than that of `genuine` by `ahead`, which may be 0.
 pub type Forge = fn(&Bytes, u64) -> Bytes;
 
 /// The result of [`Program::abilities`](super::Program::abilities). By default, nothing is declared.

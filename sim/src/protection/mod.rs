@@ -6,6 +6,9 @@
 //! The trait's methods come in three groups. The first describes the protection, and generates and validates
 //! its plans. The second prepares a run. The rest are callbacks from the world, which simulates the network,
 //! disks and clocks.
+//!
+//! A `Draft` is a plan that is being generated. An `Entry` is a JSON object in a plan whose fields the
+//! protection defines, such as an action. An *instrument* measures the throughput and latency of a run.
 
 mod vocabulary;
 
@@ -109,7 +112,7 @@ pub trait Protection: Send + Sync + 'static {
     }
 
     /// Whether the protection reads and validates this action's `options` itself. If it does not, and the
-    /// protection has an instrument, the options must be a traffic schedule.
+    /// protection has an instrument, the options must be the schedule of the action's steady traffic.
     fn reads_options(&self, _action: &Entry) -> bool {
         false
     }

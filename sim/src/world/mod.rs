@@ -151,7 +151,8 @@ pub struct World {
     /// The latest arrival time of any frame sent so far.
     last_arrival_due: SimTime,
     ended: bool,
-    /// The task being polled, or else the latest queue entry. Tracked only if the ledger has a sink.
+    /// The task being polled, or else the latest queue entry. Tracked only if the ledger has a *sink*, which
+    /// receives each event as a line of the timeline.
     actor: Actor,
     /// Injected to test the determinism check.
     nondeterminism: Option<Arc<InjectedNondeterminism>>,
@@ -177,8 +178,9 @@ impl World {
         }
     }
 
-    /// Schedules a call to [`Protection::due`](crate::protection::Protection::due) with `number`. If `node`
-    /// is given, the call waits while that node's machine is paused.
+    /// Schedules a call to [`Protection::due`](crate::protection::Protection::due) with `number`, which the
+    /// protection chooses to identify the timer. If `node` is given, the call waits while that node's machine
+    /// is paused.
     pub fn due_at(&mut self, at: SimTime, node: Option<NodeId>, number: u32) {
         self.timeline.schedule(at, QueueEntry::Own { node, number });
     }

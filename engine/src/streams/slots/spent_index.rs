@@ -55,8 +55,9 @@ impl SpentIndex {
     /// The earliest stream that is spent at `now`, among those of `only_introducer`, or among all if that is
     /// `None`.
     ///
-    /// `reindex` must return a stream's actual spent time, which is never before its indexed time, and must
-    /// record that as its new indexed time.
+    /// `reindex` must return a stream's actual spent time, which is never before its indexed time. This
+    /// method moves the stream to that time, so `reindex` must also update the caller's own copy of the
+    /// indexed time, which `remove` needs.
     pub fn first_spent(
         &mut self,
         only_introducer: Option<Introducer>,

@@ -18,6 +18,7 @@ const MAX_STEPS: usize = 320;
 
 impl TimeWindow<'_> {
     /// Charts of event counts as rates: per second, or per hour if no series reaches one event per second.
+    /// There are several charts if there are more series than colours.
     pub(super) fn rate_charts(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
         let step_slices = slices_per_step(series, self.slices());
         let step_ns = self.slice_ns.saturating_mul(step_slices as u64);

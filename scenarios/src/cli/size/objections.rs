@@ -1,14 +1,17 @@
 //! The reasons for which `size` withholds an answer: its trials did not test what was asked, were too short,
 //! or met a rare bug.
 //!
-//! A *trial* runs some seeds with one value of the varied key. The search looks for the [`Boundary`] between
-//! a passing (`good`) and a failing (`bad`) value, and the answer is the good one. A *confirmation* may then
-//! test the boundary again with more seeds and longer runs. The *decisive* verdicts are those of the
-//! confirmation if there was one, and otherwise those of the search.
+//! The *question* is what the user asks: which value of the *varied* key (`--vary`) meets the requirement,
+//! under the settings of `--set` and `--by`. A *trial* runs some seeds with one value of that key, and its
+//! *verdict* is whether the value passed.
 //!
-//! A [`Finding`] holds the verdicts of both, and a *verdict* here is whether one value passed.
+//! The search looks for the [`Boundary`] between a passing (`good`) and a failing (`bad`) value, and the
+//! answer is the good one. A *confirmation* may then test the boundary again with more seeds and longer runs.
+//! A [`Finding`] holds the verdicts of both. The *decisive* ones are those of the confirmation if there was
+//! one, and otherwise those of the search.
 //!
-//! An [`Adjustment`] records a setting that the plan generator changed or ignored.
+//! The plan generator cannot always use a setting as given. An [`Adjustment`] then records the `requested`
+//! value and the `applied` one, which is `None` if the key was ignored.
 
 use super::confirmation::has_traffic;
 use super::experiment::{Experiment, max_value};
@@ -126,11 +129,12 @@ fn lowering_weakens_question(experiment: &Experiment<'_>, key: &str, has_traffic
 /// Whether `key` describes a fault that the question expects to occur in this trial.
 fn is_requested_fault(experiment: &Experiment<'_>, search: &SearchTrials, trial: &Trial, key: &str) -> bool {
     // If `--vary` or `--by` has set a fault's count to zero, its other keys are expected to be unused.
-    let mut axis_keys =
+    let mut vary_and_by_keys =
         search.by_settings.iter().map(|setting| setting.key.as_str()).chain([experiment.varied.path()]);
-    let is_switched_off =
-        axis_keys.any(|axis| axis != key && is_fault_key(axis) && max_value(&trial.scenario, axis) == 0);
-    // Under steady traffic, the scenario's own faults are part of the question too, but not its bursts.
+    let is_switched_off = vary_and_by_keys
+        .any(|other| other != key && is_fault_key(other) && max_value(&trial.scenario, other) == 0);
+    // Under steady traffic, the scenario's own faults are part of the question too, but not its bursts,
+    // which are the keys of `[load]`.
     let is_scenario_fault = has_traffic(&trial.scenario) && !key.starts_with("load.");
     let is_part_of_question = experiment.sets_key(key) || is_scenario_fault;
     is_fault_key(key) && is_part_of_question && !is_switched_off

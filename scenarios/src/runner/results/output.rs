@@ -3,6 +3,9 @@
 //! Interim writes keep the folder useful if the command is killed. They happen for each new *cause* (a group
 //! of failing runs that probably show the same bug), and otherwise at limited intervals. The final write
 //! makes sure that no file claims a better verdict than the exit code.
+//!
+//! A *target* is a scenario or plan that the command runs. The workers share two locked values: `tally()`
+//! holds the results of the seeds, and `other_results()` holds all other results and the state of the output.
 
 use super::report::ReportContents;
 use super::{LastWrite, Results, State};
@@ -47,7 +50,8 @@ impl Results<'_> {
         let path = parent.join(format!("{stem}-{}", plan.seed));
         let locked_folders = &mut self.other_results().locked_folders;
         if !locked_folders.contains_key(&path) {
-            locked_folders.insert(path.clone(), RunFolder::begin(&path, &folder_timestamp(), None)?);
+            let resume_file = None;
+            locked_folders.insert(path.clone(), RunFolder::begin(&path, &folder_timestamp(), resume_file)?);
         }
         Ok(path)
     }
@@ -93,7 +97,7 @@ impl Results<'_> {
     pub(super) fn write(&self, state: State<'_>) -> Result<Option<PathBuf>> {
         let Some(folder) = &self.out else { return Ok(None) };
         let is_running = matches!(state, State::Running);
-        // A worker must not overwrite the final report of a forced exit.
+        // After `finish_early`, workers may still be running. They must not overwrite the final report.
         let mut is_final_written =
             self.is_final_written.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         if is_running && *is_final_written {

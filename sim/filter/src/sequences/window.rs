@@ -1,7 +1,9 @@
 //! Systematic sequences for a sliding window. Each fills the window, jumps to a higher position, and then
 //! *scans* the new window twice by offering the positions in it and just below it.
 //!
-//! A *position* is a sequence number that never wraps, and a *word* is 64 bits of a filter's bitmap.
+//! A *position* is a sequence number that never wraps, and a *word* is 64 bits of a filter's bitmap. The
+//! *promise* is what the filter under test guarantees. A *pattern* lists the positions to offer in four
+//! phases. Its *variation* is what it adds to them, such as a restart.
 
 use super::builder::round_down;
 use super::pattern::{variations, Pattern};
@@ -20,7 +22,8 @@ struct Fill {
     stride: usize,
 }
 
-/// Patterns that fill a window with one, all or alternate items, jump, and then scan it in both directions.
+/// Patterns that fill a window of `size` positions with one, all or alternate items, jump, and then scan it
+/// in both directions.
 pub(super) fn window_patterns(promise: &Promise, size: u64) -> Vec<Pattern> {
     let fills = [Fill { span: 1, stride: 1 }, Fill { span: size, stride: 1 }, Fill { span: size, stride: 2 }];
     let mut patterns = Vec::new();
@@ -67,7 +70,8 @@ fn phases_from(promise: &Promise, window_size: u64, start: u64, fill: Fill, jump
     Phases { filling, jump_target, upwards, downwards }
 }
 
-/// All positions from `lowest` to `highest`. A long range is reduced to its ends and some word boundaries.
+/// All positions from `lowest` to `highest`. A long range is reduced to its ends and some word boundaries,
+/// where filters tend to fail.
 fn scan_positions(lowest: u64, highest: u64) -> Vec<u64> {
     let length = highest - lowest;
     if length < MAX_SCANNED {

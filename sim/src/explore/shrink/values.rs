@@ -3,6 +3,9 @@
 //!
 //! Each protection has its own fields, so the passes edit the plan's JSON and know a field only by its name.
 //! A *burst* is an action that sends `count` messages.
+//!
+//! `search.best` is the simplest failing plan so far. A pass proposes candidates, and the search *accepts*
+//! one as the new best plan if it still fails.
 
 use super::OutOfTime;
 use super::numbers::{is_repetition_field, simpler_than};
@@ -54,7 +57,8 @@ pub(super) fn set_periods_to_one(search: &mut Search<'_>) -> Result<(), OutOfTim
     search.accept_first_failing(vec![Plan { faults: Vec::new(), ..plan.clone() }, plan]).map(drop)
 }
 
-/// The plan in which replays name the same packets after `removed` earlier packets are gone.
+/// Lowers the packet numbers in replays by `removed`. Removing an action that sent that many packets
+/// renumbers the later ones, and this keeps the replays aimed at them.
 pub(super) fn with_lower_packet_numbers(plan: &Plan, removed: u64) -> Option<Plan> {
     let mut tree = to_tree(plan);
     visit_fields(&["actions"], &mut tree, &[], &mut |field, value| {
@@ -126,6 +130,7 @@ fn simplify_number(
     let (mut lower, rounded_up): (Vec<i128>, Vec<i128>) =
         simpler_than(value, default).into_iter().partition(|other| other.abs() < value.abs());
     lower.sort_by_key(|other| other.abs());
+    // A field whose default is 1, such as `count`, is assumed to hold a number of repetitions.
     if is_repetition_field(default) && value <= MAX_EXACT_REPETITIONS {
         return lower_repetitions(search, value, &lower, plan_with);
     }
@@ -183,7 +188,8 @@ fn reset_groups(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     Ok(())
 }
 
-/// The plan with the protection's default configuration, and without its own ceilings on deviations.
+/// The plan with the protection's default configuration, and without the plan's own limits on how many
+/// deviations are tolerated.
 fn with_default_config(plan: &Plan) -> Plan {
     let mut reset = Plan { config: plan.protection.vocabulary().config.clone(), ..plan.clone() };
     reset.deviations.clear();

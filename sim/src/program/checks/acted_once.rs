@@ -4,7 +4,8 @@
 //! can limit this to a *horizon*, the time after which a node may forget a message.
 //!
 //! The checker also records when a node *took* a packet from its inbox, because that starts the horizon. It
-//! records when the packet arrived too, because that narrows down the cause of a violation.
+//! records when the packet arrived too, because that narrows down the cause of a violation. A node *decides*
+//! a packet by acting on it or refusing it.
 
 use crate::program::event::TAKEN;
 use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
@@ -128,7 +129,8 @@ impl ActedOnce {
         let mut text =
             format!("acted on message {} {again} (t={}, t={now})", found.name(message), earlier.at);
         if horizon_ms > 0 {
-            text += &format!(", within the horizon of {}", time(horizon_ms * 1_000));
+            let horizon_us = horizon_ms * 1_000;
+            text += &format!(", within the horizon of {}", time(horizon_us));
         }
         if earlier.is_renewed {
             text += &format!(" that a duplicate renewed at t={}", earlier.horizon_start);

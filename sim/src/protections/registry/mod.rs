@@ -189,7 +189,8 @@ impl Program for Registry {
             // `start` spawns a named task. This one reads the servers' answers to the client.
             peer.start("answers", Arc::clone(&client).read_answers());
             peer.ready();
-            // Only one node makes probes. `probe_floods` is a switch, with the values 0 and 1.
+            // Only one node makes probes. `probe_floods` is 0 or 1, and switches on the probes that fill a
+            // registry of the default size.
             if peer.id() == PROBER && (config.probes > 0 || config.probe_floods == 1) {
                 peer.start("prober", probes::run(peer.clone(), config));
             }

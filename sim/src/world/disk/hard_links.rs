@@ -26,6 +26,7 @@ impl Disk {
         Ok(DiskAnswer::Done)
     }
 
+    /// Whether the file keeps at least one name if all unflushed name changes are lost.
     pub(super) fn has_durable_name(&self, inode: InodeId) -> bool {
         self.entries.iter().any(|(_, entry)| entry.durable == Some(inode))
     }

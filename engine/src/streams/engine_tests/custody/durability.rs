@@ -13,6 +13,7 @@ use futures_util::FutureExt;
 
 #[tokio::test]
 async fn a_restart_restores_custody_from_the_records() {
+    // Custody starts with Alice's mails 0 to 63.
     let mut node = TestNode::with_full_custody().await;
     assert_eq!(node.take(&mail(ALICE, 3)).await, "taken");
     node.restart().await;

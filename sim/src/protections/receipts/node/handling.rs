@@ -21,10 +21,12 @@ use std::time::Duration;
 enum Chance {
     HandlerHangs = 0,
     HandlerFails = 20,
-    AuditFails = 40,
+    LogWriteFails = 40,
 }
 
 impl Device {
+    /// Starts the handler of a message. The result `NotYet` defers the message, and the engine calls this
+    /// again later.
     pub(super) fn start_handler(&self, from: Did, message: engine::Message) -> BoxFuture<'static, Handled> {
         let is_introduction = message.kind.is_introduction();
         let introduction_succeeded = self.state().introductions.get(&from).copied();
@@ -55,6 +57,7 @@ impl Device {
         self.peer.host().sleep(Duration::from_millis(handler_ms)).await;
         let succeeded = !self.sample_chance(Chance::HandlerFails, failing_per_mille, id);
         if is_introduction {
+            // One success is enough. A later introduction that fails does not undo it.
             *self.state().introductions.entry(from).or_default() |= succeeded;
         }
         self.peer.note(id, copy, if succeeded { note::DONE } else { note::FAILED });
@@ -71,7 +74,8 @@ impl Device {
         let Some(packet) = self.take_packet(attempt.peer, attempt.message) else {
             return ready(Ok(())).boxed();
         };
-        let is_written = !self.sample_chance(Chance::AuditFails, self.config.failing_per_mille, packet.id());
+        let is_written =
+            !self.sample_chance(Chance::LogWriteFails, self.config.failing_per_mille, packet.id());
         self.peer.refuse(packet, reason.id());
         ready(if is_written { Ok(()) } else { Err("the log took no record".into()) }).boxed()
     }

@@ -35,7 +35,8 @@ pub const HANDLER_CANCELLED: &str = "registry/handler-cancelled";
 pub struct MatchesModel {
     config: Config,
     registries: SortedMap<(NodeId, RegistryId), RegistryModel>,
-    /// The ids that the engine has reported as expired during the current call.
+    /// The ids that the engine has reported as expired (`Forgotten`) since the last `Call`. They are checked
+    /// together with the next one.
     reported_expired: Vec<engine::MessageId>,
 }
 

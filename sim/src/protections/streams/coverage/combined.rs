@@ -6,7 +6,8 @@
 //! a flood and a crash.
 //!
 //! The monitor tracks which conditions hold at each node. At each honest arrival, crash or refusal of mail,
-//! it counts every point whose conditions all hold.
+//! it counts every point whose conditions all hold. `reads!` lists the events that it receives, and `now` is
+//! the model of the run at the current event.
 
 use crate::invariants;
 use crate::plan::FaultKind;
@@ -143,7 +144,8 @@ impl Combined {
         }
     }
 
-    /// Remembers the active stalls that block a message for `node`.
+    /// Remembers the active stalls that block a message for `node`. Only messages of the workload count,
+    /// which are those whose events have a `message` id.
     fn note_stalls(&mut self, node: NodeId, blocks_message: impl Fn(Stall) -> bool, now: &Now<'_>) {
         for (fault, _) in now.stalls.iter().filter(|(_, stall)| blocks_message(*stall)) {
             self.nodes.at(node).blocking_stalls.insert(*fault);

@@ -8,11 +8,14 @@
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::stalls::Stall;
 
+/// The number of message classes.
+const CLASSES: usize = 4;
+
 /// Counts the messages and frames that bypass a stall.
 #[derive(Default)]
 pub struct Stalls {
     /// The number of messages that are dispatched but not yet handled, by class.
-    unhandled: PerNode<[u32; 4]>,
+    unhandled: PerNode<[u32; CLASSES]>,
     /// Frames in flight that were sent while another channel of their link was stalled.
     bypassing: FxHashSet<FrameNumber>,
 }
@@ -39,7 +42,7 @@ impl Monitor for Stalls {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
             // A new boot has no messages waiting for a handler.
-            Event::World(World::Booted { node, .. }) => *self.unhandled.at(node) = [0; 4],
+            Event::World(World::Booted { node, .. }) => *self.unhandled.at(node) = [0; CLASSES],
             Event::Seen(Observed::Dispatched { node, transaction, .. }) => {
                 self.unhandled.at(node)[transaction.stream.class.index()] += 1;
             }

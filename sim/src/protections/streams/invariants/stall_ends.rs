@@ -1,13 +1,13 @@
-//! `streams/stall-ends`: custody holds at most 64 mails and refuses mail only while it is full. A stall
-//! therefore ends with the first delivery after the earliest of them is spent.
+//! `streams/stall-ends`: custody holds at most `custody_entries` mails, 64 by default, and refuses mail only
+//! while it is full. A period of such refusals, called a *stall*, therefore ends with the first delivery
+//! after the earliest mail in custody is spent.
 //!
 //! The observed events do not always show whether a mail is in custody, so the check uses two bounds. A
-//! refusal is right only if at least 64 mails *may* be in custody, by the node's clock when the new mail
-//! arrives. An admission is right only if fewer than 64 mails are *certainly* in custody.
+//! refusal is right only if the mails that *may* be in custody reach the limit, by the node's clock when the
+//! new mail arrives. An admission is right only if those that are *certainly* in custody stay below it.
 //!
-//! A *stall* is a period in which new mail is refused because custody is full. The shared custody model keeps
-//! a *delivery* for each mail that has come from the inbox; its `wall` is the node's clock at the latest
-//! attempt to admit it.
+//! The shared custody model keeps a *delivery* for each mail that has come from the inbox. Its `first_wall`
+//! and `wall` are the node's clock at the first and the latest attempt to admit it.
 
 use super::prelude::*;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
@@ -42,7 +42,7 @@ fn check_refusal(node: NodeId, life: Life, now: &Now<'_>) -> Option<String> {
         possibly_held -= 1;
         possibly_held_in_stream -= 1;
     }
-    // Custody has one limit for the node, and one for each stream's record.
+    // Custody has the limit `custody_entries` for the node, and `CUSTODY_MAX` for each stream's record.
     if possibly_held < now.plan.tuning.custody_entries.get() && possibly_held_in_stream < CUSTODY_MAX {
         return Some(format!("it held at most {possibly_held} mails"));
     }

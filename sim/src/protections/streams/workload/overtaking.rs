@@ -87,6 +87,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     for dice in draft.each_fault(&SCENES.stalled_classes, "stalled-class") {
         add_stall(draft, dice, Stalled::Handler, &SCENES.behind);
     }
+    // The string only names the random stream. Changing it would change the plans of existing seeds.
     for dice in draft.each_fault(&SCENES.stalled_channels, "stalled-pool") {
         add_stall(draft, dice, Stalled::Channel, &SCENES.behind);
     }
@@ -97,7 +98,8 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     }
     for mut dice in draft.each_fault(&SCENES.floods, "flood") {
         let (from, to) = draft.busy_link(&mut dice);
-        // Start in the first three quarters of the fault period.
+        // Start in the first three quarters of the fault period; the bound is exclusive. `NO_DURATION` means
+        // that only the start of the burst has to fall into that period.
         let at_us = draft.start_us(&mut dice, draft.chaos_us * 3 / 4 + 1, NO_DURATION);
         let class = any_class(&mut dice);
         let count = draft.roll(&SCENES.flood, &mut dice);

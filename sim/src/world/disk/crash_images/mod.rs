@@ -48,10 +48,12 @@ pub struct CrashStates {
 type SurvivorIndices = Vec<u32>;
 
 impl Disk {
-    /// The states that a crash now could leave, up to `max_images` for each kind of crash. `interrupted`
-    /// lists the interrupted operations in the order in which the crash decides them.
+    /// The states that a crash now could leave, with at most `max_images` for a power failure. Those of a
+    /// process crash are bounded only by the fixed limits in `interruption`. `interrupted` lists the
+    /// interrupted operations in the order in which the crash decides them.
     ///
-    /// `is_unread` selects the paths that a boot deletes without reading them.
+    /// `is_unread` selects the paths that a boot deletes without reading them, so that their contents do not
+    /// distinguish states.
     pub fn ends(
         &self,
         interrupted: &[DiskRequest],

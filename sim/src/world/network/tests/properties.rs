@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 enum Step {
     Send { from: u16, to: u16, connection_index: usize, lane: u8 },
     Wait { us: u64 },
+    // Unless `only_this_link` is set, the fault affects all links between the same two nodes.
     BeginFault { link: prop::sample::Index, only_this_link: bool, one_way: bool, fault: LinkFault },
     EndFault { fault_id: u32 },
     Crash { node: u16 },
@@ -55,6 +56,7 @@ fn any_link(a: u16, b: u16, number: u8) -> impl Strategy<Value = LinkPlan> {
     let latency_us = 0u64..20_000;
     let jitter_us = 0u64..20_000;
     let channels = 2u8..=4;
+    // The rate of duplicates. The rate of losses is derived from it.
     let per_mille = 0u16..300;
     let unlimited_or_low_bandwidth = prop_oneof![Just(0), 10_000u64..900_000];
     (latency_us, jitter_us, unlimited_or_low_bandwidth, channels, any::<bool>(), per_mille).prop_map(

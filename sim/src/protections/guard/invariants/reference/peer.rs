@@ -70,8 +70,8 @@ impl PeerModel {
     /// The ruling on a sequence. `advertised` is the kind of counter that the peer declares on its
     /// connection, or `None` if the guard does not check it. The first rule that applies wins.
     pub fn expected_ruling(&self, sequence: u64, advertised: Option<Shown>, now_ns: u64) -> Ruling {
-        // A peer is proven once it has declared a durable counter. Declaring another kind is then a
-        // downgrade.
+        // A peer is proven once it has declared a durable counter. `Shown::Unproven` means that its
+        // connection declares none, which is then a downgrade.
         let is_proven = self.status.regime != Regime::Unproven;
         match advertised {
             _ if self.status.is_unsupported => Ruling::Refuse("unsupported"),
@@ -87,6 +87,7 @@ impl PeerModel {
 
     /// Whether the filters mistake a sequence that was never accepted for one that was.
     pub fn is_false_positive(&self, sequence: u64) -> bool {
+        // The filter rotates whenever it is full, so each chunk is the content of one filter.
         let mut newest_first = self.acceptance_order.chunks(FILTER_CAPACITY).rev();
         let current_filter = newest_first.next();
         let older_filter = newest_first.next();

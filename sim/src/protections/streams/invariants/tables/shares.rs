@@ -28,7 +28,9 @@ fn streams_in_pool(charged: &Charged, limits: &SlotLimits) -> u32 {
     pool_users(charged, limits).map(|(_, streams)| streams).sum()
 }
 
-/// The limit that one more stream would exceed. Spent streams that await retirement do not count.
+/// The limit that one more stream of `introducer` would exceed, given the expected `contents` of the node's
+/// tables. Streams that are spent at the node's clock reading `wall` do not count, even if they are not
+/// retired yet.
 pub fn exceeded(
     contents: &Contents,
     introducer: Introducer,

@@ -1,8 +1,10 @@
 //! Generates custody stalls and store resets. Both begin by filling a hub's custody: mail arrives while the
 //! hub is offline, and its application does not take that mail after the hub has fetched it.
 //!
-//! An *absence* is a time in which the hub is offline. After a boot, the hub waits `drain_every_us` before
-//! each *drain pass*, in which it fetches its mail. `draft.roll` samples a scenario key.
+//! A *hub* is a node with many neighbours, and an *episode* is a timeline of traffic and faults at one hub.
+//! An *absence* is a time in which the hub is offline. After a boot, the hub's engine opens within `OPEN_US`,
+//! which also serves as the downtime of a brief crash. The hub then waits `drain_every_us` before each
+//! *drain pass*, in which it fetches its mail. `draft.roll` samples a scenario key.
 
 use super::{CUSTODY_ENTRIES, MESSAGE_INTERVAL_US, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
 use crate::plan::When;
