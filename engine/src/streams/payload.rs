@@ -1,10 +1,9 @@
 //! A payload: a transaction in transit, with an additional signature by the hop that sends it.
 //!
-//! Bytes without the marker are never parsed. Each relay replaces the hop's signature, and leaves the
-//! transaction as its origin signed it.
+//! Each relay replaces the hop's signature, and leaves the transaction as its origin signed it.
 //!
 //! The encoding is [`PAYLOAD_MARKER`], the encoded transaction, and the hop's *seal*: its signature, with the
-//! delegation of the key that made it.
+//! delegation of the key that made it. Bytes that do not start with the marker are never parsed.
 
 use super::key::NetworkId;
 use super::transaction::{DecodeError, Seal, Transaction, signing_work};
@@ -50,6 +49,7 @@ impl Payload {
     /// # Errors
     /// [`DecodeError`].
     pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
+        // Only the connection that carried a link frame can resolve its references to delegations.
         if bytes.starts_with(LINK_FRAME_MARKER) {
             return Err(DecodeError::OutsideLink);
         }

@@ -61,7 +61,8 @@ fn rewritten(mut words: Vec<OsString>) -> Vec<OsString> {
 }
 
 /// Adds a copy of each renamed topic to the output of `list --json`, under the topic's old name, so that old
-/// scripts still find it. A topic is not copied if the command line contains its new name.
+/// scripts still find it. A topic is not copied if the command line contains its new name, because such a
+/// caller does not need the old one.
 pub fn add_old_topics(topics: &mut Map<String, Value>) {
     for (old, new) in RENAMED_TOPICS {
         if let Some(topic) = topics.get(new).cloned()

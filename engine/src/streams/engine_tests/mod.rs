@@ -266,7 +266,8 @@ impl TestNode {
     }
 }
 
-/// Yields often enough for all other tasks to become idle.
+/// Lets all other tasks become idle. It does not detect that they are, but yields a fixed, generous number of
+/// times.
 async fn run_until_idle() {
     for _ in 0..400 {
         tokio::task::yield_now().await;

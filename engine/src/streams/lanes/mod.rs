@@ -24,7 +24,8 @@ use smallvec::SmallVec;
 /// the replay window, so that reordering cannot make a transaction stale.
 pub const LANE_WINDOW: u64 = 8;
 
-/// The widest window of [`Outbound::with_window`]. Its receive credit equals the replay window.
+/// The widest lane window that [`Outbound::with_window`] accepts. A lane's credit is twice its window, so at
+/// this width the credit equals the 32 sequences of the receiver's replay window.
 pub const MAX_LANE_WINDOW: u64 = super::window::WINDOW_SLOTS / 2;
 
 /// The receive credit of a lane with this `window`: [`RECEIVE_CREDIT_FRAMES`] for the default

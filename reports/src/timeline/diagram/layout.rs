@@ -1,6 +1,9 @@
 //! Finishes a [`Diagram`]: chooses the nodes that get a column, and lets [`Selection`] choose the rows.
 //!
 //! The result is a [`Timeline`], which holds the visible [`SequenceDiagram`] and the events that it hides.
+//!
+//! A diagram normally stops at its *ending violation*, which `Until` selects. The *requested* nodes are those
+//! that the caller asked to see, and the *server* is the node that runs a server which the others share.
 
 use super::{Diagram, Until};
 use crate::sequence_diagram::{Place, SequenceDiagram};
@@ -42,8 +45,9 @@ impl Diagram {
         timeline
     }
 
-    /// Adds the violations that were found at the end of the run. They come with no event, so `take` has not
-    /// seen them.
+    /// Adds the violations that were found at the end of the run. They come with no event, so
+    /// `Diagram::take`, which records the events, has not seen them. Once a violation has ended the diagram,
+    /// `end_time` is set and no more are added.
     fn add_final_violations(&mut self, outcome: &Outcome) {
         for violation in &outcome.violations {
             if self.end_time.is_none() && !self.all_violations.contains(violation) {

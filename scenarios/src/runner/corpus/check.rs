@@ -71,6 +71,7 @@ pub fn check_all(
         }
         progress();
     });
+    // `empty` lists the folders that were given with `--corpus` but contain no case.
     results.failures.extend(corpus.empty.iter().map(|folder| {
         let description = format!("{} contains no plan (.json)", folder.display());
         Failure::new(Exit::NothingChecked, PART, description)

@@ -63,7 +63,8 @@ pub fn target_failures(
     failures
 }
 
-/// The failure for a run that did not finish.
+/// The failure for a run that did not finish. A run is limited in how often it polls its tasks, in total and
+/// at one simulated instant. If it exceeded either limit, the failure names the task that was polled last.
 pub fn cut_failure(cut: &Cut, totals: &Totals) -> Failure {
     let scenario = &totals.scenario;
     let (subject, description, last_poll) = match cut {
@@ -128,7 +129,8 @@ impl ShrinkResult {
     /// Converts the shrinker's result, and writes the minimal case to `folder` if there is one.
     pub fn of(shrunk: Result<ShrunkPlan, ShrinkError>, folder: &Path) -> Self {
         match shrunk {
-            // The size is unchanged, and the search did not finish.
+            // `from` and `to` are the plan's sizes before and after. `one_minimal` is false if the deadline
+            // passed before the shrinker could show that nothing more can be removed.
             Ok(minimal) if minimal.shrunk.from == minimal.shrunk.to && !minimal.shrunk.one_minimal => {
                 Self::No("time ran out before the plan could be shrunk".to_owned())
             }

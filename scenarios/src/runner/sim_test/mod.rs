@@ -168,6 +168,7 @@ impl SimTest {
     /// If a setting is invalid, an invariant is violated, a run does not finish, or no seed delivers a
     /// message. The first seed and any failing seed are run twice, and it is an error if the two runs differ.
     pub fn try_run(&self) -> Result<Totals, SimTestError> {
+        // The test's protection is not registered, so the parser is given it as the only one to choose from.
         let scenario =
             scenario_file::read_among(&[self.protection], "scenario", &self.scenario, &self.settings)
                 .map_err(SimTestError::invalid)?;

@@ -13,8 +13,8 @@ use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
 
-/// Replaces [`Accepted`] in a run with a guarantee or abilities. The exceptions need state, which that unit
-/// struct cannot hold.
+/// Replaces [`Accepted`] in a run with a guarantee, or whose program declares `Abilities` such as expected
+/// refusals. The exceptions need state, which that unit struct cannot hold.
 #[derive(Default)]
 pub(in crate::program) struct AcceptedAsGuaranteed {
     guarantee: Guarantee,
@@ -22,8 +22,8 @@ pub(in crate::program) struct AcceptedAsGuaranteed {
     pending: SortedMap<MessageId, Route>,
     boots: SortedMap<NodeId, BootHistory>,
     forgeries: ForgeryLog,
-    /// If the nodes are replicas that share a server: which messages they have passed to it, and the faults
-    /// that they met.
+    /// Used if the nodes are replicas that share a server. A *request* is one replica's work to decide one
+    /// packet. This tracks which requests have reached the server, and the faults that they met.
     server_requests: ServerRequests,
     /// Refusals that are right only if another replica, which is still deciding a copy, accepts it.
     postponed: Vec<Refusal>,
@@ -40,6 +40,7 @@ struct Route {
 struct BootHistory {
     /// The senders from which it has accepted a packet. It has no need to challenge them again.
     accepted_senders: SortedSet<NodeId>,
+    /// The messages for which it has requested a retry with a token.
     challenged: SortedSet<MessageId>,
 }
 

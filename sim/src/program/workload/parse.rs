@@ -54,10 +54,12 @@ impl ParsedAction {
             Ok(Act::Send(burst)) => Ok(Self::Send(burst)),
             Ok(Act::PutBack(snapshot)) => Ok(Self::Restore(snapshot)),
             Ok(Act::Replay(recorded)) => {
+                // A `Returned` packet is replayed to its own sender.
                 let target =
                     if recorded.manner == ReplayMode::Returned { recorded.from } else { recorded.to };
                 Ok(Self::Replay { recorded, target })
             }
+            // The field `do` names the kind of action. If it names no attack, the error from `Act` applies.
             Err(_) if Attack::is_named_by(entry) => entry.read::<Attack>().map(Self::from),
             Err(error) => Err(error),
         }

@@ -37,8 +37,9 @@ impl Disk {
         // This list holds only what the latest power failure undid.
         self.lost_operations.clear();
         let mut report = PowerLossReport::default();
-        // Hold a reference to every directory, so that a lost one keeps its entries until all names are
-        // decided.
+        // If the creation or removal of a directory is pending, whole directories can vanish or return. Hold
+        // a reference to each, so that a lost one keeps its entries until all names are decided. The index
+        // of visible paths is then rebuilt.
         let has_pending_directories = self.pending_directory_changes > 0;
         let held_directories = if has_pending_directories { self.directories() } else { Vec::new() };
         held_directories.iter().for_each(|directory| self.add_reference(*directory));

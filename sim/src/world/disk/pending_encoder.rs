@@ -1,8 +1,18 @@
-//! Encodes the pending changes of a disk as bytes, which `state_digest` hashes. Only the changes that can
-//! affect the next boot are included.
+//! Encodes the pending (unflushed) changes of a disk as bytes, which `state_digest` adds to the disk's
+//! digest.
 //!
-//! Inodes are renumbered in order of first appearance, so that history does not affect the result. A letter
-//! marks each item: `n` for a name change, `e` for a directory entry, and `d` or `f` for the inode of a
+//! A crash sweep skips a crash if the disk's digest equals that of one it has already tried. Two disks may
+//! therefore have the same encoding only if a power failure can leave the same states on both. To let the
+//! sweep skip as much as possible, the encoding omits what the next boot cannot notice:
+//!
+//! - It covers only the *entries* (names in a directory) that can affect that boot. `Scope` lists them. It
+//!   leaves out most names that a boot deletes without reading them, such as temporary files.
+//! - It has no operation numbers, and inodes are renumbered in order of first appearance.
+//!
+//! *Visible* state is what readers find in the page cache, and *durable* state is what is on the medium. A
+//! *name change* is a creation, rename or removal.
+//!
+//! A letter marks each item: `n` for a name change, `e` for an entry, and `d` or `f` for the inode of a
 //! directory or a file.
 
 use super::boot_scope::Scope;
@@ -73,6 +83,7 @@ impl<'a> PendingEncoder<'a> {
         self.encode_name(change.from);
         self.encode_name(change.to);
         self.encode_inode_reference(Some(change.inode));
+        // `replaces` is set for a rename over an existing file, on either disk profile.
         self.bytes.extend([change.creates, change.flush_failed, change.replaces].map(u8::from));
     }
 
@@ -84,8 +95,8 @@ impl<'a> PendingEncoder<'a> {
         self.encode_inode_reference(visible);
     }
 
-    /// Encodes the cache, medium and pending writes of a file. `name_changes` are the relevant name changes,
-    /// each with the number of its operation.
+    /// Encodes a file's visible content, its durable content and its pending `changes` (writes and resizes).
+    /// `name_changes` are the name changes within the scope, each with the number of its operation.
     fn encode_inode(&mut self, inode: InodeId, name_changes: &[(u64, NameChange)]) {
         let disk = self.disk;
         let Some(file) = &disk.inodes[inode].file else {
@@ -100,9 +111,11 @@ impl<'a> PendingEncoder<'a> {
         file.durable.bad_sectors.iter().for_each(|sector| self.encode_number((*sector).into()));
         self.encode_number(file.changes.len() as u64);
         file.changes.iter().for_each(|change| self.encode_content_change(change));
+        // On the `ordered` profile, a rename over another file survives only with everything that was written
+        // to the renamed file before it, so the order of the two matters. `replacing_renames` holds the
+        // operation numbers of this file's pending renames of that kind. It is empty on `strict`.
         for (index, (operation, name_change)) in name_changes.iter().enumerate() {
             if name_change.inode == inode && file.replacing_renames.contains(operation) {
-                // If the rename survives, so does everything written before it.
                 let earlier_writes =
                     file.changes.iter().filter(|write| write.operation <= *operation).count();
                 self.encode_number(index as u64);
@@ -113,7 +126,8 @@ impl<'a> PendingEncoder<'a> {
 
     fn encode_content_change(&mut self, change: &ContentChange) {
         let size = change.size_part().and_then(Part::size);
-        // `size_kind` keeps a truncation from being encoded like a write that sets the same size:
+        // A truncation frees the data beyond the new size, and any other new size leaves the data alone.
+        // `size_kind` keeps the two from being encoded alike:
         // - 0: the change sets no size.
         // - 1: it extends the file, or truncates it to zero. The size, encoded below, shows which.
         // - 2: it truncates the file to a length above zero.
@@ -131,13 +145,17 @@ impl<'a> PendingEncoder<'a> {
             let Part::Sector(sector) = *part else { continue };
             self.encode_number(u64::from(sector) + 1);
             self.encode_bytes(change.sector_data(sector));
+            // A fault can damage one sector of a write, so that it is lost or becomes unreadable.
             self.bytes.push(change.damage(sector).map_or(0, |damage| 1 + damage as u8));
         }
         self.encode_number(0);
     }
 }
 
-/// The relevant entries that are not fully durable, sorted by path.
+/// The entries within `scope` whose name or file content is not fully durable.
+///
+/// They are sorted by path, so that the order in which they were created does not matter. Two entries can
+/// have the same path if their directory was removed and created again. The older directory then comes first.
 fn entries_not_durable(disk: &Disk, scope: &Scope) -> Vec<EntryId> {
     let is_pending =
         |inode: InodeId| disk.inodes[inode].file.as_ref().is_some_and(|content| !content.changes.is_empty());

@@ -1,12 +1,20 @@
-//! Tests the search against a fake oracle, whose verdicts come from a closure. The oracle treats every
-//! requirement as a worst case that was tested with 32 seeds and without faults.
+//! Tests the search of `groundhog size` against a fake *oracle*. A real oracle runs a trial of each value.
+//! The fake one takes its verdicts from a closure.
+//!
+//! The search first bisects to a `Boundary` between a good and a bad value, and then confirms it with more
+//! thorough trials. A `Finding` has the verdicts of both phases, `searched` and `confirmed`. `decisive`
+//! returns those that the answer rests on.
+//!
+//! If one bad seed is enough to violate the requirement, the search moves the answer back by a safety
+//! *margin*, which depends on the number of seeds and on whether the trials have faults. The fake oracle
+//! always reports such a requirement, 32 seeds and no faults.
 
 use super::{Boundary, Finding, Options, Oracle, Phase, search};
 use std::ops::RangeInclusive;
 
 struct FakeOracle<F> {
     passes: F,
-    /// The peak use that every trial reports.
+    /// If the varied key is a limit: the peak use of that limit, which every trial reports.
     peak: Option<i64>,
     /// Failures below this value are within the noise. With `None`, every failure is clear.
     fails_clearly_from: Option<i64>,
@@ -89,7 +97,7 @@ fn a_failure_that_few_seeds_show_gets_a_margin() {
     // The first failure is at 501. Doubling steps then test 502, 504, 508, 516, 532 and 564, and only the
     // last of these fails clearly.
     assert_eq!(finding.clearly_bad, Some(564));
-    // The fake oracle reports 32 seeds, so the margin is (564 - 501) * 10 / 32, rounded up to 20. The
+    // With a `MARGIN_FACTOR` of 10 and 32 seeds, the margin is (564 - 501) * 10 / 32, rounded up to 20. The
     // answer therefore moves from 500 to 480.
     assert_eq!(finding.decisive().boundary(), Some(Boundary { good: 480, bad: 501 }));
 }

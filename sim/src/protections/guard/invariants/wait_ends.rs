@@ -123,8 +123,10 @@ impl Judge for WaitEnds {
         // record has an unknown version, the node is right to block its sender for ever.
         let may_be_permanent =
             refusal == Some("unsupported") && self.history.config.inherits(node, signed.sender);
-        // An evicted sender starts a new quarantine at an unknown time, so its wait cannot be measured.
+        // A receiver with too many dormant peers evicts some, and quarantines them again when they return.
+        // That quarantine starts at an unknown time, so the wait cannot be measured.
         let can_judge = !may_be_permanent && !decision.may_be_evicted;
+        // `checked_if` counts the case as checked or skipped, and returns its argument.
         if !is_blocked || !found.checked_if(can_judge) {
             return;
         }

@@ -1,13 +1,13 @@
 //! Checks `receipts/load-falls`, which detects a metastable overload: one that outlasts its cause.
 //!
-//! A node's *backlog* is the copies that wait for a handler. The check begins when the run has *settled*: all
-//! faults have ended, and so has every send that began during them. From then on, a node needs one handler
-//! run for each copy in its backlog and one for each new message. If it has started more than that and its
-//! backlog has still not shrunk, retries sustain the overload. The check is disabled if receipts are lost or
-//! late, because retries are then justified.
+//! A sender makes another *attempt* if no receipt arrives within its *window*, so several *copies* of one
+//! message can arrive. The receiver handles each attempt. Its *seen table* remembers the attempts that it has
+//! accepted, so that it can drop duplicates. A node's *backlog* is the copies that wait for a handler.
 //!
-//! A sender retries if no receipt arrives within its *window*. The receiver's *seen table* remembers the
-//! attempts that it has accepted, so that it can drop duplicates.
+//! The check begins when the run has *settled*: all faults have ended, and so has every send that began
+//! during them. From then on, a node needs one handler run for each copy in its backlog and one for each new
+//! message. If it has started more than that and its backlog has still not shrunk, retries sustain the
+//! overload. The check is disabled if receipts are lost or late, because retries are then justified.
 
 use super::steps::{ReceiverStep, Step, receiver_step};
 use super::{SECOND_NS, Timing, note};
@@ -31,7 +31,7 @@ pub struct LoadFalls {
     /// The shortest receipt window in true time, given the clocks of the nodes that have sent since the
     /// faults ended.
     shortest_window_ns: u64,
-    /// The longest send in true time, given the same clocks.
+    /// The longest that a send can take with all its retries, in true time, given the same clocks.
     longest_send_ns: u64,
     /// When each frame that is in flight was sent.
     in_flight: FxHashMap<FrameNumber, SimTime>,
@@ -170,7 +170,8 @@ impl Judge for LoadFalls {
 
     fn begin(&mut self, plan: &Plan) {
         self.timing = plan.config.read_validated();
-        // A receipt that waits for a slow handler is as good as lost.
+        // A scenario can make receivers send each receipt only after the handler. A slow handler then makes
+        // the receipt late, which justifies retries.
         self.is_disabled = self.timing.is_receipt_after_handler();
         self.shortest_window_ns = u64::MAX;
         // A sender's waiting sends can all arrive at once. The receiver signs a receipt for each, so the last

@@ -37,7 +37,8 @@ use std::time::Duration;
 /// Lets the tasks of one probe run before the next begins, so that the order of their calls is unambiguous.
 const MIN_PAUSE: Duration = Duration::from_micros(10);
 
-/// Long enough for every send and every deferral to end under the default limits.
+/// Long enough for all work to end under the default limits. A send with its retries takes up to 37.4 s, and
+/// a message is deferred for up to 60 s while its sender is being introduced.
 const UNTIL_IDLE: Duration = Duration::from_secs(100);
 
 /// The attempt number that asks for no receipt.

@@ -1,6 +1,10 @@
 //! Generates the faults of the `[store]` section, each at a different node. The affected stream has traffic
 //! before and after the fault, and one of its earlier frames is then replayed, to reveal lost replay state.
 //!
+//! Most of these faults are *acts*: changes to a node's store, such as removing or damaging a record, for
+//! which the node is stopped for `stopped_us`. An act is aimed at the record of a *burst*, which is a planned
+//! series of messages in one stream. The *holder* of a record is the node whose store contains it.
+//!
 //! The `Draft` is the plan under construction. Its *fault period* is the start of the run, up to
 //! `draft.chaos_us`. Each fault has its own random stream, `dice`, from which `draft.roll` samples a scenario
 //! key.
@@ -89,6 +93,7 @@ fn random_unreadable_sector(dice: &mut Dice, of: RecordOf, _: RecordOf) -> Store
     StoreAct::Unreadable { of, sector: dice.below(4) as u32 }
 }
 
+/// Rewrites a receiver record in the legacy format, which does not charge its stream to an introducer.
 fn without_charge(_: &mut Dice, of: RecordOf, _: RecordOf) -> StoreAct {
     StoreAct::WithoutCharge { of }
 }
@@ -108,6 +113,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     for kind in &ACT_KINDS {
         add_acts(draft, kind, &mut targeted_nodes);
     }
+    // Only acts use the key `stopped_us`, so it has no effect if none was placed.
     if targeted_nodes.is_empty() {
         draft.report_unused(&[STORE.stopped_us.path], "no node is stopped; set store.records_removed");
     }

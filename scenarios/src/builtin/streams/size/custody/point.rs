@@ -1,8 +1,12 @@
 //! Runs one plan of `size custody`, and compares the result with a formula.
 //!
+//! In the plan, a node admits some mail, and the carriers lose that mail before the application takes it.
+//! Each lost mail keeps a custody entry until it is *spent*, which is when no copy of it can be valid any
+//! more. The node is then sent one new mail a day. It fetches mail from its relay inbox in periodic *drain
+//! passes*.
+//!
 //! The formula predicts the peak number of custody entries, and the end of the *stall*: the time during which
-//! all entries are used. An entry for lost mail is freed when it is *spent*, which is when no copy of the
-//! mail can be valid any more.
+//! all entries are used.
 
 use super::plan::{DRAIN_INTERVAL_US, SIGNED_US, lost_mail_plan};
 use crate::builtin::streams::size::ramp::load_failure;
@@ -16,7 +20,7 @@ use groundhog_sim::streams::Config;
 use groundhog_sim::streams::invariants::stall_ends::CUSTODY_FULL;
 use serde::Serialize;
 
-/// The allowance for a drain pass to get its delivery admitted.
+/// The time that a drain pass may take to fetch a mail and have it admitted.
 const DRAIN_ALLOWANCE_MS: u64 = 1_000;
 
 /// The result of one run, beside the formula's prediction. Times count from when the first lost mail was
@@ -51,7 +55,7 @@ fn formula(lost: u32, lifetime_ms: u64, tolerance_ms: u64) -> Prediction {
     let lost = u64::from(lost);
     let capacity = CUSTODY_MAX_ENTRIES as u64;
     if lost < capacity {
-        // Each day's message gets one more entry, and is then taken.
+        // Each day's new mail uses one more entry until the application takes it.
         return Prediction { peak_entries: lost + 1, stall_end_ms: None };
     }
     // Carriers may hold mail for `RELAY_INBOX_MAX_MS`, which is seven days.

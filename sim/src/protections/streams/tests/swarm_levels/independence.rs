@@ -1,8 +1,9 @@
-//! Tests that a swarm level changes only the parts of a plan that belong to its kind of fault. The tests
-//! generate the same seed at different levels of one kind, and compare the plans. `Scope` states what each
-//! kind may change.
+//! Tests that a swarm level changes only the parts of a plan that belong to its kind of fault.
 //!
-//! An *act* is what an action of the plan does, such as sending a burst.
+//! Swarm testing sets each *kind* of fault to a *level*: off, light or heavy. The tests generate the same
+//! seed at different levels of one kind, and compare the plans. `Scope` states what each kind may change.
+//!
+//! An *act* is what an action of the plan does, such as sending a *burst*, which is a series of messages.
 
 use super::scenarios::{base_scenario, on_ring, with_adversaries, with_mail, with_second_runtimes};
 use super::scope::{Scope, scope_of};
@@ -62,7 +63,8 @@ fn is_replay(act: &Act) -> bool {
     matches!(act, Act::Replay(_))
 }
 
-/// All actions except replays, with the copies and cancellations of bursts removed.
+/// All actions except replays. Each burst is reset to one copy of each message and no cancelled calls,
+/// because the kinds in `Scope::Messages` change exactly those fields.
 fn normalized_traffic(plan: &Plan) -> Vec<Action> {
     let mut bursts = actions_where(plan, |act| !is_replay(act));
     for action in &mut bursts {
@@ -147,7 +149,8 @@ fn faults_differ_only_within(scope: Scope, lower: &Plan, higher: &Plan) -> bool 
     }
     let is_fixed = |fault: &FaultKind| match scope {
         Scope::Crashes => !matches!(fault, FaultKind::Crash { .. }),
-        // A snapshot comes with a crash, and is omitted if no tolerance is left for it.
+        // A restart from a snapshot is a crash that sets the clock back. The clock faults of a node share its
+        // clock tolerance, so another one can leave no room for the snapshot, and its crash is omitted too.
         Scope::Clocks => !matches!(fault, FaultKind::Clock { .. } | FaultKind::Crash { .. }),
         // These kinds change which nodes carry traffic, and with them the targets of all but link faults.
         Scope::Mail | Scope::Stores => matches!(fault, FaultKind::Link { .. }),

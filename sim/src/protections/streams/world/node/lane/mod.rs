@@ -4,7 +4,8 @@
 //! `application`, and finally *releases* the frame, which returns its flow-control credit. `checks` compares
 //! all this with the *oracle*, an independent implementation of decoding and verification.
 //!
-//! `if_alive` accesses the simulated world unless the node has crashed, and `life` is the number of its boot.
+//! A `Process` is one boot of the node, and `life` is the number of that boot. Its method `if_alive` accesses
+//! the simulated world unless the node has crashed.
 
 mod application;
 mod checks;
@@ -138,6 +139,7 @@ impl SimLane<'_> {
         let Process { node, life, .. } = *self.process;
         let frames: SmallVec<[Bytes; 1]> = payloads.iter().map(|payload| payload.encoded().clone()).collect();
         let is_first = frame.forwarded.set(frames.clone()).is_ok();
+        // `compare` reports a violation if the actual value differs from the expected one, which is last.
         self.process.pipeline_auditor.compare("repeated forwarding of a frame", !is_first, false);
         self.process.if_alive(|world| {
             world.record_observed(&Observed::Relayed { message: frame.inbound.message, node, life });
