@@ -46,7 +46,8 @@ pub(crate) fn by_night(title: &str, days: &[&str], series: &[NightlySeries]) -> 
     category_chart(title, days.iter().map(ToString::to_string).collect(), x_end(days.len()), max_value, lines)
 }
 
-/// Draws the limit and every curve, with simulated values as dots and the formula's predictions as a line.
+/// A chart that compares a simulation with a sizing formula at several loads. Each curve has its simulated
+/// values as dots and its predicted values as a line. The upper limit is drawn too, if there is one.
 pub(crate) fn sizing(sizing: &Sizing<'_>) -> Plot {
     // Each point is `(load, simulated value, predicted value)`.
     let all_points = || sizing.curves.iter().flat_map(|(_, points)| points);

@@ -103,7 +103,7 @@ pub struct Totals {
     /// The number of seeds that passed.
     #[serde(rename = "seeds_passed")]
     pub passed: u64,
-    /// Seeds that failed the determinism check.
+    /// The number of seeds that failed the determinism check, because two runs of them differed.
     #[serde(rename = "seeds_differ")]
     pub differ: u64,
     /// The first 8 bytes of the fingerprints of the lowest seeds, for comparing versions.
@@ -128,7 +128,7 @@ pub struct Totals {
     pub intended: u64,
     /// Messages dispatched at least once.
     pub dispatched: u64,
-    /// Arrivals that a protection checked or held.
+    /// Arrivals that the protection decided on, or held for an absent node.
     pub arrived: u64,
     /// Messages lost for a known cause.
     pub lost: u64,

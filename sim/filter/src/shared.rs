@@ -16,7 +16,8 @@ const TIME_LIMIT: Duration = Duration::from_millis(500);
 /// The number of items per filter instance.
 const ITEMS_PER_FILTER: u64 = 500;
 
-/// Checks that no item is accepted twice when two threads offer it at once.
+/// Checks that no item is accepted twice when two threads offer it at once. `make` creates an empty
+/// filter, which returns `true` for an item that it accepts.
 ///
 /// The result depends on thread scheduling, so a race can be missed. Use [`check`](crate::check) for the rest
 /// of the promise.
@@ -27,7 +28,8 @@ const ITEMS_PER_FILTER: u64 = 500;
 pub fn check_shared<F: Fn(&Item) -> bool + Sync>(promise: Promise, make: impl Fn() -> F) {
     // Reject a promise that is contradictory, or that a filter could keep by refusing everything.
     promise.assert_sound();
-    // Each batch goes to a fresh filter, so that a log is not already full when the threads race.
+    // Each batch goes to a fresh filter. A log, which is a filter that holds a limited number of items, could
+    // otherwise be full and refuse everything, which would hide a race.
     let batch_size = match promise.memory {
         Memory::Capacity(1, Full::Forgets) => {
             panic!("check_shared needs a capacity of at least 2: a log of one item may accept duplicates")

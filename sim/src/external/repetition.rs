@@ -47,17 +47,17 @@ impl Repetitions {
         let sender = *self.senders.get(&message)?;
         let accepted_counts = self.accepted_counts.entry(node).or_default();
         *accepted_counts.entry(sender).or_default() += 1;
-        let second = Acceptance {
+        let current = Acceptance {
             copy,
             from_sender: accepted_counts[&sender],
             from_anyone: accepted_counts.values().sum(),
         };
         // Return here if this is the node's first acceptance of the message.
-        let first = self.latest.insert((node, message), second)?;
-        let packet = self.describe_second_packet(message, first, second);
+        let previous = self.latest.insert((node, message), current)?;
+        let packet = self.describe_second_packet(message, previous, current);
         // Count the acceptances strictly between the two.
-        let from_sender = second.from_sender - first.from_sender - 1;
-        let from_others = second.from_anyone - first.from_anyone - 1 - from_sender;
+        let from_sender = current.from_sender - previous.from_sender - 1;
+        let from_others = current.from_anyone - previous.from_anyone - 1 - from_sender;
         let newer = counted(from_sender, "newer packet");
         let mut sentence =
             format!("the second acceptance was of {packet}, after {node} had accepted {newer} from {sender}");

@@ -3,8 +3,10 @@
 //! It acts on a payload at most once, even if copies arrive on different connections, in different
 //! transactions or after a restart.
 //!
-//! It stores nothing on disk. Each incarnation of the receiving application has a new *epoch*, and a payload
-//! names the epoch that it is for, so payloads for earlier incarnations are refused without any stored state.
+//! Each incarnation (boot) of the receiving application has a new *epoch*. A payload names the epoch that it
+//! is for, so payloads for earlier incarnations are refused without any record of them. This file stores
+//! nothing on disk, because the caller supplies the epoch. It can derive one from `next_incarnation` in
+//! `incarnation.rs`, which is a durable boot counter with a checksum.
 //!
 //! Within an epoch, a payload is identified by its origin, its sender's incarnation and its number in that
 //! incarnation. For each origin, the receiver keeps the highest incarnation and a window of
@@ -89,7 +91,7 @@ impl ReferenceNamespace {
         Ok(Self { namespace, epoch, origins: IndexMap::default() })
     }
 
-    /// The namespace, to be declared.
+    /// The namespace's name and the checks that it takes over, which the caller declares to the engine.
     pub const fn namespace(&self) -> &Namespace {
         &self.namespace
     }

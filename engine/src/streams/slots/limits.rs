@@ -1,7 +1,11 @@
 //! The number of connection slots, and the limits on new streams in the receiver table.
 //!
 //! The number of slots follows from the node's neighbours in a Chord ring, such as its fingers (routing
-//! entries) and its successors. This file is pure arithmetic. A refusal names the limit that was reached.
+//! entries) and its successors.
+//!
+//! Each new stream is charged to its *introducer*: a slot, the relay inbox or the node itself. A slot is
+//! guaranteed a *floor* of streams. Above that it may use its *fair claim*, an even share of a common *pool*.
+//! This file only computes the limits. A refusal names the limit that was reached.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -51,8 +55,10 @@ pub struct SlotLimits {
 }
 
 impl SlotLimits {
-    /// The production limits for a node with this many successors, which has 2 × (160 + `successors` + 1)
-    /// slots.
+    /// The production limits for a node with this many successors.
+    ///
+    /// The protocol lets such a node admit at most 2 × (160 + `successors` + 1) connections, and each needs a
+    /// slot. With 15 successors, the floors, the pool and the two shares exactly fill the default table.
     pub const fn for_successors(successors: u8) -> Self {
         let slots = 2 * (RING_BITS + successors as u16 + 1);
         Self { slots, floor: 32, pool: 3_328, inbox: 768, self_share: 1_024 }
@@ -96,7 +102,7 @@ crate::named! {
         /// The node's own share is full.
         #[error("its share of {share} streams")]
         SelfShare { share: u32 } = "self",
-        /// The table is full. Bad records count towards its capacity.
+        /// The table is full. Missing and damaged records count towards its capacity.
         #[error("the table's limit of {capacity} streams")]
         Table { capacity: usize } = "table",
     }

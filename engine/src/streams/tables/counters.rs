@@ -86,7 +86,7 @@ impl RefusedByLimit {
 /// The use of each limit of the receiver table, including streams whose first record is not durable yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TableUse {
-    /// Streams in the table, bad records not counted.
+    /// Streams in the table, except those whose records are missing or damaged.
     pub streams: u32,
     /// Streams of the slot that has the most.
     pub fullest_slot: u32,

@@ -25,8 +25,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-/// The default number of measurement rounds. It gives 1,024 samples of each kind of flush, which is enough
-/// for a p99.
+/// The default number of measurement rounds. Each round has 32 serial commits, so this gives 1,024 samples
+/// of each kind of flush, which is enough for a p99.
 pub const DEFAULT_ROUNDS: u32 = 32;
 
 /// Values of keys in `[machines]`.

@@ -52,6 +52,8 @@ impl Results<'_> {
             add_to_same_phase(&mut other_results.parts, part);
         }
         other_results.add_failures(saved.failures);
+        // These are the number of seeds that each injected bug took to detect, the results of the random
+        // settings, and the work for which there was no time.
         other_results.detected_after.extend(saved.detected_after);
         other_results.random.merge(saved.random);
         other_results.backlog.merge(saved.backlog);
@@ -68,6 +70,7 @@ impl Results<'_> {
 
     /// Adds the minimal cases that another process saved in `folder`.
     fn add_minimal_cases(&self, cases: MinimalCases, folder: &Path) {
+        // A key is two invariants: the one that the run violated first, and the one that shrinking preserved.
         for (key, (target, seed, saved_case)) in cases {
             // Keep the case with the lowest target and seed, which an unsharded run would have shrunk.
             let existing = self.other_results().minimal.get(&key).map(|(target, seed, _)| (*target, *seed));

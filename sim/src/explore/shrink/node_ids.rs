@@ -34,7 +34,8 @@ fn node_fields_of(plan: &Plan) -> &'static [&'static str] {
     plan.protection.vocabulary().nodes
 }
 
-/// Maps a node to its replacement. `None` removes the node from lists and leaves other fields unchanged.
+/// Maps a node to its replacement. If it returns `None`, a list of nodes loses that node, but a field that
+/// holds a single node keeps its value.
 pub(super) type Rename<'r> = dyn FnMut(NodeId) -> Option<NodeId> + 'r;
 
 /// Renames the nodes in the fields listed in `node_fields`, at any depth.

@@ -109,9 +109,10 @@ impl SharedClock {
         ]
     }
 
-    /// Updates the clocks to the node's. If they have [run ahead](Self::run_ahead), the monotonic clock must
-    /// not go back. Both clocks then stay ahead by the remaining lead, so they pause until the node has
-    /// caught up.
+    /// Updates the clocks to the node's reading, `now`.
+    ///
+    /// If they have [run ahead](Self::run_ahead), that could set the monotonic clock back. Its lead over the
+    /// node is therefore added to both clocks, which makes them pause until the node has caught up.
     pub fn set(&mut self, now: ClockReading) -> io::Result<()> {
         let lead = self.published.monotonic.saturating_sub(now.monotonic);
         self.publish(now.advanced_by(lead))

@@ -1,9 +1,9 @@
 //! The faults between the replicas and their server: outages, lost replies and slow calls.
 //!
+//! The *gate* is the simulator's proxy between the replicas of an external program and their shared server.
+//!
 //! A plan stores each [`GateFault`] as JSON in a `FaultKind::Own`. The world calls [`begin`] and [`end`], and
 //! in between the [`Gate`] consults the fault for every connection, call and reply.
-//!
-//! The *gate* is the simulator's proxy between the replicas of an external program and their shared server.
 
 use super::{Gate, with_gate};
 use crate::ledger::event::Event;

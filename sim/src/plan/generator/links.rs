@@ -59,6 +59,7 @@ impl Draft {
             pairs.extend(hub.spokes.iter().map(|spoke| sorted_ends(hub.node, *spoke)));
         }
         let mut dice = self.dice("chords", 0);
+        // The counts of chords and hubs scale if `--set nodes` changes the scenario's number of nodes.
         let chord_count = self.scale_to_nodes(&LINKS.chords, self.roll(&LINKS.chords, &mut dice));
         for _ in 0..chord_count {
             let from = NodeId(dice.below(node_count.into()) as u16);
@@ -87,6 +88,7 @@ impl Draft {
             spokes.truncate(requested_spokes);
             // Warn the user if there were too few nodes for the number of spokes that the scenario sets.
             self.report_adjustment(&LINKS.spokes, requested_spokes, spokes.len(), MORE_NODES);
+            // The hub has no waves yet, which are the times at which many of its bursts start together.
             hubs.push(Hub { node, spokes, waves_us: Vec::new(), dice });
         }
         hubs
@@ -119,8 +121,8 @@ impl Draft {
     /// Samples the share of links whose channels deliver in order, per 1,000.
     pub fn ordered_per_mille(&self, dice: &mut Dice) -> u64 {
         let key = &LINKS.ordered_per_mille;
-        // Swarm testing scales the amount of a fault, and here the fault is an unordered channel.
-        // `intensity(key).share` applies this seed's swarm multiplier.
+        // The fault is an unordered channel, so this seed's swarm multiplier (`intensity`) applies to the
+        // unordered share. The ordered share is the rest.
         let unordered_per_mille = 1_000 - self.roll::<u64>(key, dice);
         1_000 - self.intensity(key).share(unordered_per_mille)
     }

@@ -1,8 +1,8 @@
-//! The attacks beyond the timed replays of `[load]`.
+//! The attacks on a `Program`, other than the replays at fixed times that the section `[load]` generates.
 //!
-//! Most of them wait for an event. Their action in the plan only *arms* them, so their timing adapts to a
-//! disk of any speed. `generate` and `guarantee` add the actions to a plan, and each other module carries out
-//! one attack.
+//! Most of them wait for an event, such as a node accepting a message, so their timing adapts to a disk of
+//! any speed. Their action in the plan only starts that wait, which is called *arming* the attack. `generate`
+//! and `guarantee` add the actions to a plan, and each other module carries out one attack.
 
 pub(super) mod forgeries;
 pub(super) mod gaps;

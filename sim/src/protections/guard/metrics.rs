@@ -1,5 +1,5 @@
-//! Measures a guard run from the engine's reports: the peak number of peers that a node remembers, and the
-//! use of leases. It also lists the configured limits for the report.
+//! Measures a guard run: the peak number of peers that a node remembers, and the use of leases. The input is
+//! the events that the engine reports. The configured limits are also listed for the run's output.
 
 use super::limits::{GuardLimits, LIMITS};
 use crate::figures::ByName;
@@ -76,8 +76,9 @@ impl Instrument for GuardInstrument {
         // Each gauge is declared with the limit that applies to each node.
         metrics.declare(PEERS, engine.max_peers as u64);
         metrics.declare(LEASE, self.limits.lease_length.get());
+        // Request the `footprint` metric. The store has one record for each peer.
         metrics.measure_store(MEMORY_PER_PEER_BYTES);
-        // The report names each of these limits that differs from its default.
+        // The output names each of these limits that differs from its default.
         metrics.limit(&LIMITS.max_peers, engine.max_peers as u64);
         metrics.limit(&LIMITS.max_dormant_peers, self.limits.max_dormant_peers as u64);
         metrics.limit(&LIMITS.max_age_ms, engine.max_age_ms);

@@ -49,7 +49,7 @@ impl Part {
         }
     }
 
-    /// The choice that decides whether this part survives.
+    /// Identifies the decision of whether this part survives a power failure.
     pub const fn choice(self, inode_number: u64, operation: u64) -> Choice {
         match self {
             Self::Truncate(_) | Self::Size(_) => Choice::Size { inode: inode_number, operation },
@@ -138,8 +138,10 @@ impl ContentChange {
         }
     }
 
-    /// Fills a lost sector with garbage where the write had extended the file. The first `intact_bytes` bytes
-    /// of the file are left alone.
+    /// Fills a lost sector with garbage where the write had extended the file, to model `garbage_appends`.
+    ///
+    /// If an earlier truncation was lost too, the file still has its old content. `intact_bytes` is the
+    /// length of that content, which is left alone.
     pub fn write_garbage(
         &self,
         sector: u32,
@@ -157,8 +159,9 @@ impl ContentChange {
         });
     }
 
-    /// Drops the parts that are obsolete now that the `settled` parts, of this change or a later one, are
-    /// durable: the same sectors, any size if a size was settled, and sectors beyond a settled truncation.
+    /// Drops the parts that a power failure must no longer apply. `settled` lists parts that have just become
+    /// durable, of this change or a later one. A settled sector replaces the same sector, and a settled size
+    /// replaces any size. A settled truncation also removes the sectors beyond it.
     pub fn supersede(&mut self, settled: &[Part]) {
         // `settled` is sorted like `Parts`, so a size can only be its first element.
         let size_is_settled = settled.first().is_some_and(|part| part.size().is_some());

@@ -1,12 +1,12 @@
 //! The state of one link between the nodes `a` and `b`: its two directions, its channels and its active
 //! faults.
 //!
-//! A direction is indexed by its *side*: 0 for `a -> b`, and 1 for `b -> a`. A *loopback* link connects a
-//! node to itself. Its two ends are told apart by their connection generations, which are even for side 0 and
-//! odd for side 1.
+//! A direction is indexed by its *side*: 0 for `a -> b`, and 1 for `b -> a`. A *generation* numbers the
+//! successive connections of a link. A *loopback* link connects a node to itself, so node ids cannot tell its
+//! ends apart. They use different generations instead: an even one for side 0, and an odd one for side 1.
 //!
-//! A *generation* numbers the successive connections of a link. The network stores each frame in flight in a
-//! numbered *slot*, and a `Chain` is a queue of such slots in send order.
+//! The network stores each frame in flight in a numbered *slot*, and a `Chain` is a queue of such slots in
+//! send order.
 
 use super::frame::{Chain, LinkGeneration};
 use crate::plan::{LinkFault, LinkPlan};
@@ -138,7 +138,8 @@ pub(super) struct ActiveFault {
 #[derive(Debug)]
 pub(super) struct Link {
     pub plan: LinkPlan,
-    /// The generation of the current or latest connection, as its first end knows it. 0 before the first.
+    /// The generation of the current or latest connection, as side 0 knows it. It is 0 until the link
+    /// first connects.
     pub generation: LinkGeneration,
     /// Whether it has an open connection.
     pub up: bool,

@@ -72,6 +72,7 @@ async fn a_wall_clock_barrier_lets_a_peer_with_a_fast_clock_replay() {
     // The second bug loses the record at each restart, so only the barrier could refuse the replay.
     let both_bugs = Bugs::NONE.with(Bug::WallClockBarrier).with(Bug::AcceptedFromBuffer);
     let mut node = start(both_bugs).await;
+    // The timestamp is as far ahead as the guard allows, so it is later than each restart.
     let from_fast_clock = future_dated(&node, 5);
     for _ in 0..2 {
         assert_eq!(verdict(&node.guard.judge(from_fast_clock).await), "accept");
@@ -79,6 +80,7 @@ async fn a_wall_clock_barrier_lets_a_peer_with_a_fast_clock_replay() {
     }
 }
 
+/// With the bug, the guard opens although it cannot list its store, and so starts without Alice's floor.
 #[tokio::test]
 async fn a_skipped_listing_error_admits_replays() {
     let scenario = async |bugs| {

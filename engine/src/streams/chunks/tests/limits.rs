@@ -11,7 +11,8 @@ use crate::streams::fixtures::NOW;
 use crate::streams::transaction::LIFETIME_MAX_MS;
 use crate::units::{Sequence, WallMs};
 
-/// A buffered chunk costs its length plus `slot_cost_bytes`.
+/// A buffered chunk costs its length plus a fixed overhead, `slot_cost_bytes`. `cost_bytes` limits the total
+/// cost. `peer_cost_bytes` and `pending_messages` apply to each peer.
 const SMALL_LIMITS: ReassemblyLimits = ReassemblyLimits {
     pending_messages: 3,
     message_bytes: 1_000,

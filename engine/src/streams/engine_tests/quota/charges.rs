@@ -3,6 +3,9 @@
 //! `transaction_from(origin, sequence)` signs an application message. `verdict` admits a transaction and
 //! returns the id of the result. `SMALL_QUOTA` allows bursts of 2 messages and 100 bytes, refills 1 message
 //! and 10 bytes per second, and tracks at most 2 origins.
+//!
+//! An `Arrival` names the introducer that a new stream is charged to, and the `witness` key that would sign
+//! fork evidence. A `Slotless` introducer is a sender without a connection slot.
 
 use super::{DATA_BYTES, NS_PER_MS, SMALL_QUOTA, config_with_quota, set_monotonic_ms};
 use crate::bugs::Bugs;
@@ -136,6 +139,7 @@ async fn a_capacity_refusal_uses_no_quota() {
     let only_slot = slot(0);
     // The slot has room for one stream, which Alice takes.
     assert_eq!(node.verdict_via(only_slot, transaction_from(ALICE, 1)).await, "first");
+    // The digest is a hash of the tables' state, which the refusals must leave unchanged.
     let digest = node.streams.state_digest();
     for _ in 0..5 {
         assert_eq!(node.verdict_via(only_slot, transaction_from(BOB, 1)).await, "stream-capacity-exceeded");

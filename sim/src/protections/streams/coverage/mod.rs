@@ -1,7 +1,10 @@
 //! Coverage points: states that a scenario must reach over many seeds. They reveal a scenario that has
 //! stopped testing what it was written for.
 //!
-//! This file lists the points. The monitors in the submodules count them.
+//! This file lists the points. The monitors in the submodules count them. In the ids, `death` means a crash
+//! and `life` a boot. A *transition* is one call's change to the engine's tables.
+//!
+//! Swarm testing switches some faults off in each seed, so a point can have a lower target for it.
 
 pub(super) mod combined;
 mod restarts;

@@ -1,13 +1,11 @@
 //! `links/arrival-order`: the frames of a lane reach admission in the order in which they arrived.
 //!
-//! It is checked only in plans with delegation references and without chunks, so that each frame leads to one
-//! admission.
-//!
 //! A frame is *delivered* when the receiver's transport has it. The event `Arrived` follows when its
 //! transaction is submitted for admission.
 //!
 //! With *delegation references*, a frame may refer to a delegation that was sent earlier instead of including
-//! it. Resolving such a reference must not let a later frame overtake.
+//! it. Resolving such a reference must not let a later frame overtake, so the invariant is checked only in
+//! plans with references. It skips plans with chunks, in which several frames lead to one admission.
 
 use super::prelude::*;
 use std::collections::VecDeque;

@@ -23,11 +23,12 @@ const START_AND_END: u32 = 2;
 #[derive(Clone, Copy, Debug)]
 pub struct SendJob {
     pub(super) message: MessageId,
-    /// The signed destination. For a lookup, this is its first hop.
+    /// The destination that the origin signs. A *lookup* searches the ring for its final node, so it is
+    /// signed for its first hop.
     pub(super) signed_for: NodeId,
     /// When the workload meant to send it. Latency is measured from this time.
     pub(super) intended_at: SimTime,
-    /// When its caller gives up waiting for its reservation.
+    /// When the caller stops waiting for the message's sequence number. `None` if it never gives up.
     pub(super) give_up_at: Option<SimTime>,
 }
 
@@ -91,6 +92,7 @@ impl StreamsWorld<'_> {
                 self.schedule_repetition(index, ordinal, START_AND_END, *after_us);
             }
             Act::Reconnect { peer, .. } => _ = self.connect(node, *peer),
+            // The first repetition backs up the node's disk, and the second restores that backup.
             Act::PutBack { down_us, .. } => self.back_up_or_restore(action, index, ordinal, *down_us),
             // `node` starts as a second running copy of `original`, and may stop after `lasts_us`.
             Act::SecondRuntime { of: original, lasts_us } if ordinal == 0 => {
@@ -130,7 +132,7 @@ impl StreamsWorld<'_> {
                 ScheduledEvent::CallerGivesUp { node, life, class: burst.class },
             );
         }
-        // `Route::Search` marks a lookup, whose final node is not known yet.
+        // `Route::Search` marks a lookup.
         let first_hop = if burst.route == Route::Search { self.hop_towards(node, burst.to) } else { None };
         let signed_for = first_hop.unwrap_or(burst.to);
         // The queue is part of the node's volatile state, which a crash discards.

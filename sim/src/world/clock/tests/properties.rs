@@ -85,6 +85,7 @@ proptest! {
             let monotonic_before = clock.monotonic_now(now);
             let change = clock.begin_fault(now, FaultId(id), *fault);
             let after = clock.wall_now(now);
+            // `set` holds the wall clock's old and new readings if it stepped.
             prop_assert_eq!(change.set, (before != after).then_some((before, after)));
             prop_assert_eq!(clock.monotonic_now(now), monotonic_before);
         }
@@ -98,6 +99,7 @@ proptest! {
         let now = run_script(&mut clock, &script, |_, _| {});
         let before = clock.wall_now(now);
         let _ = clock.quiesce(now);
+        // A clock that was behind has now stepped forward, so the error is not negative.
         let ahead_ns = clock.floored_error_ns(now);
         let mut last = before;
         // At half speed, catching up takes twice the error. Sample that period in ten steps.

@@ -1,8 +1,8 @@
 //! A model of how a sender chooses between sending a delegation inline and sending a reference to it.
 //!
 //! An inline delegation carries a *stamp*, the sender's clock. If the receiver answers that it has kept the
-//! delegation, it echoes the stamp, and the sender holds a *lease* for [`LEASE_NS`] from then. The sender
-//! must use a reference if and only if it holds a lease. A full table evicts its least recently used
+//! delegation, it echoes the stamp, and the sender holds a *lease* until [`LEASE_NS`] after the stamp. The
+//! sender must use a reference if and only if it holds a lease. A full table evicts its least recently used
 //! delegation.
 //!
 //! This lease is unrelated to a sender's lease of sequences. The `Auditor` reports each difference between
@@ -18,6 +18,8 @@ use groundhog_engine::streams::references::{Answer, DelegationDigest, SentRefere
 use groundhog_engine::units::MonotonicNs;
 use std::ops::Deref;
 
+/// The longest time that the transport takes to deliver a frame. The model has its own copy of the engine's
+/// value, so that it detects a change.
 const LEASE_NS: u64 = 25_000_000_000;
 
 /// [`SentReferences`] whose frames are compared with a model.

@@ -9,6 +9,9 @@ const FRAMES_IN_FLIGHT_PER_LINK: u64 = 32;
 /// Signatures verified for one frame: the transaction's, the hop's, and a delegation for each.
 const VERIFICATIONS_PER_FRAME: u64 = 4;
 
+/// A frame is hashed twice: its transaction's data, and its whole encoded transaction.
+const HASHES_PER_FRAME: u64 = 2;
+
 /// The size of a frame without its data.
 const FRAME_OVERHEAD_BYTES: u64 = 1_024;
 
@@ -21,6 +24,7 @@ const METADATA_OPERATIONS_PER_RECORD: u64 = 4;
 /// A message waits for the batch that is being written, and then for its own.
 const BATCHES_WAITED_FOR: u64 = 2;
 
+/// The margin by which the estimate is multiplied, because a bound that is too low causes false alarms.
 const SAFETY_FACTOR: u64 = 2;
 
 /// The longest time from sending a message to its dispatch.
@@ -76,6 +80,6 @@ fn frame_work_ns(plan: &Plan, frame_bytes: u64) -> u64 {
     let costs = &plan.profile.costs;
     let frame_kib = frame_bytes.div_ceil(1_024);
     VERIFICATIONS_PER_FRAME * costs.verification_ns
-        + frame_kib * (2 * costs.hash_kib_ns + costs.code_kib_ns)
+        + frame_kib * (HASHES_PER_FRAME * costs.hash_kib_ns + costs.code_kib_ns)
         + costs.handler_ns
 }

@@ -4,7 +4,8 @@
 //! values have no other meaning. A test fixes the fingerprint of all samples, so their order matters.
 //!
 //! The constants come from the parent module. `MESSAGE` and `message(n)` are ids of workload messages, and
-//! `None` in their place means that the event belongs to no such message. `life` is the number of a boot.
+//! `None` in their place means that the event belongs to no such message. `MAX_MESSAGE` and
+//! `ZERO_MESSAGE` are the highest and the lowest id. `life` is the number of a boot.
 //!
 //! A `passage` is how a frame reached admission. `HONEST` is the original copy, sent directly and in order.
 //! `DISHONEST` and `LAST_COPY` each differ from it in one field.
@@ -18,7 +19,7 @@ pub(super) fn sending_events() -> Vec<Event<'static>> {
     all.extend(reservations());
     all.extend(frames());
     all.extend(relays_and_connections());
-    // A transaction is signed (exposed).
+    // A signed transaction leaves its sender for the first time.
     all.extend(transactions().map(|transaction| {
         Event::Seen(Observed::Exposed {
             message: message(0),
