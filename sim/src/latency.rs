@@ -20,7 +20,8 @@ const DIGEST_BYTES: usize = 8;
 /// they can be deserialized.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Latency {
-    /// From the time at which the workload intended to send the message until its handler started.
+    /// From the time at which the workload intended to send the message until its handler started. Unlike
+    /// `from_sent`, this includes any time for which the sender was held up.
     #[serde(serialize_with = "serialize_histogram", deserialize_with = "deserialize_histogram")]
     pub from_intended: Histogram<u64>,
     /// From the time at which the message was really sent until its handler started.

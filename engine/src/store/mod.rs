@@ -1,8 +1,8 @@
 //! A durable record store: one file per record, in a directory that the store owns exclusively.
 //!
 //! After any crash, every record is intact and has its previous or its new value. Nothing is evicted: a write
-//! that exceeds the budget fails and changes nothing. The directory is read only once, at open. A damaged
-//! record is kept and reported, but never served.
+//! that exceeds the budget fails and changes nothing. The directory is read only once, by the *scan* at open.
+//! A damaged or missing record is *bad*: it is kept and reported, but never served.
 //!
 //! A record's file is named after a hash of its *storage key*. An empty *marker* file beside it reveals if
 //! the record is lost. Records are written in numbered batches, and a record's *generation* is the batch that

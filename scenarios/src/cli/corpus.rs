@@ -91,7 +91,8 @@ fn run(arguments: &Run) -> Result<Exit> {
     let no_progress_report = || {};
     let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &run_settings, no_progress_report);
     let mut results = monitor.enforce_limits(&on_forced_exit, check);
-    // `totals.passed` counts the cases that passed, and `totals.of` counts all cases.
+    // `part` is the row that a report shows for the corpus: its verdict, and how many cases `passed` out `of`
+    // all of them.
     let totals = results.part();
     let cases = format!("{} of {}", count(totals.passed), counted(totals.of, "regression case"));
     let verdict = totals.verdict.coloured(text::colour());
@@ -145,7 +146,10 @@ fn add(arguments: &Add) -> Result<Exit> {
     if plan.actions.is_empty() {
         return Err(format!("{} has no action, so it would check nothing", arguments.plan).into());
     }
-    let invariant = exit_on_interrupt(&current_command_line(), || choose_invariant(&plan, arguments))??;
+    // Choosing the invariant runs the plan, which can take long enough to be interrupted.
+    let invariant_or_error =
+        exit_on_interrupt(&current_command_line(), || choose_invariant(&plan, arguments))?;
+    let invariant = invariant_or_error?;
     let name = arguments.name.as_deref().map_or_else(|| corpus::name_of(&plan, &invariant), file_stem);
     let added = jiff::Timestamp::now().strftime("%Y-%m-%d").to_string();
     let regression = Some(Regression { added, reason: arguments.reason.clone() });
@@ -170,7 +174,8 @@ fn add(arguments: &Add) -> Result<Exit> {
 
 /// The words that introduce the command which runs a new case.
 fn how_it_runs(is_in_repository: bool) -> &'static str {
-    // `REGISTERED` is set if the command runs a third party's protections or an external program.
+    // `REGISTERED` is set if the command runs a third party's protections or an external program. Only the
+    // former has built-in cases of its own, which it lists in the `corpus` field of its `Own` value.
     let is_third_party_command = REGISTERED.get().is_some() && !external::is_active();
     if is_in_repository {
         "automatically after the next build, or now with"
@@ -191,7 +196,8 @@ fn choose_invariant(plan: &Plan, arguments: &Add) -> Result<String> {
     let no_violation =
         "violates no invariant; if the bug is already fixed, specify the invariant with --invariant";
     let problem = match (requested, &violated[..]) {
-        // A plan for a fixed bug no longer fails, but is still a useful regression case.
+        // A plan for a fixed bug no longer fails, but is still a useful regression case. A plan with injected
+        // bugs must fail, because its case checks that they are detected.
         (Some(id), _) if plan.bugs.is_empty() || violated.contains(&id.as_str()) => return Ok(id),
         (Some(id), _) => format!("does not violate {id}"),
         (None, [only]) => return Ok((*only).to_owned()),

@@ -1,8 +1,9 @@
 //! Shrinks a failure of an external program.
 //!
-//! Each run starts real processes and is slow, so shrinking reuses the run that found the failure. A program
-//! with a background timer may never run the same way twice. The shrunk plan therefore need not repeat
-//! exactly. It is run several times instead, to measure how often it fails.
+//! Each run starts real processes and is slow, and a program with a background timer may never run the same
+//! way twice. Shrinking therefore starts from the result of the run that found the failure, instead of
+//! repeating that run. The shrunk plan need not repeat exactly either. It is run several times to measure how
+//! often it fails.
 //!
 //! If the shrunk plan fails in fewer than half of its runs, a second attempt starts from the original plan
 //! and accepts only candidates that fail several times in a row. The attempt whose result fails more often
@@ -39,7 +40,7 @@ pub struct Reproduction {
 }
 
 impl Reproduction {
-    /// Whether every run failed, with identical events.
+    /// Whether every run failed, with identical events. This is also true if there was no time for any run.
     pub const fn is_exact(&self) -> bool {
         self.difference.is_none() && self.failures == self.runs
     }
@@ -79,9 +80,9 @@ pub fn shrink(
     let not_violated = || ShrinkError::NotBroken { invariant: invariant.to_owned() };
     let mut first = shrink_observed(plan, invariant, runner, observed.clone()).ok_or_else(not_violated)?;
     let reproduction = measure_reproduction(&mut first, run_settings)?;
-    // A candidate can fail by luck, which leads the search to plans that rarely fail. A second search avoids
-    // that, but is futile without time left. `one_minimal` is true if the search ran until nothing more could
-    // be removed.
+    // A candidate can fail by luck, which leads the first attempt to plans that rarely fail. The second
+    // attempt avoids that, but is futile without time left. `one_minimal` is true if an attempt ran until
+    // nothing more could be removed.
     let ran_out_of_time = !first.one_minimal;
     if !reproduction.is_rare() || ran_out_of_time {
         return Ok((first, reproduction));

@@ -19,7 +19,8 @@ use crate::units::Life;
 use crate::world::World;
 use std::process::ExitStatus;
 
-/// The `purpose` for [`Peer::random`] that yields the random seed of a boot's process.
+/// `Peer::random` returns one fixed number for each boot and `purpose`. This purpose selects the number that
+/// seeds the boot's process.
 pub const SEED_PURPOSE: u64 = 0;
 
 /// Calls `action` with the simulated world that the node belongs to. `action` must not call back into the
@@ -50,7 +51,8 @@ pub struct Boot {
     pub mirror: Mirror,
     role: Role,
     is_ready: bool,
-    /// Whether a fault may be the reason why the process exits before it is ready.
+    /// Whether this boot follows a crash, or the gate has refused or broken one of its connections. Either
+    /// can explain why the process exits before it is ready.
     pub has_met_fault: bool,
 }
 

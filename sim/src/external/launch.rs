@@ -30,7 +30,7 @@ pub struct Launch<'a> {
     pub port: Option<u16>,
     /// The node's clocks at the start.
     pub now: ClockReading,
-    /// The seed of a server's random bytes. `None` leaves the kernel's.
+    /// The seed of a server's random bytes. With `None`, the process gets real random bytes from the kernel.
     pub random_seed: Option<u64>,
 }
 
@@ -109,6 +109,7 @@ impl Launch<'_> {
         // The paths outside the working directory that the program may write to.
         let mut allowed = AllowedPaths { listed: self.program.allowed.to_vec() };
         allowed.listed.push(self.home.join(SCRATCH));
+        // The process shares the state of its random generator through a file.
         allowed.listed.extend(generator.map(|generator| generator.path));
         // The recorder must recognise writes to standard output. The trace names that pipe as its link in
         // `/proc` does, such as `pipe:[7]`.

@@ -9,12 +9,13 @@ use crate::units::SimTime;
 /// The maximum number of slices in a time series. The last one also holds everything that happens after it.
 pub const MAX_SLICES: usize = 7_680;
 
-/// The maximum number of slices in the period with faults. A run can take much longer to settle, but is then
-/// mostly idle.
+/// The maximum number of slices in the period with faults, which is from the start to `Plan::quiesce_us`.
+/// This limit normally decides the width. A run can take much longer to settle, but is then mostly idle, and
+/// a width that followed its whole length would blur the faults.
 const SLICES_WITH_FAULTS: u64 = 240;
 
-/// The maximum number of slices up to the planned end. The rest are for a run that continues to drain its
-/// backlog.
+/// The maximum number of slices up to `Plan::end_us`. A run can continue past that time to drain its backlog,
+/// so this leaves room for it to last four times as long.
 const PLANNED_SLICES: u64 = MAX_SLICES as u64 / 4;
 
 const MIN_WIDTH_NS: u64 = 1_000;

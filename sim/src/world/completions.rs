@@ -1,4 +1,5 @@
-//! Slots for results that tasks wait for, such as those of disk operations and timers.
+//! Slots for results that tasks wait for, such as those of disk operations and timers. A *slot* here works
+//! like a one-shot channel, and is unrelated to the connection slots of streams.
 //!
 //! A task opens a slot and waits. The world fills the slot, at most once, which wakes the task. The slot is
 //! freed when the task takes the value or its node crashes. Indices are reused, so each key also has a

@@ -29,7 +29,8 @@ pub struct ReadyTasks {
     /// The task that exceeded the limit. Once this is set, no task runs again.
     exhausted_by: OnceLock<LastPoll>,
     driver_waker: AtomicWaker,
-    /// Whether the world must track which task is running.
+    /// Whether each poll must tell the world which task is running. A timeline needs that to show the task
+    /// that caused each event.
     pub(super) tracks_task: bool,
 }
 
@@ -39,7 +40,8 @@ impl ReadyTasks {
         Arc::new(Self { poll_budget, tracks_task, ..Self::default() })
     }
 
-    /// Resets the limit per instant. Call this when simulated time advances.
+    /// Allows `POLLS_AT_ONE_INSTANT` more polls, within the run's budget. The limit starts at 0, so the
+    /// driver calls this before the first poll, and again when simulated time has advanced.
     pub fn reset_limit_per_instant(&self) {
         let at_this_instant = self.polls.load(Ordering::Relaxed).saturating_add(POLLS_AT_ONE_INSTANT);
         self.limit.store(at_this_instant.min(self.poll_budget), Ordering::Relaxed);

@@ -86,7 +86,8 @@ pub(super) struct Lane {
     pub(super) buckets: IndexMap<StreamKey, Buckets, FxBuildHasher>,
 }
 
-/// Undoes one call of [`OriginQuota::reserve`].
+/// What is needed to undo one *reservation*, which is a call of [`OriginQuota::reserve`] that charges a
+/// message.
 #[must_use = "the reservation must be rolled back if its message is not admitted"]
 #[derive(Debug)]
 pub struct QuotaUndo {
@@ -177,7 +178,8 @@ impl OriginQuota {
         self.lanes[lane.index()].buckets.len()
     }
 
-    /// Every record, encoded with [`encode_record`] for the state digest, in no particular order.
+    /// Every record, encoded with [`encode_record`], in no particular order. The tables include these in
+    /// their state digest, a hash that shows whether a failed batch was rolled back exactly.
     pub fn encoded(&self) -> impl Iterator<Item = Vec<u8>> {
         self.lanes.iter().flat_map(|lane| &lane.buckets).map(|(key, buckets)| {
             encode_record(key, buckets.last_refill, buckets.messages.0, buckets.bytes.0)

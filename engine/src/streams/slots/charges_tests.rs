@@ -1,7 +1,8 @@
 //! Tests of each limit on new streams at its boundary, and a comparison with a model that recounts.
 //!
-//! A slot's *claim* is its fair share of the pool: the pool divided by the number of slots above their floor,
-//! rounded up.
+//! Each stream is *charged* to its introducer, which is usually the slot of a connection. A slot may always
+//! have its *floor* of streams, and takes any more from a shared *pool*. Its *claim* is the most that it may
+//! take from the pool: ceil(pool / n) if n slots are above their floors.
 //!
 //! In [`Charges`], `of` counts an introducer's streams, `pooled` counts the streams above the floors, and
 //! `over_floor` counts the slots that have such streams.

@@ -126,8 +126,9 @@ pub(super) struct Tables {
     quota: Option<OriginQuota>,
     /// The bad records, each with its defect.
     unrestorable: BTreeMap<RecordName, Unrestorable>,
-    /// The newest stream of each table, indexed by [`Table`]. A refusal for lack of room waits until that
-    /// stream's record is durable, because then all the streams that fill the table are.
+    /// The newest stream of each table, indexed by [`Table`]. A refusal for lack of room must not rest on
+    /// streams that a failed batch could still remove, so it waits until this stream's record is durable. The
+    /// records of all older streams are then durable too.
     newest_streams: [Option<RecordKey>; 2],
     counters: Counters,
     /// Receiver streams added or removed since the last [`TableUse`] report. It starts at 1, so that the

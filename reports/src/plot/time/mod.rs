@@ -50,6 +50,7 @@ pub(crate) fn metrics_over_time(run: Run<'_>) -> TimeCharts {
     let window = TimeWindow::covering(run, outcome.figures.values());
     let mut plots = Vec::new();
     for (id, figure) in &outcome.figures {
+        // `messages_over_time` draws the first two, and `limit_charts` draws the samples of gauges.
         if ![THROUGHPUT_OVER_TIME, LATENCY_OVER_TIME, GAUGE_SAMPLES].contains(id) {
             plots.extend(window.charts(figure));
         }
@@ -70,6 +71,7 @@ impl<'a> TimeWindow<'a> {
     /// The window from the start of the run until shortly after the last fault or the last change in
     /// `figures`.
     fn covering((plan, outcome): Run<'a>, figures: impl Iterator<Item = &'a Figure>) -> Self {
+        // The width is 0 if the run recorded no time series.
         let slice_ns = outcome.slice_ns.max(1);
         let last_change_ns = figures.map(active_slices).max().unwrap_or(0).saturating_mul(slice_ns);
         let last_fault_ns = outcome.fault_spans.iter().map(|span| span.until.0).max().unwrap_or(0);
@@ -123,8 +125,8 @@ impl<'a> TimeWindow<'a> {
         points.map(|(value, slice)| (to_f64(self.slice_ns) * (to_f64(slice) + 0.5), to_f64(*value)))
     }
 
-    /// Draws the lines in front of the faults, in as many charts as it takes to give each line its own
-    /// colour.
+    /// Draws the lines in front of shaded bands that mark the faults. `SERIES` is the palette, and further
+    /// charts are added if it has too few colours for all lines.
     fn charts_with_lines(&self, title: &str, y_axis: &Axis, lines: Vec<Line>) -> Vec<Plot> {
         let mut plots = Vec::new();
         for group in lines.chunks(SERIES.len()) {
@@ -176,7 +178,7 @@ fn has_data(line: &Line) -> bool {
     !line.dots.is_empty() || line.points.iter().any(|(_, value)| *value > 0.0)
 }
 
-/// A line that is level within each step.
+/// The points of a line that holds each value for `step_ns`. Equal neighbours share one horizontal segment.
 fn staircase(values: impl Iterator<Item = u64>, step_ns: u64) -> Vec<Point> {
     let values: Vec<u64> = values.collect();
     let mut points = Vec::new();

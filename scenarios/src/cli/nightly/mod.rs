@@ -1,7 +1,8 @@
 //! `groundhog nightly`: runs regression cases, baselines, the self-test, random settings and new seeds.
 //!
-//! The seed list is fixed in advance. Every phase stops at its deadline, and required work that is left over
-//! is reported as incomplete. The worst phase determines the exit code.
+//! The *seed list* (`spec`) specifies the scenarios and seeds to run, and is fixed in advance. A *shard* is
+//! the part of that work which one machine runs. Every phase stops at its deadline, and required work that is
+//! left over is reported as incomplete. The worst phase determines the exit code.
 //!
 //! This file claims the output folder and selects this shard's work. `list.rs` builds the seed list, and
 //! `resume.rs` decides whether to resume an interrupted run. [`Worker`] runs the phases, starting with the
@@ -216,7 +217,7 @@ fn start(arguments: &Arguments, now_s: u64) -> Result<Start> {
     // Check now that this run's entry can be appended at the end. This needs the output folder to exist.
     history::check(arguments.history.as_deref(), &arguments.out)?;
     if let Some(saved) = &run_to_resume {
-        // A resumed run keeps its original seed list.
+        // A resumed run keeps its original seed list, but records the current executable as its `build`.
         shard_set = ShardSet { build: shard_set.build, ..saved.shard_set.clone() };
     }
     Ok(Start { out, time, shard_set, run_to_resume, backlog_in_output_folder })
@@ -240,6 +241,7 @@ fn select_shard_work(arguments: &Arguments, targets: &[Target]) -> Result<ShardW
     let shard = arguments.shard;
     let mut corpus = corpus::all(&arguments.folders.corpus)?;
     let is_selected = |scenario: &str| targets.iter().any(|target| target.scenario_name() == scenario);
+    // A run of the whole catalogue also takes the cases whose scenario is not in the catalogue.
     let runs_whole_catalogue = CATALOGUE.iter().all(|entry| is_selected(entry.name));
     let is_in_scope = |scenario: &str| runs_whole_catalogue || is_selected(scenario);
     corpus.cases.retain(|case| is_in_scope(&case.plan.scenario));

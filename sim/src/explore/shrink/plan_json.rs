@@ -1,8 +1,8 @@
 //! Treats a plan as one JSON tree, so that the shrinker can edit and measure the fields of any protection.
 //!
-//! The functions here visit the values that may be simplified, and `Defaults` gives the simplest value of
-//! each field. A default depends only on the field's name. The protection's `Vocabulary` describes the fields
-//! that the protection adds.
+//! The functions here visit the values that may be simplified. The shrinker moves each towards its *default*,
+//! which is an unremarkable value for a field of that name, so that only the values that matter stand out in
+//! a minimal case. The protection's `Vocabulary` describes the fields that the protection adds.
 
 use crate::plan::Plan;
 use crate::protection::Vocabulary;
@@ -15,7 +15,8 @@ const SIMPLIFIED_FIELDS: [&str; 8] =
 /// Fields that hold ids or nodes, which other passes handle. `a` and `b` are the two ends of a link.
 const ID_FIELDS: [&str; 6] = ["id", "node", "from", "to", "a", "b"];
 
-/// The defaults of the simulator's own fields, if they are not 0, `false` or empty.
+/// The defaults of the simulator's own fields, if they are not 0, `false` or empty. A string is the plainest
+/// variant of its enum, and the fields that end in `_ns` are ordinary timings of a disk and a processor.
 fn simulator_default(field: &str) -> Option<Value> {
     Some(match field {
         "ordered" => true.into(),
@@ -87,8 +88,8 @@ fn visit_tree(
     }
 }
 
-/// Visits the values under the top-level `fields` of a plan. Skips ids, and the protection's `node_fields`,
-/// which hold node ids.
+/// Visits the values under the top-level `fields` of a plan. Skips ids, and `node_fields`: the protection's
+/// own fields that hold node ids, which `Vocabulary::nodes` lists.
 pub(super) fn visit_fields(
     fields: &[&str],
     plan: &mut Value,

@@ -47,8 +47,9 @@ const FILE_FLUSHES: [&str; 2] = ["fsync", "fdatasync"];
 pub(super) fn strace(output: &Path, flushes_are_free: bool, options: &[OsString]) -> Command {
     // The `?` makes strace ignore a call that it or this architecture lacks.
     let call_set = |names: &[&str]| format!("?{}", names.join(",?"));
-    // strace prints the traced calls. It makes the refused ones fail and the skipped ones succeed, both
-    // without executing them.
+    // strace prints the traced calls. These are all but the harmless ones and the `Compared` ones, whose
+    // changes are found by comparing the real directory with the trace. strace makes the refused calls fail
+    // and the skipped ones succeed, both without executing them.
     let traced = calls::names(|class| !matches!(class, Class::Compared | Class::Harmless));
     let refused = calls::names(|class| class == Class::Refused);
     let mut skipped = calls::names(|class| matches!(class, Class::Skipped | Class::Modelled(Model::Flush)));

@@ -142,7 +142,8 @@ pub struct Tasks {
     /// The children of unfinished `clone` and `fork` calls, by parent thread. A child can appear in the trace
     /// before its parent's call returns.
     unfinished_children: SortedMap<u32, Task>,
-    /// The threads that have appeared since this was last emptied.
+    /// The threads that have appeared since the recorder last took this list. They are watched in `/proc`, to
+    /// find out when the whole program is blocked.
     pub new_threads: Vec<u32>,
 }
 

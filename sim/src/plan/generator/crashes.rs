@@ -1,10 +1,15 @@
-//! Generates crashes: in a group commit, at a disk operation, at a poll, and at a random time.
+//! Adds the crashes that a scenario asks for to a `Draft`, which is a plan under construction. A crash
+//! strikes in a group commit, at a disk operation, at a poll of a task, or at a random time.
 //!
 //! All but the last kind have a [`Trigger`]: they wait until their node reaches some point. The module
 //! `crash_times` sets when that wait starts, once the workload is known.
 //!
-//! Each crash is sampled from its own random stream, a [`Dice`]. With steady traffic, its time and node are
-//! chosen in advance, and are in `dice.aim`.
+//! Each crash is sampled from its own random stream, a [`Dice`], and `Draft::roll` samples the value of a
+//! scenario key from it. With steady traffic, the crash's time and node are chosen in advance, and are in
+//! `dice.aim`.
+//!
+//! Faults occur in the *fault period*, which ends at `Draft::chaos_us`. The run then settles until
+//! `Draft::end_us`.
 
 mod commit;
 
@@ -72,6 +77,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
     }
     for mut dice in draft.each_fault(&CRASHES.at_time, "at-time") {
         let node = draft.busy_node(&mut dice);
+        // The start need not leave room for the downtime, because `add_crash` shortens that to fit.
         let duration_us = 0;
         let us = draft.start_us(&mut dice, draft.fault_start_bound_us(), duration_us);
         let crash_kind = draft.sample_crash_kind(&mut dice);
@@ -98,8 +104,9 @@ pub(super) fn report_unused_keys(draft: &Draft) {
     }
 }
 
-/// Samples one of the next disk operations. Half of the crashes count every operation, and half count
-/// consecutive operations of one kind once.
+/// Samples one of the next disk operations, and whether the crash strikes before, during or after it. Half of
+/// the crashes count every operation. The others count consecutive operations of one kind once, so that a
+/// single rename after many writes is still likely to be hit.
 fn sample_operation(dice: &mut Dice) -> Awaited {
     let phase = *dice.pick(&[Phase::Before, Phase::Partly, Phase::After]).expect("there are three phases");
     let point = if dice.per_mille(500) { Point::Operation(phase) } else { Point::OperationKind(phase) };
@@ -145,7 +152,8 @@ impl Draft {
         let (max_down_us, remedy) = match at {
             When::Time { us } if is_period_fitted => (self.chaos_us.saturating_sub(us), LONGER_CHAOS),
             _ => {
-                // A small part of both the fault period and the fault-free period after it.
+                // The crash may strike at the very end of the fault period. Its downtime is therefore limited
+                // to a small part of that period, and of the time to settle after it.
                 let settle_us = self.end_us - self.chaos_us;
                 ((self.chaos_us / 10).min(settle_us / 8), "set time.fit_faults to 1")
             }

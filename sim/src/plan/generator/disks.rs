@@ -1,12 +1,13 @@
 //! Generates single disk faults. The module `sequences` combines several faults to target group commit.
 //!
-//! A fault has an effect only on a disk that has work, so most start at a *wave*: a time at which many bursts
-//! start at a hub. With steady traffic, the time and node are instead chosen in advance. They are then in
+//! A fault has an effect only on a disk that has work. Most faults therefore strike a *hub*, which is a node
+//! that many others talk to. They start just before a *wave*: a time at which many bursts of messages start
+//! at that hub. With steady traffic, the time and node are instead chosen in advance. They are then in
 //! `dice.aim`, where [`Dice`] is the fault's own random stream.
 //!
-//! A *hub* is a node that many others, its *spokes*, talk to. In `FaultKind::Disk`, an empty `operations`
-//! matches every kind of operation. The fault lets `skip` matching operations pass, and affects the next
-//! `count`.
+//! A fault is active during a *span* of time. In `FaultKind::Disk`, an empty `operations` matches every kind
+//! of operation. The fault lets `skip` matching operations pass, and affects the next `count`. Most faults
+//! sample a small `skip`, so that they strike at different steps of a commit.
 
 mod sequences;
 

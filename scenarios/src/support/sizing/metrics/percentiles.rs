@@ -18,7 +18,9 @@ pub(super) struct PercentileSamples {
     per_100_000: u64,
 }
 
-/// A requirement on a percentile, restated as one on the share of late messages.
+/// A requirement on a percentile, restated as one on the share of late messages: `p99<100ms` means that at
+/// most 1 % take 100 ms or more. Sizing needs this because a share has a simple confidence bound, and a
+/// percentile does not.
 pub struct Lateness {
     /// The percentage of messages that were late.
     pub percent: f64,
@@ -48,7 +50,8 @@ impl Metrics {
         })
     }
 
-    /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each named with `prefix`.
+    /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each named with `prefix`. A percentile is
+    /// marked as *sparse* if fewer than ten samples are above it.
     pub(super) fn add_percentiles(&mut self, prefix: &str, delivered: &Histogram<u64>, undelivered: u64) {
         let ladder = LADDER.iter().map(|step| (step.label, u64::from(step.per_100_000)));
         let buckets: Arc<[_]> = delivered
@@ -72,7 +75,8 @@ impl Metrics {
     }
 }
 
-/// The nearest-rank percentile, with undelivered messages as infinitely late.
+/// The nearest-rank percentile in nanoseconds, with undelivered messages as infinitely late. `None` without
+/// messages.
 fn percentile(delivered: &Histogram<u64>, undelivered: u64, per_100_000: u64) -> Option<f64> {
     let rank = ((delivered.len() + undelivered) * per_100_000).div_ceil(RANK_SCALE);
     if rank == 0 {

@@ -1,7 +1,11 @@
 //! Judges each route for `recovery/delivers` at the end of a run. A *route* is a sender and a receiver.
 //!
 //! A route passes if any message that was sent after the faults ended (*quiescence*) was delivered. It is
-//! skipped if all of those messages are excused, or if a lasting effect of a fault explains the last failure.
+//! skipped if all of those messages are *excused*, which means lost or refused for a reason that is unrelated
+//! to recovery. It is also skipped if a lasting effect of a fault explains the last failure.
+//!
+//! A message is *withheld* if its own sender refuses to send it, for example because it cannot read its
+//! *lease*: the stored record that it needs in order to send.
 
 use super::{Delivers, Fate, NewMessage, Route, WITHHELD};
 use crate::invariants::{EffectCause, FileId, LoadedRecord, RecordImage, View};

@@ -40,7 +40,9 @@ impl DrainedMail {
     }
 
     /// Whether a pass that has not ended yet must try to deliver this mail. It may skip a mail that awaits
-    /// the application, and one whose holder may have stored it at a time that is ahead of the node's clock.
+    /// the application. It may also skip one whose hold time, which its holder stamped on it, is too far
+    /// ahead of the node's clock. If `clock_at_start` is `None`, that cannot be ruled out, so no attempt is
+    /// required.
     fn must_be_attempted(&self, clock_at_start: Option<WallMs>) -> bool {
         !self.awaits_application && clock_at_start.is_some_and(|now| !is_held_ahead(&self.bytes, now))
     }

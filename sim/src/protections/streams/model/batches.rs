@@ -1,4 +1,9 @@
-//! Tracks the phase of each node's batches, from the reports of its engine.
+//! Tracks the phase of each node's batches, from the reports of its engine. Checkers use it to find out which
+//! step of a group commit a crash has interrupted.
+//!
+//! A *transition* is one change to a stream's state, such as an admission or a reservation of sequences. It
+//! *stages* its record in a batch. The batch is *closed* when it stops accepting records and its writing
+//! starts. A transition's result is *released* when it is returned to the caller that waits for it.
 //!
 //! A batch is in exactly one phase:
 //!
@@ -10,11 +15,7 @@
 //!
 //! A batch that only removes records skips `Temporaries` and `Renames`.
 //!
-//! A *transition* is one change to a stream's state, such as an admission or a reservation of sequences. A
-//! batch's *roles* show whether it has sender records (`leases`), receiver records (`windows`) or both.
-//!
-//! A batch is *closed* when it stops accepting records and its writing starts. A result is *released* when it
-//! is returned to the caller that waits for it.
+//! A batch's *roles* show whether it has sender records (`leases`), receiver records (`windows`) or both.
 
 use crate::protections::streams::event::Report;
 use crate::protections::streams::model::interning::PerNode;
@@ -55,7 +56,7 @@ pub struct NodeBatches {
     unreleased: Option<Roles>,
     /// The records of the latest closed batch, each with `true` for a write and `false` for a removal.
     records: Vec<(RecordName, bool)>,
-    /// Whether another batch was gathering when the latest failure occurred.
+    /// Whether another batch was gathering when the latest failure occurred, so that both were rolled back.
     failed_with_another: bool,
     /// The number of batches that are closed, but neither durable nor failed.
     closed: u32,
@@ -166,7 +167,7 @@ impl NodeBatches {
         self.failed_with_another = self.gathering.take().is_some();
         let failed_write = self.writing.take_if(|writing| writing.batch == batch);
         if failed_write.is_none() {
-            // The records are those of another batch.
+            // The failed batch was not the one being written, so `records` does not describe it.
             self.records.clear();
         }
         self.closed = self.closed.saturating_sub(1);

@@ -1,7 +1,9 @@
 //! A reference model of one node's quota, as exact token buckets that are rolled back with failed batches.
 //!
-//! It follows the engine's reports of transitions and batches, but uses none of the engine's arithmetic. If
-//! it cannot determine which batch a transition waits for, its state is unknown until the node restarts.
+//! It predicts the result of each charge and the contents of the buckets, so that invariants can compare them
+//! with the engine's. It follows the engine's reports of transitions and batches, but uses none of the
+//! engine's arithmetic. If it cannot determine which batch a transition waits for, its state is unknown until
+//! the node restarts.
 //!
 //! A *transition* is the engine's processing of one call, such as an admission. A *record* here is the pair
 //! of buckets of one stream. A message's limit is *delegated* if its namespace limits its own message rate:
@@ -22,7 +24,9 @@ const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 /// Buckets count in billionths of a token, so a rate of one token per second adds one part per nanosecond.
 const PARTS_PER_TOKEN: u128 = 1_000_000_000;
 
-/// The charge that an admission is expected to make. The simulated node reports it before the admission.
+/// The charge that an admission is expected to make. The simulated node derives it from the frame and reports
+/// it before the admission. `ReferenceQuota` does not use it: `streams/quota-charges` compares it with what
+/// the engine charges.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DueCharge {
     /// The stream whose buckets are charged.
@@ -31,7 +35,7 @@ pub(crate) struct DueCharge {
     pub is_delegated: bool,
 }
 
-/// The contents of an origin's two buckets at `last_refill`, in parts of a token. Times are in nanoseconds of
+/// The contents of a stream's two buckets at `last_refill`, in parts of a token. Times are in nanoseconds of
 /// the node's monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Buckets {
@@ -83,6 +87,7 @@ impl ReferenceQuota {
                 }
                 self.attach_to_batch(transition);
             }
+            // A link-local admission reports this instead of `Transition`, and stages no record.
             Report::Own(EngineEvent::LinkLocal { transition, .. }) => self.attach_to_batch(transition),
             Report::Commit(CommitEvent::BatchClosed { .. }) => {
                 self.in_flight = Some(self.gathering.take().unwrap_or_default());
@@ -95,7 +100,8 @@ impl ReferenceQuota {
         None
     }
 
-    /// Every record, encoded as for the engine's state digest. `None` if the state is unknown.
+    /// Every record, encoded as for the *state digest*: a hash of the engine's tables and buckets, which
+    /// shows whether a failed batch was rolled back exactly. `None` if the state is unknown.
     pub fn encoded(&self) -> Option<impl Iterator<Item = Vec<u8>>> {
         (!self.is_unknown).then(|| self.records.iter().map(|(stream, buckets)| digest_input(stream, buckets)))
     }

@@ -1,5 +1,9 @@
 //! The mail settings and mail actions of a plan, and the scenario keys of the `[mail]` section.
 //! `mail_episodes` generates the traffic and faults that those keys ask for.
+//!
+//! *Mail* is a message for an offline node, which other nodes keep as its *carriers*. In a *drain pass*, the
+//! node fetches its mail and admits it. The mail is then in *custody* until the application *takes* it. A
+//! *hub* is a node that many others send to.
 
 use super::acts::ActionContext;
 use crate::plan::check::ensure;
@@ -19,8 +23,8 @@ pub struct MailPlan {
     pub lifetime_ms: u64,
     /// The maximum total size of the mail at one carrier, in bytes.
     pub carrier_bytes: u64,
-    /// Time between two drain passes of a node, in microseconds of its monotonic clock. A ring member drains
-    /// at its maintenance passes instead.
+    /// Time between two drain passes of a node, in microseconds of its monotonic clock. A member of the
+    /// routing ring ignores this, and drains whenever it does its periodic maintenance of the ring.
     pub drain_every_us: u64,
     /// The delay before the application takes dispatched mail, in microseconds.
     pub take_after_us: u64,

@@ -2,7 +2,11 @@
 //!
 //! A lane limits both its *transfers* (messages) in flight and its unhandled frames. Each frame uses one
 //! *credit*, which returns when the receiver has handled the frame. A lost frame causes no signal, so the
-//! sender gives up on it after a while. Signals for a closed connection are ignored.
+//! sender gives up on it after a while.
+//!
+//! A signal follows the frame's `ReturnPath`, from the `receiving_end` of the link to the `origin_end`, which
+//! sent the frame. A `generation` identifies one connection between the two, and signals for a closed
+//! connection are ignored.
 
 use super::prelude::*;
 use crate::world::network::{Signal, SignalArrival, SignalKind};
@@ -71,6 +75,7 @@ impl StreamsWorld<'_> {
     /// Schedules the time at which the sender gives up on a lost frame and its lane continues.
     pub(super) fn frame_lost(&mut self, sent: &Outgoing, given_up_at: SimTime) {
         let FrameTag { transfer, ends_transfer, .. } = *FrameTag::of_frame(sent);
+        // An adversary's frame belongs to no transfer, so no lane waits for it.
         if let Some(transfer) = transfer {
             let direction = Direction { from: sent.from, to: sent.to };
             let due = ScheduledEvent::FrameGivenUp {

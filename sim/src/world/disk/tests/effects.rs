@@ -227,7 +227,8 @@ fn corruption_outlasts_a_bad_sector_that_hid_it() {
     disk.create_durable("d/a", record(FIRST_GEN, RECORD_LEN));
     disk.record_tampering(|disk| disk.break_sector(&path("d/a"), 0));
     disk.record_tampering(|disk| disk.flip_bit(&path("d/a"), BIT_INDEX));
-    // `heal` makes bad sectors readable again, but does not restore flipped bits.
+    // `heal` makes bad sectors readable again, but does not restore flipped bits. `visible_damage` lists the
+    // effects that a read would encounter now.
     disk.heal();
     let kinds: Vec<_> = disk.visible_damage(&path("d/a")).iter().map(|effect| effect.kind).collect();
     assert_eq!(kinds, [EffectKind::Corrupted]);
