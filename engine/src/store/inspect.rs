@@ -1,7 +1,8 @@
 //! Operator tools for a store that no node has open: inspect it, or clear one record.
 //!
-//! [`read_contents`] changes nothing. [`clear`] durably removes the marker before the record, so if it is
-//! interrupted, the record is either unchanged or gone without a trace.
+//! [`read_contents`] changes nothing. [`clear`] durably removes the marker before the record, because the
+//! next open would report a marker without its record as a lost record. If it is interrupted, the record is
+//! therefore either unchanged or gone without a trace.
 
 use super::claim::lock_and_list;
 use super::name::{marker_path, record_path};

@@ -33,7 +33,7 @@ pub enum Decision {
 }
 
 crate::named! {
-    /// What happens to one delivery in relay custody.
+    /// What happens to one *delivery*: a mail that has arrived from the relay inbox and entered custody.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     pub enum CustodyChange {
@@ -295,7 +295,8 @@ impl Encode for Decision {
         const RESERVED_TAG: u8 = 0;
         const REFUSED_TAG: u8 = 1;
         const TAKEN_TAG: u8 = 2;
-        // Each kind of verdict has its own tag, counted from this one.
+        // Each kind of verdict has its own tag, counted from this one. Tag 3 is unused, but renumbering the
+        // tags would change fingerprints.
         const FIRST_VERDICT_TAG: u8 = 4;
         match self {
             Self::Verdict { verdict, sequence, digest } => {
@@ -343,7 +344,8 @@ impl Encode for TableUse {
     }
 }
 
-/// Receiver records use this encoding too, so changing it changes the on-disk format.
+/// Receiver records use this encoding too, so changing it changes the on-disk format. `Own` is the node's own
+/// signalling, and `Slotless` a sender that has no slot and uses only the pool.
 impl Encode for Introducer {
     fn encode(&self, out: &mut Vec<u8>) {
         match self {

@@ -1,7 +1,7 @@
 //! Tables of results for both the terminal and the HTML report.
 //!
 //! A [`Section`] is one table. It holds formatted cells and no layout. The child modules build the sections,
-//! except for the table of periods, which both metrics and faults use.
+//! except for the table of *spans* (periods of simulated time), which both metrics and faults use.
 
 pub(crate) mod adjusted;
 pub(crate) mod cases;
@@ -71,13 +71,13 @@ pub(crate) fn describe_fault_span(span: &FaultSpan) -> String {
     format!("{}, {} from {}", span.label, span_length(span.from, span.until), span.from)
 }
 
-/// A row for each period, given as its label, start and end. `unit` is the heading of the labels.
+/// A row for each span, given as its label, start and end.
 pub(crate) fn span_table<'s>(
-    unit: &'static str,
+    label_heading: &'static str,
     spans: impl Iterator<Item = (&'s String, SimTime, SimTime)>,
 ) -> Section {
     let row = |(label, from, until): (&String, _, _)| {
         vec![label.clone(), span_length(from, until), from.to_string()]
     };
-    Section::plain(vec![unit, "for", "from"], spans.map(row).collect())
+    Section::plain(vec![label_heading, "for", "from"], spans.map(row).collect())
 }

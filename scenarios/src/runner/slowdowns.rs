@@ -21,7 +21,7 @@ use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure, Measured, Totals, compare, counted, first_of};
 use std::sync::Mutex;
 
-/// The name of the check among the parts of a nightly run.
+/// The name of this check's phase in a nightly run.
 pub const PART: &str = "baselines";
 
 /// The most slowdowns or scenarios that one failure names.
@@ -84,7 +84,8 @@ fn run_seeds(
     run_settings: &RunSettings,
     monitor: &Monitor,
 ) -> Vec<TargetResults> {
-    // `ed25519_one_in: None` keeps the signatures that the scenario specifies in every seed.
+    // A nightly run replaces Ed25519 with the faster keyed hash in most seeds. `ed25519_one_in: None` turns
+    // that off, so that each seed has the signatures that the scenario specifies.
     let plain_targets = targets
         .iter()
         .map(|target| Target { swarm: false, ed25519_one_in: None, ..target.clone() })

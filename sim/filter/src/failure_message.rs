@@ -88,7 +88,9 @@ fn group_steps(steps: &[ExecutedStep]) -> Vec<Group> {
     groups
 }
 
-/// The same step with its number increased. Restarts and wrapped items are returned unchanged.
+/// The step that would come `increase` steps after this one in a range. A range prints one value for both
+/// `number` and `position`, so it cannot describe a wrapped item. Such an item, like a restart, is returned
+/// unchanged.
 fn with_higher_number(step: Step, increase: u64) -> Step {
     match step {
         Step::Offer { sender, item } if item.position == item.number => {
@@ -144,6 +146,7 @@ impl Group {
         let mut statement = match self.expected {
             Expected::Accepted => format!("assert!({call_code});"),
             Expected::Refused(_) => format!("assert!(!{call_code});"),
+            // Both answers are legal, so there is nothing to assert.
             Expected::Either => format!("let _either = {call_code};"),
         };
         if self.length > 1 {

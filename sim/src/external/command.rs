@@ -134,6 +134,7 @@ impl ExternalProgram {
         } else if self.has_server() {
             return Err(SetupError::Server("a server needs tracing"));
         }
+        // An executable may be a version manager's shim. Replace it with the interpreter that it selects.
         self.command_line.resolve_shim();
         if let Some(Ok(server)) = &mut self.server {
             server.resolve_shim();
@@ -142,6 +143,7 @@ impl ExternalProgram {
         let user = self.user.clone();
         INSTALLED.set(self).expect("a process tests one external program");
         let root = workspace::open()?;
+        // Write the C library that gives the program its node's clocks.
         clock::install_library(&root)?;
         user.map_or(Ok(()), |user| user.check_access(&root)).map_err(SetupError::User)
     }

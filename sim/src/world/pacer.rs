@@ -1,8 +1,12 @@
 //! Schedules the messages of steady traffic during a run, one at a time.
 //!
-//! Each action of the plan that has a traffic schedule is one [`Flow`]. In an *open loop*, messages are sent
-//! at generated times, whatever happens to earlier ones. In a *closed loop*, a fixed number of messages is in
-//! flight, and each is replaced when it *settles*, which means that it is delivered or lost.
+//! An action of the plan that generates steady traffic has a *schedule*, which specifies its arrivals,
+//! warm-up and length. Each such action is one [`Flow`], whose messages go into `Timeline`, the world's event
+//! queue.
+//!
+//! In an *open loop*, messages are sent at generated times, whatever happens to earlier ones. In a *closed
+//! loop*, a fixed number of messages is in flight, and each is replaced when it *settles*, which means that
+//! it is delivered or lost.
 
 use crate::metrics::Settled;
 use crate::plan::Plan;

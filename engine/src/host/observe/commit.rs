@@ -44,8 +44,8 @@ crate::events! {
     BatchFailed = 38 "batch-failed" { batch: BatchNumber, undone: u32, state_digest: [u8; 32], };
     /// A transition's caller stopped waiting before its result was returned.
     CallerGone = 39 "caller-gone" { transition: TransitionNumber, };
-    /// The whole scan failed: nothing was restored, and the next open scans again. Counts as a persistence
-    /// failure. `reason` is the error's id.
+    /// The store could not be opened: nothing was restored, and the next open scans it again. `reason` is the
+    /// error's id.
     LoadFailed = 48 "load-failed" { reason: &'static str, };
 }
 

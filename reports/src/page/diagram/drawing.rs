@@ -21,8 +21,8 @@ pub(super) fn lifelines(step: &Step, columns: &[NodeId]) -> Markup {
         format!("{}.{}%", per_mille / 10, per_mille % 10)
     };
     let column_of = |node: NodeId| columns.iter().position(|other| *other == node);
-    // An end of an arrow whose node has no column is drawn at the left edge. `None` accordingly compares as
-    // less than any column.
+    // `columns` may omit some nodes. An end of an arrow at such a node is drawn at the left edge. The
+    // comparison below agrees with that, because `None` is less than any column.
     let arrow = |from: NodeId, to: NodeId| {
         let arrowhead = if column_of(from) < column_of(to) { POINTS_RIGHT } else { POINTS_LEFT };
         let [tail_x, head_x] = [from, to].map(|node| column_of(node).map_or_else(|| "0".to_owned(), x_of));

@@ -6,7 +6,10 @@
 //! it keeps.
 //!
 //! A step's `Place` is where it is drawn: `At` one node, `Between` two as an arrow, or `Across` all columns.
-//! `Broken` is a violated invariant. A `Fold` is a run of consecutive events that are hidden by default.
+//! `Broken` is a violated invariant.
+//!
+//! An `Entry` is one event, with its step. A *detail* is an internal step, which is shown only on request and
+//! is not counted as an event. A `Fold` is a run of consecutive entries that are hidden by default.
 
 mod drawing;
 
@@ -114,8 +117,11 @@ impl<'t> Table<'t> {
         }
     }
 
-    /// Renders consecutive hidden events as a summary row, with a checkbox that expands them if they were
-    /// kept.
+    /// Renders a fold as a summary row, with a checkbox that expands its entries.
+    ///
+    /// A long run keeps only the most recent hidden entries, so a fold may count `events` but have no
+    /// `entries` to expand. A fold of details alone has entries but counts no events, so it gets no summary
+    /// row.
     fn fold(&self, fold: &Fold) -> Markup {
         html! {
             @if fold.events > 0 || !fold.entries.is_empty() {

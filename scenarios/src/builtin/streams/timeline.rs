@@ -17,7 +17,8 @@ use groundhog_sim::units::NodeId;
 /// The copy number of an original message, as opposed to a duplicate or a replay.
 const ORIGINAL: u32 = 0;
 
-/// The caption of an event, or `None` to omit the event from the diagram.
+/// The caption of an event, or `None` to omit the event from the diagram. The table of sequence numbers is
+/// not needed here, because these events carry their own.
 pub fn caption(line: &Line<'_>, _: &mut SequenceNumbers) -> Option<Caption> {
     match Event::read(line.event) {
         Some(Event::Engine { node, event: Report::Own(event), .. }) => engine_caption(line, node, &event),
@@ -111,7 +112,8 @@ mod tests {
     use groundhog_sim::plan::Plan;
     use groundhog_sim::run::RunError;
 
-    /// Runs the plan, and draws its sequence diagram as text, `width` columns wide.
+    /// Runs the plan, and draws its sequence diagram as text, `width` columns wide. `take` adds each event to
+    /// the diagram, and `story` then selects the steps that fit one screen.
     fn render(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
         crate::builtin::register();
         let empty_diagram = diagram(plan, until, Default::default());

@@ -5,7 +5,8 @@
 //! measured time. Counts would be spread more thinly, so with them only the warm-up is lengthened.
 //!
 //! A *trial* is the scenario with one value of the key that `size` varies. A `Check` is one requirement, and
-//! its `column` is the metric that it bounds.
+//! its `column` is the metric that it bounds. A key may be a distribution, so `max_value` returns the highest
+//! value that it can have in any seed.
 
 use super::experiment::{key_of, max_value};
 use crate::support::scenario_file::Setting;

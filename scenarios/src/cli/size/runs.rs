@@ -75,6 +75,7 @@ impl<'a> Runner<'a> {
     pub fn failures(&self, target_results: &TargetResults, name: &str, settings: &[Setting]) -> Vec<Failure> {
         let repeat = |seed| run_command(name, settings, &format!(" --seed {seed}"));
         let is_stopped = self.monitor.is_stopped();
+        // If the monitor has stopped all runs, that is reported once below instead of for each run.
         let mut trial_failures = failures::target_failures(target_results, is_stopped, &repeat);
         // Seeds that fail in the same way have one cause, which is reported once.
         let causes =
@@ -101,7 +102,8 @@ pub fn stopped_failure(monitor: &Monitor, name: &str) -> Failure {
     Failure::new(Exit::Incomplete, subject, message).repeat(current_command_line())
 }
 
-/// The `run` command for a trial.
+/// The `run` command that repeats a trial. `seed_options` is appended as it is, so it starts with a space, as
+/// in ` --seed 3`.
 pub fn run_command(name: &str, settings: &[Setting], seed_options: &str) -> String {
     let mut line = command(["run", name]) + &passed_options(&RUN_OPTIONS);
     for setting in settings {

@@ -131,6 +131,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
         let ending = self.read_line_keeping_cr_in_object(&mut line)?;
         let is_end_of_log = line.is_empty() && ending.is_none();
         if is_end_of_log {
+            // A log without records is an error if its content shows why, such as a table with no rows.
             return match self.formats.why_empty() {
                 Some(cause) => Err(io::Error::other(cause)),
                 None => Ok(None),
@@ -144,6 +145,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
             self.read_rest_of_row(&mut line)?;
         }
         let item = self.formats.classify(line).map_err(io::Error::other)?;
+        // Titles and blank lines leave the layout open. The first record or table header decides it.
         if self.formats.is_line_based() {
             self.layout = Layout::Lines;
         }
@@ -245,6 +247,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
             return Err(io::Error::other("expected a JSON object"));
         }
         parsed.map_err(|error| io::Error::other(format!("{error} of this record")))?;
+        // Unlike a line, such an object has no prefix or wrapper that could supply a time.
         Ok(Item::untimed(Record::Json(text)))
     }
 

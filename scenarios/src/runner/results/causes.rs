@@ -45,8 +45,8 @@ struct RunGroup<'l> {
     runs: &'l groundhog_reports::Cause,
 }
 
-/// All causes, most severe last. `preferred` ranks above all other invariants; it is the one that a replayed
-/// minimal case was shrunk for.
+/// All causes, sorted from the least to the most severe. `preferred` ranks above all other invariants; it is
+/// the one that a replayed minimal case was shrunk for.
 pub fn group_by_cause(by_target: &[TargetResults], preferred: Option<&str>) -> Vec<Cause> {
     let mut groups = Vec::new();
     for (target, target_results) in by_target.iter().enumerate() {
@@ -62,6 +62,8 @@ pub fn group_by_cause(by_target: &[TargetResults], preferred: Option<&str>) -> V
 }
 
 /// A sort key that puts the `preferred` invariant first, and then the others from most to least severe.
+/// `severity` is an index in the list of known invariants. An id that is not listed has `None`, and so sorts
+/// before all that are.
 fn rank(invariant: &str, preferred: Option<&str>) -> (bool, Option<usize>) {
     (Some(invariant) != preferred, severity(invariant))
 }

@@ -2,6 +2,9 @@
 //!
 //! A scenario's *share* is the number of seeds that it runs out of every 1,000. Shares are lowered for
 //! expensive scenarios, and raised for those that failed recently. Cost is measured in events.
+//!
+//! With a history, a share follows from the scenario's *weight*: its seeds per million events, multiplied by
+//! `FAILURE_WEIGHT` if it failed recently. A cheap scenario therefore has a high weight.
 
 use groundhog_reports::history;
 

@@ -104,7 +104,8 @@ pub fn read_among(
 
     let mut reader = Reader::new(file, text, keys.all_valid_paths())?;
     check_format(&reader)?;
-    // Counts in the file are relative to the file's own number of nodes, even if a setting overrides it.
+    // The numbers of faults and bursts scale with the number of nodes. They are given for the file's own
+    // number, so read that before a setting overrides it.
     let nodes_in_file = reader.read("nodes", integer_in(NODES))?;
     reader.apply_settings(settings);
     reader.reject_unknown_keys()?;
@@ -112,7 +113,8 @@ pub fn read_among(
         let message = format!("this scenario is for {}; only its file can change that", protection.id());
         return Err(reader.error_at("protection", message).expect("the key was read"));
     }
-    // Only `groundhog size` uses the question, but every command reports errors in it.
+    // The `[question]` section supplies defaults for `groundhog size`. Only that command uses it, but every
+    // command reports errors in it.
     question::Question::read(&reader)?;
 
     let mut scenario = read_top_level(&reader, protection, nodes_in_file)?;
@@ -122,6 +124,8 @@ pub fn read_among(
     read_ceilings(&reader, &keys.ceilings, &mut scenario)?;
     read_thresholds(&reader, &keys.thresholds, &mut scenario)?;
 
+    // Traffic can be given as a total rate, a rate per sender or a number in flight. A setting of one form
+    // replaces the file's other forms.
     replace_traffic_amount(&mut scenario, settings);
     // If the settings give the duration of a fault but not of the run, the run is lengthened to fit the
     // fault.

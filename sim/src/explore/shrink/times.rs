@@ -1,7 +1,12 @@
 //! Shrinking passes that end the run at the violation, and shorten the idle gaps before it.
 //!
 //! They edit the plan's *instants*: the times of its actions and faults, `quiesce_us`, by which all faults
-//! have ended, and `end_us`. Every pass starts from `search.best`, the simplest failing plan so far.
+//! have ended, and `end_us`. A *gap* is the time between two consecutive instants.
+//!
+//! Every pass starts from `search.best`, the simplest failing plan so far. `search.best_run` is its result,
+//! with the violation (`broken`) and the simulated time that the run lasted (`covered`). `search.bisect`
+//! takes candidates from the largest change to the smallest, and looks for the largest that still fails. That
+//! is why the factors below are in descending order.
 
 use super::OutOfTime;
 use super::search::Search;
@@ -30,10 +35,11 @@ pub(super) fn end_after_failure(search: &mut Search<'_>) -> Result<(), OutOfTime
     let plan = &search.best;
     let mut candidates = vec![truncated_at(plan, violation_us), truncated_at(plan, just_after_us)];
     let run_end = search.best_run.covered;
-    // A run can continue after `plan.end_us`, to drain a backlog.
+    // Shorter endings help if the checks at the end of the run found the violation, or if the plan has time
+    // left after it. These are separate conditions, because a run can continue after `plan.end_us` to drain a
+    // backlog.
     let is_found_before_run_ends = violation.at < run_end;
     let plan_ends_by_violation = just_after_us >= plan.end_us;
-    // If both hold, the run's final checks did not find the violation, and no time follows it in the plan.
     let is_ending_irrelevant = is_found_before_run_ends && plan_ends_by_violation;
     if !is_ending_irrelevant {
         add_shorter_endings(plan, &mut candidates);
@@ -130,7 +136,8 @@ fn sped_up(plan: &Plan, factor: u64) -> Plan {
     faster
 }
 
-/// Doubles every instant. Minimised times leave no slack for a change that delays anything.
+/// Doubles every instant. Merging two bursts can delay their messages, and a plan whose times are already
+/// minimal has no room for that. The pass that merges them therefore also tries this slower plan.
 pub(super) fn with_doubled_times(plan: &Plan) -> Plan {
     let mut slower = plan.clone();
     for_each_instant(&mut slower, |us| *us = us.saturating_mul(2));

@@ -1,8 +1,12 @@
 //! Each limit on new streams refuses with an error, a counter and an event that name it.
 //!
-//! `first_from(origin)` is the transaction that opens the only stream of a numbered origin. `verdict_via`
-//! admits a transaction through an introducer, and returns the id of the result. `small_config` has three
-//! slots with a floor of 2 each, a pool of 3, and shares of 2 for the inbox and 1 for signalling (`Own`).
+//! `first_from(origin)` is the transaction that opens the only stream of a numbered origin, and
+//! `later_from(origin, sequence)` continues that stream. `verdict_via` admits a transaction through an
+//! introducer, and returns the id of the result.
+//!
+//! `small_config` has three slots with a floor of 2 each, a pool of 3, and shares of 2 for the inbox and 1
+//! for signalling (`Own`). A slot's *claim* is its share of the pool, which is divided between the slots that
+//! are above their floor (`over_floor`).
 
 use super::{SMALL_LIMITS, first_from, later_from, small_config, stream_from};
 use crate::streams::engine::tests::{TestNode, slot};
@@ -64,7 +68,8 @@ async fn a_refusal_names_introducer_and_limit_and_changes_nothing() {
     let node = TestNode::start_with(StreamsConfig { capacity: 14, slots, ..small_config() }).await;
     let mut opener = StreamOpener { node: &node, last_origin: 0 };
 
-    // Slot 1 goes one stream above its floor, so slot 0 gets its floor of 2 and only half of the pool.
+    // Each count is the floor of 2 plus the streams from the pool. Slot 1 goes one stream above its floor, so
+    // slot 0 can claim only half of the pool.
     opener.open(slot(1), 2 + 1).await;
     opener.open(slot(0), 2 + 3).await;
     assert_eq!(opener.refusing_limit(slot(0)).await, CapacityLimit::Claim { claim: 3, over_floor: 2 });

@@ -4,6 +4,9 @@
 //! and 16 frames that the receiver has not handled (its *credit*). The frames in these tests are just
 //! numbers.
 //!
+//! While other classes wait, control may send a *burst* of four frames in a row. Each lane is pinned to one
+//! of the connection's `pool_channels` channels.
+//!
 //! `delivered` reports that a transfer has arrived, which can advance the window. `credit` returns credit for
 //! a number of frames.
 

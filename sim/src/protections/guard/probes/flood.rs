@@ -1,6 +1,9 @@
-//! Probes that send just enough messages to exceed a guard's default capacities: its Bloom filters, its peer
-//! table and its reputation table. They run if `guard.probe_floods` is 1, and the invariants check every
-//! verdict.
+//! Probes that exceed a guard's default capacities: its Bloom filters, its peer table and its reputation
+//! table. A *probe* is a call that a node makes directly to its engine, with input that honest nodes rarely
+//! produce. These run if `guard.probe_floods` is 1, and the invariants check every verdict.
+//!
+//! The guard refuses a sequence that is in one of its sender's two filters, or at or below the sender's
+//! *floor*. When the newer filter is full, a *rotation* discards the older one and raises the floor over it.
 //!
 //! `numbered_id` builds a distinct id from each number. `shown: None` means that a sender does not declare
 //! its kind of counter.
@@ -16,14 +19,14 @@ use groundhog_engine::guard::{Connection, Message};
 use groundhog_engine::identity::Did;
 use groundhog_engine::units::Sequence;
 
-/// More peers than the default table of 4,096 holds.
+/// Two more peers than the default table of 4,096 holds, so that some are refused.
 pub(super) const PEERS: u32 = 4_098;
 
 /// One more than the number of peers whose reputation is kept.
 const OFFENDERS: u32 = 4_097;
 
-/// Enough messages to rotate the filter of 8,000 sequences twice. The second rotation is the first to raise
-/// the floor.
+/// Enough messages to rotate the filters of 8,000 sequences twice, which takes 16,001, and a few more for the
+/// new filter. The first rotation has no filter to discard, so only the second raises the floor.
 const FILTER_MESSAGES: u64 = 16_004;
 
 /// Sequences at which verdicts can change once the filters are filled. Only even sequences fill them, so each

@@ -6,8 +6,9 @@
 //! the mail. If a take was started but never answered, the mail may be gone.
 //!
 //! The monitor follows each mail at its carriers. What the destination has done with it comes from the shared
-//! model `now.custody`, which has one [`Delivery`] for each mail that has arrived from the inbox. A *take*
-//! is the application's call that removes a mail from custody.
+//! model `now.custody`, which has one [`Delivery`] for each mail that has arrived from the inbox. Both
+//! identify a mail by a number; `now.transaction()` is that of the current event's mail. A *take* is the
+//! application's call that removes a mail from custody.
 
 use super::excuses;
 use super::prelude::*;
@@ -137,6 +138,7 @@ fn check_admitted(
         let name = now.names.transaction(transaction);
         let description =
             format!("mail {name} for {destination} is held, but its holder has not admitted it");
+        // The holder is excused if a fault, in any boot, destroyed a version that showed the admission.
         findings.violation_unless_excused(
             excuses::lost_evidence(subject, now, is_admitted),
             destination,
@@ -237,7 +239,8 @@ impl Monitor for Mail {
             let node = held.destination;
             let is_single_copy_lost =
                 held.gone == Some(MailGone::CarrierLost) && usize::from(held.asked_carriers) < MIN_CARRIERS;
-            // On a ring, the holder may have known no second carrier, so this loss cannot be judged.
+            // On a ring, the holder may have known no second carrier, so such a loss counts as a skipped
+            // case.
             findings.checked_if(!is_single_copy_lost || now.plan.ring.is_none());
             if let Some(why) = held.unexplained_loss(*number, now) {
                 findings.violation(node, format!("mail {name} for {node}: {why}"));

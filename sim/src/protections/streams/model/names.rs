@@ -28,7 +28,7 @@ impl Names {
         self.0.get(did).copied()
     }
 
-    /// The stream of a class between two nodes, or `None` if either has no account of its own.
+    /// The stream of a class between two nodes, or `None` if the map has no account for one of them.
     pub fn key(&self, plan: &Plan, (origin, destination, class): StreamEndpoints) -> Option<StreamKey> {
         let account_of = |node| self.0.iter().find(|(_, owner)| **owner == node).map(|(did, _)| *did);
         let network_id = NetworkId(plan.config.network_id);

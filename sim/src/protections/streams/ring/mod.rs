@@ -109,8 +109,9 @@ impl Order {
     }
 }
 
-/// The greedy next hop from `own` to `destination`: the candidate at or most closely before it. Returns
-/// `None` unless a candidate is strictly closer than `own`.
+/// The greedy next hop from `own` to `destination`: the candidate with the shortest clockwise distance to it,
+/// so that a hop never passes the destination. Returns `None` unless a candidate is strictly closer than
+/// `own`.
 pub fn next_hop(
     order: &Order,
     own: NodeId,
@@ -179,6 +180,8 @@ impl View {
             }
             let target = own_position.plus(distance);
             let finger = order.from(target).take_while(|node| *node != own).find(|node| reachable(*node));
+            // Several distances can lead to one member. They are consecutive, so only the last finger can be
+            // a duplicate.
             if let Some(finger) = finger
                 && self.fingers.last() != Some(&finger)
             {

@@ -1,8 +1,11 @@
 //! Builds the plan for one run of `size custody`.
 //!
-//! In the first minutes, one node admits some mail, and every carrier loses that mail before the node's
-//! application takes it. Each lost mail keeps a custody entry. The node is then sent one new mail a day for a
-//! week, which shows whether it can still admit any.
+//! The run shows whether lost mail keeps a node from admitting new mail. In the first minutes, one node
+//! admits some mail, and every carrier loses that mail before the node's application takes it. Each lost mail
+//! keeps a custody entry until it is spent. The node is then sent one new mail a day for a week.
+//!
+//! The node fetches its mail from the carriers in a periodic *drain pass*. A message becomes mail only if its
+//! destination is down, so the plan crashes the node whenever it sends one.
 
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_engine::streams::key::Class;
@@ -22,16 +25,17 @@ pub const SIGNED_US: u64 = 2_000_000;
 pub const DRAIN_INTERVAL_US: u64 = 60_000_000;
 const DOWNTIME_US: u64 = 60_000_000;
 
-/// The time from the expiry of the last custody entry to the end of a run.
+/// How long a run continues after seven days and one transaction lifetime. By then, the entries of the lost
+/// mail are spent and a drain pass has followed.
 const RUN_TAIL_MS: u64 = 600_000;
 
-/// How long the application waits before it takes mail, while it takes any.
+/// How long after its dispatch the application takes a mail, except while the plan stops it from taking any.
 const TAKE_DELAY_US: u64 = 10_000;
 
 /// The downtime of the crash that follows the loss.
 const RESTART_US: u64 = 30_000;
 
-/// The number of days after the loss. One new message is sent on each.
+/// The number of days on which one new message is sent. The loss occurs early on the first.
 pub const DAYS: u64 = 7;
 const DAY_US: u64 = 86_400_000_000;
 
@@ -50,12 +54,14 @@ pub fn lost_mail_plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
         config.delegation_lifetime_ms = 30 * DAY_US / 1_000;
         config.mail = Some(MailPlan {
             lifetime_ms: RELAY_INBOX_MAX_MS,
+            // So large that no carrier evicts mail.
             carrier_bytes: 1 << 30,
             drain_every_us: DRAIN_INTERVAL_US,
             take_after_us: TAKE_DELAY_US,
         });
     });
-    // Faults end after seven days. The run continues until the first custody entry must be spent.
+    // Faults end after seven days. The run continues until the lost mail is spent, so that it includes the
+    // end of a custody stall.
     plan.quiesce_us = DAYS * DAY_US;
     plan.end_us = plan.quiesce_us + (lifetime_ms + RUN_TAIL_MS) * 1_000;
     plan.actions.clear();
@@ -66,7 +72,8 @@ pub fn lost_mail_plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
 }
 
 /// Makes the node admit `lost` mails that its application never takes. Every carrier then loses them, and the
-/// node's process crashes.
+/// node's process crashes. After that crash, the application has forgotten the mail, and no carrier can
+/// redeliver it.
 fn add_lost_mail(plan: &mut Plan, lost: u32) {
     // The node is down while the messages are sent, so that they become mail. It then has two and a half
     // drain intervals to admit them.

@@ -1,8 +1,12 @@
 //! Passing and violating call histories for the reference model of receipts.
 //!
-//! A history is a list of calls, each with its time in milliseconds. The helpers that build calls take a
-//! message number, which determines the message's id and its [`CopyTag`]. All messages are ordinary unless a
-//! test changes that, so their receipt window is 5 s.
+//! A *call* is one interaction with the engine of a device, such as a send, an arriving frame or the start of
+//! a handler. A history is a list of calls, each with its time in milliseconds. All frames come from `PEER`,
+//! whose identity is proven (`Sender::Bound`).
+//!
+//! The helpers that build calls take a message number, which determines the message's id and its [`CopyTag`].
+//! The simulator appends that tag to a payload to tell received copies apart. All messages are ordinary
+//! unless a test changes that, so their receipt window is 5 s.
 //!
 //! The *window* is how long a sender waits for a receipt before it retries. An *introduction* is a message of
 //! the kind `Opening` or `Reply`; these are rate-limited. A handler can *defer* its message to run again

@@ -96,17 +96,19 @@ impl Monitor for StalledClass {
             Event::World(World::FaultEnded { fault })
                 if now.fault(*fault).is_some_and(|fault| Stall::of(&now.plan, fault).is_some()) =>
             {
-                // Check the messages that are still in flight against the time that they have taken so far.
+                // Timing stops when any stall ends. Check the messages that are still in flight against the
+                // time that they have taken so far.
                 self.end(now, findings);
             }
             Event::World(World::Ready { node, .. }) => *self.ready_at.at(*node) = now.at,
-            // Copy 0 is the original, as opposed to a retransmission.
+            // Only the first transmission of a message, copy 0, is timed.
             Event::World(World::FrameSent { message: Some(message), copy: 0, from, to, lane, .. })
                 if !now.stalls.is_empty() =>
             {
                 let ends = (*from, *to, (*lane).into());
                 let is_relayed = now.burst(*message).is_some_and(|(_, burst)| burst.is_relayed());
                 if bypasses_stall(now, ends) {
+                    // The bound covers one link, and a relayed message may cross several.
                     if is_relayed {
                         return findings.skipped();
                     }

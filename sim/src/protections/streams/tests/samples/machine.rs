@@ -18,7 +18,8 @@ pub(super) fn node_events() -> Vec<Event<'static>> {
     all.extend(fault_periods());
     all.extend(link_events());
     all.push(Event::World(World::Booted { node: OTHER_NODE, life: OTHER_BOOT, wall: WallMs(u64::MAX) }));
-    // A task of each kind starts a thread. `does` is a task's role, and `of` the class that it serves.
+    // `ThreadStarted` reports a task that tried to start a thread, which node code must not do. There is a
+    // sample for each kind of task. `does` is a task's role, and `of` the class that it serves.
     let tasks = [
         Task::Open,
         Task::Program { does: "sender", of: "control", peer: None },
@@ -91,7 +92,8 @@ fn crashes() -> Vec<Event<'static>> {
     ]
 }
 
-/// Power failures, panics, replays of unrecorded frames, and changes of the wall clock.
+/// Power failures, panics, replays of unrecorded frames, and changes of the wall clock. `kept` and `lost`
+/// count the unflushed changes that a power failure kept and dropped.
 fn incidents() -> Vec<Event<'static>> {
     vec![
         Event::World(World::PowerLost { node: NODE, kept: 1, lost: 2 }),
@@ -170,7 +172,7 @@ fn membership_changes() -> Vec<Event<'static>> {
     ]
 }
 
-/// A member forwards a message.
+/// A member forwards a message. `stale` means that its view of the ring is out of date.
 fn routing_steps() -> Vec<Event<'static>> {
     let routed =
         |message, node, next, hops, stale| Event::Seen(Observed::Routed { message, node, next, hops, stale });

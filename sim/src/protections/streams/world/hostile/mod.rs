@@ -30,8 +30,9 @@ use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::collections::VecDeque;
 
-/// The sequence in the [`FrameName`] of every hostile frame. It keeps these names apart from those of the
-/// workload and of other floods.
+/// The sequence in the [`FrameName`] of every hostile frame. A name identifies a frame in the simulator, and
+/// is independent of the signed transaction. This value keeps the names apart from those of the workload and
+/// of other floods.
 const FRAME_SEQUENCE: u64 = 1 << 49;
 
 /// The number of frames that [`Hostility::Batches`] queues at once.
@@ -146,7 +147,8 @@ impl HostilePeer {
 }
 
 impl StreamsWorld<'_> {
-    /// Runs repetition `ordinal` of a hostile action. `flood` specifies its victim, class and message size.
+    /// Runs repetition `ordinal` of a hostile action. In a plan, such an action is a `flood` with a `hostile`
+    /// option, so `flood` specifies its victim, class and message size.
     pub(super) fn run_hostile_action(
         &mut self,
         action: &Action,
@@ -160,6 +162,7 @@ impl StreamsWorld<'_> {
         let now = self.wall_now(to);
         let monotonic_now = self.monotonic_now(to);
         let victim = self.account_of(to);
+        // The repetitions share one sequence, so `copy` tells their frames apart.
         let name =
             FrameName { origin: node, destination: to, class, sequence: FRAME_SEQUENCE, copy: ordinal };
         // The tag is the simulator's metadata about the frame, which the engine never sees.

@@ -62,6 +62,7 @@ impl StreamsWorld<'_> {
 
     /// Removes expired mail from the carriers, and records the mail of which no copy is left.
     fn expire_mail(&mut self) {
+        // `PushedOut` identifies any mail that a carrier has removed, whatever the cause.
         for PushedOut { destination, digest } in self.take_expired_mail() {
             let index = self.streams().nodes.iter().position(|node| node.identity.did == destination);
             if let Some(index) = index {
@@ -70,19 +71,24 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Records which of these mails are no longer on any carrier.
-    fn record_mail_gone(&mut self, node: NodeId, mails: impl IntoIterator<Item = Digest>, why: MailGone) {
+    /// Records a `Gone` event for each of these mails for `destination` that is no longer on any carrier.
+    fn record_mail_gone(
+        &mut self,
+        destination: NodeId,
+        mails: impl IntoIterator<Item = Digest>,
+        why: MailGone,
+    ) {
         for digest in mails {
-            if self.is_on_any_carrier(node, digest) {
+            if self.is_on_any_carrier(destination, digest) {
                 continue;
             }
-            if let Some(known) = self.streams_mut().known_mail.get_mut(&(node, digest))
+            if let Some(known) = self.streams_mut().known_mail.get_mut(&(destination, digest))
                 && known.is_held
             {
                 known.is_held = false;
                 let mail_id = known.mail_id;
-                self.node_state(node).mails_waiting -= 1;
-                self.record_mail(node, mail_id, MailStep::Gone { why });
+                self.node_state(destination).mails_waiting -= 1;
+                self.record_mail(destination, mail_id, MailStep::Gone { why });
             }
         }
     }
@@ -109,6 +115,7 @@ impl StreamsWorld<'_> {
         }
     }
 
+    /// Records one step in the handling of a mail whose destination is `node`.
     pub(super) fn record_mail(&mut self, node: NodeId, mail_id: MailId, step: MailStep) {
         let MailId { message, transaction } = mail_id;
         let life = self.life(node);

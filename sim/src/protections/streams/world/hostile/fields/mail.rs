@@ -1,5 +1,9 @@
-//! Generates hostile mail. Mail wraps a payload with a *hold time*, at which the holder claims to have stored
-//! it, and with the holder's seal.
+//! Generates hostile mail, to test how the victim verifies it. Mail wraps a payload with a *hold time*, at
+//! which the holder claims to have stored it, and with the holder's *seal*: a signature and its delegation. A
+//! `Claim` is the content that a seal signs, and `domain` is the network and signature scheme.
+//!
+//! The victim checks the payload and the seal against the hold time instead of its own clock, so they are
+//! generated for that time.
 //!
 //! The hold time and the holder's delegation may be at the edge of their validity. In addition, either the
 //! payload gets a defect, or the mail may be altered after the holder has signed it.
@@ -69,8 +73,11 @@ impl HostilePeer {
 
     /// Picks a hold time: either `now`, or a time at the edge of a limit.
     fn hold_time_ms(&mut self, now: WallMs) -> u64 {
+        // A hold time may be ahead of the victim's clock by the tolerance. Later mail must wait.
         let latest_valid_ms = now.0 + CLOCK_TOLERANCE_MS;
+        // The payload has expired on the victim's clock, but was valid when it was held.
         let beyond_lifetime_ms = now.0.saturating_sub(self.lifetime_ms + 1);
+        // The mail has been in the relay inbox for as long as is allowed.
         let longest_held_ms = now.0.saturating_sub(RELAY_INBOX_MAX_MS);
         self.pick(&[now.0, latest_valid_ms, latest_valid_ms + 1, beyond_lifetime_ms, longest_held_ms])
     }

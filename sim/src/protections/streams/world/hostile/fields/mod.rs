@@ -1,5 +1,9 @@
-//! Hostile payloads with at most one defect: a forged signature, an undecodable encoding, a wrong
-//! destination, or a time at the edge of validity. `mail` wraps such payloads as mail.
+//! Generates hostile payloads, to test how the victim verifies them. Each has at most one defect, its *odd
+//! field*: a forged signature, an undecodable encoding, a wrong destination, or a time at the edge of
+//! validity. `mail` wraps such payloads as mail.
+//!
+//! A *seal* is a signature with its delegation. A payload has two: the origin's, in its transaction, and that
+//! of its *hop*, the node that sent it last.
 //!
 //! `self.dice` is the peer's seeded random stream. `per_mille(n)` is true with a probability of n in 1,000,
 //! `below(n)` returns a number from 0 to n - 1, and `weighted` picks from pairs of a choice and its weight.
@@ -84,8 +88,9 @@ impl HostilePeer {
 
     /// A correctly signed payload with a wrong marker, an unknown kind or no data.
     fn undecodable(&mut self, mut payload: WirePayload) -> Bytes {
-        // One random choice selects the defect. If it picks the valid kind, the defect is a wrong marker.
-        // The other three choices are unknown kinds.
+        // One random choice selects the defect. If it picks the valid kind, the defect is a wrong marker. The
+        // other three choices are unknown kinds: the first one past the end, a valid one with its top bit
+        // set, and the largest.
         let valid_kind = 0;
         let kind = self.pick(&[valid_kind, KIND_COUNT as u8, 0x80 | CUSTOM, u8::MAX]);
         let is_known_kind = class_of(kind).is_some();
