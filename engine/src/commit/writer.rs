@@ -46,11 +46,13 @@ pub(super) async fn run<S: State>(mut writer: Writer<S>) {
 impl<S: State> Writer<S> {
     /// Writes one batch, and then releases or undoes it.
     async fn write(&mut self, closed: ClosedBatch) {
-        // Only injected bugs mark a batch as buffered, which delays its write.
+        // An injected bug can imitate write-behind caching. It marks the batch as buffered, and the write
+        // then starts late.
         if closed.is_buffered {
             self.shared.host.sleep(WRITE_BEHIND_DELAY).await;
         }
         self.report_closed(&closed);
+        // With this injected bug, a cancelled caller lets later batches overtake this one.
         #[cfg(feature = "bugs")]
         if self.shared.bugs.has(Bug::CancelledCallerBreaksOrder) {
             return self.write_unserialised(closed).await;
@@ -92,6 +94,7 @@ impl<S: State> Writer<S> {
     fn release(&self, batch: BatchNumber, record_counts: Roles) {
         let host = &self.shared.host;
         let Ok(mut core) = self.shared.lock() else { return };
+        // `removed` names the records that the batch has deleted.
         let (durable_batch, removed) = core.mark_durable();
         drop(core);
         host.observe(CommitEvent::BatchDurable { batch });
@@ -104,6 +107,8 @@ impl<S: State> Writer<S> {
         let Ok(mut core) = self.shared.lock() else { return };
         // This injected bug fails to roll back the gathering batch.
         let keep_gathering = self.shared.bugs.has(Bug::PartialUndo);
+        // If part of the batch may have reached the disk, `fail` notes that the state of its files is
+        // unknown.
         let may_be_on_disk = error.landed;
         let Rollback { batches, transition_count: undone, state_digest } =
             core.fail(may_be_on_disk, keep_gathering);

@@ -44,9 +44,9 @@ crate::events! {
         decision: Decision,
         staged: Option<BatchNumber>,
     };
-    /// A message was refused before it reached the window, or because the verdict could not be made durable.
-    /// `peer` is the sender, or the connected peer if the sender is not authenticated. `reason` is the
-    /// error's id.
+    /// A message was refused before its sequence was checked against the sender's floor and filter, or
+    /// because the verdict could not be made durable. `peer` is the sender, or the connected peer if the
+    /// sender is not authenticated. `reason` is the error's id.
     Dropped = 40 "drop" { peer: Did, sequence: Sequence, reason: &'static str, };
     /// This node reserved the sequences `first..=last`. They are issued once the lease that ends at `lease`
     /// is durable. `staged` is the batch that writes the lease, or `None` if the existing lease covers them.
@@ -64,8 +64,8 @@ crate::events! {
     /// A peer declared a durable counter. Its old sequences up to `highest` are discarded, and it is
     /// quarantined.
     Migrates = 43 "migrate" { transition: TransitionNumber, peer: Did, highest: Sequence, };
-    /// An idle peer was removed; `highest` was its highest accepted sequence. Reported before the event of
-    /// the transition that removes it.
+    /// An idle peer was removed; `highest` was its highest accepted sequence. If `transition` reports its own
+    /// event, such as `Judged`, that event follows this one.
     Forgotten = 44 "forget" { transition: TransitionNumber, record: RecordName, highest: Sequence, };
     /// A peer's score was lowered. `standing` is the result.
     Scored = 45 "score" { peer: Did, violation: Violation, standing: Standing, };

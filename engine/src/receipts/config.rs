@@ -1,4 +1,4 @@
-//! The configuration of a device's receipt protocol.
+//! The configuration of the receipt protocol on one *device*, which is this protocol's term for a node.
 //!
 //! A sender repeats a message until the receiver acknowledges it with a *receipt*. Each transmission is an
 //! *attempt*. An *introduction* is a message that establishes a sender's identity on first contact, and all
@@ -30,7 +30,7 @@ pub struct ReceiptsConfig {
     pub deferred_capacity: usize,
     /// The maximum time for which a message is deferred.
     pub deferred_ceiling_ms: u64,
-    /// The interval between attempts to handle a deferred message.
+    /// The interval at which the handler of a deferred message is called again.
     pub deferred_retry_ms: NonZeroU64,
     /// How many handlers run at once. With 1 they run in the order in which their receipts were sent.
     pub handlers: NonZeroU32,

@@ -40,7 +40,8 @@ pub struct RegistryConfig {
 }
 
 impl RegistryConfig {
-    /// The effective capacity in ids.
+    /// The effective capacity in ids. 0 selects the default, and a negative value leaves no room. Each of the
+    /// two injected bugs misreads one of these cases.
     pub(super) fn capacity(&self) -> usize {
         match self.max_entries {
             0 if self.bugs.has(Bug::ZeroIsUnlimited) => usize::MAX,

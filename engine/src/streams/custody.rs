@@ -1,8 +1,9 @@
 //! Custody: mail from the node's relay inbox that has been admitted, but not yet taken by the application.
 //!
-//! Each such mail is a *delivery*. It leaves custody only when the application takes it or when it is spent.
-//! A node holds at most [`super::Tuning::custody_entries`] deliveries. At that limit, custody *stalls*: a new
-//! delivery is refused and nothing changes.
+//! Each such mail is a *delivery*. It leaves custody only when the application takes it, or when it is
+//! *spent*, which means that no copy of it can be valid any more. A node holds at most
+//! [`super::Tuning::custody_entries`] deliveries. At that limit, custody *stalls*: a new delivery is refused
+//! and nothing changes.
 //!
 //! Each delivery is stored in its stream's record. This file has the counters, an in-memory index that is
 //! derived from those records, and the reporting of custody events.
@@ -73,8 +74,9 @@ impl CustodyIndex {
 
 impl Streams {
     /// Reports the effects on custody of one transition (an atomic operation on the tables), in the order in
-    /// which they happened: custody had `len_before` entries, then `expired` left it, then `change` applied.
-    /// Call this before reporting the transition itself.
+    /// which they happened. Custody had `len_before` entries, and then `expired` left it. Last comes
+    /// `change`: the delivery that the transition was about, if any, and what happened to it. Call this
+    /// before reporting the transition itself.
     pub(super) fn report_custody(
         &self,
         len_before: usize,

@@ -18,7 +18,8 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
-/// The prefix of every storage key. The store's size limit depends on its length.
+/// The prefix of every storage key. Each record is stored with its key, so a longer prefix makes a full store
+/// larger, and that must still fit the store's budget.
 pub const STORAGE_KEY_PREFIX: &str = "groundhog:transaction-replay:streams";
 
 /// The storage key under which earlier builds kept one snapshot of all streams. Such a snapshot is not
@@ -43,7 +44,8 @@ pub const CHARGE_MAX_BYTES: usize = 23;
 /// The maximum length of a sender record, in bytes: the tag, the key and a 64-bit varint.
 pub const SENDER_RECORD_MAX_BYTES: usize = 1 + KEY_MAX_BYTES + 10;
 
-/// The maximum length of a receiver record in bytes, including a two-byte length prefix.
+/// The maximum length of a receiver record in bytes. It includes two bytes for the length that precedes the
+/// value in the store, which `encode_receiver` does not write.
 pub const RECEIVER_RECORD_MAX_BYTES: usize = 2 // length prefix
     + 1 // tag
     + KEY_MAX_BYTES
@@ -164,8 +166,10 @@ crate::named! {
     }
 }
 
-/// The postcard layout of a record. The disk format allows 128-bit times. They are read as 64 bits, which has
-/// the same varint encoding, so a larger one fails to decode.
+/// The postcard layout of a record.
+///
+/// A stored time is a varint, which the format allows to have up to 128 bits. `WallMs` has 64. A time that
+/// fits is encoded the same in both widths, and a larger one makes the record undecodable.
 #[derive(Serialize, Deserialize)]
 enum Layout {
     /// The stream, and the last leased sequence.

@@ -13,7 +13,8 @@ use std::fmt;
 /// Identifies a task within one incarnation (boot) of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Task {
-    /// The first task of an incarnation. It opens the engines, then starts a reader for each lane that opens.
+    /// The first task of an incarnation, which runs `Protection::live`. In streams, it opens the engine and
+    /// then starts a reader for each lane that opens.
     Open,
     /// A task that the protection's node code started.
     Program {

@@ -1,4 +1,5 @@
-//! An ordered set: a [`SortedMap`] without values. Each method does the same as its namesake in `BTreeSet`.
+//! An ordered set: a [`SortedMap`] without values. It replaces `BTreeSet` in private state because it
+//! compiles much faster. Each method does the same as its namesake there.
 
 use super::SortedMap;
 use super::iter::Iter;

@@ -1,7 +1,9 @@
 //! The list of attacks and faults (*topics*) that the `not tested` line of a report can name.
 //!
-//! Runs count how often they try most topics. The exceptions are `LongerRuns` and the *caveats*: gaps that
-//! only certain programs have, such as a clock that is not simulated.
+//! Runs count how often they try most topics, and a topic is untested while its count is 0. Two kinds are not
+//! counted. A *caveat* is a gap that only certain programs have, such as a clock that is not simulated.
+//! `LongerRuns` can never be covered, because a replay could always come later still. It is listed instead of
+//! `LongRuns` once that has been tried.
 
 use serde::{Deserialize, Serialize};
 
@@ -83,6 +85,7 @@ impl Topic {
         )
     }
 
+    /// Whether it applies only to replicas that share a server.
     pub(super) const fn needs_server(self) -> bool {
         matches!(self, Self::Races | Self::Outages | Self::LostReplies)
     }

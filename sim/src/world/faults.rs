@@ -1,8 +1,10 @@
 //! Starts and ends the plan's faults, which are identified by their index in the plan.
 //!
 //! The event queue starts a fault that has a start time. `fault_triggers` starts one that waits for a point
-//! in a node's execution, and `crash_triggers` handles crashes that combine the two. `quiescence` ends all
-//! faults at once.
+//! in a node's execution, and `crash_triggers` handles crashes that combine the two.
+//!
+//! At the plan's `quiesce_us` the run *quiesces*: `quiescence` ends all faults at once, and none begins
+//! later, so that the nodes can recover.
 
 use super::World;
 use super::clock::{Clock, ClockChange};
@@ -26,6 +28,7 @@ pub struct ActiveFaults {
     /// Whether each fault is active, by index in the plan.
     pub(super) is_active: Vec<bool>,
     /// Faults that have begun but have had no effect yet, such as a disk fault that no operation has matched.
+    /// The run's outcome omits their time spans.
     pub(super) without_effect: SortedSet<FaultId>,
     /// The crashes that have reached their start time and now count operations, steps or polls.
     pub(super) crashes: WaitingCrashes,
@@ -124,9 +127,11 @@ impl World {
         self.clock_changed(node, change);
     }
 
-    /// Records a clock change, schedules any correction and reschedules sleeps. If the machine is no longer
-    /// paused, the queue entries that became due during its pause are scheduled now.
+    /// Records a clock change and reschedules sleeps. If the node has booted with a wrong clock, this also
+    /// schedules the correction. If the machine is no longer paused, the queue entries that became due during
+    /// its pause are scheduled now.
     pub(super) fn clock_changed(&mut self, node: NodeId, change: ClockChange) {
+        // Code that relies on an earlier reading of a clock compares this count to detect a change.
         self.clock_changes += 1;
         let state = &mut self.nodes[node.index()];
         state.fault_record.clocks.push(self.timeline.now(), &state.clock);

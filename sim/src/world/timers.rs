@@ -1,4 +1,6 @@
-//! The timers that tasks wait for: sleeps, work on a processor, and stalls that the protection ends.
+//! The timers that tasks wait for. A *sleep* ends at a time on the node's clock, and a *charge* when a
+//! processor has finished some work. A *stall* ends when the protection releases it; streams uses this for
+//! the fault that stalls a handler.
 //!
 //! A timer occupies a slot in `World::timers`, with its [`Timer`] as the slot's metadata. Filling the slot
 //! fires the timer and wakes its task. A timer belongs to one incarnation (one boot of a node, `Life`). A
@@ -82,7 +84,7 @@ impl World {
         let starts_at = SimTime(ends_at.0.saturating_sub(slowed_ns));
         self.capacity.use_core(node, starts_at..ends_at);
         if state.processor.is_slowed() {
-            // Invariants allow for delays that a fault caused.
+            // Record that a fault delays this node until `ends_at`, so that invariants can allow for it.
             state.fault_record.delays.extend(ends_at);
         }
         self.timeline.schedule(ends_at, QueueEntry::Timer(key));
@@ -97,7 +99,8 @@ impl World {
     /// Fires a timer that is due.
     pub(super) fn complete_timer(&mut self, key: SlotKey) {
         let Some(timer) = self.timers.meta_if_waiting(key) else { return };
-        // The clock may have changed since this was scheduled.
+        // A change of the clock schedules a sleep again without cancelling its earlier queue entry, so this
+        // entry may be too early.
         if let Timer { node, kind: TimerKind::Sleep(deadline), .. } = *timer
             && self.monotonic_now(node) < deadline
         {

@@ -38,7 +38,7 @@ async fn the_first_message_is_served_at_once_and_a_copy_of_it_is_not() {
 }
 
 #[tokio::test]
-async fn only_an_invalid_signature_lowers_the_score() {
+async fn refusals_that_prove_no_misconduct_do_not_lower_the_score() {
     let mut node = Node::start().await;
     // Provoke refusals that prove no misconduct: replays, bad timestamps and a failed write. The score must
     // not change. The tests below cover invalid signatures.
@@ -130,7 +130,8 @@ async fn concurrent_messages_share_a_flush() {
     run_until_idle().await;
     let log = node.machine.take_disk_log();
     let flushes = log.iter().filter(|operation| operation.starts_with("flush directory")).count();
-    // Each batch flushes the directory once, so the 50 messages needed at most two batches.
+    // Each batch flushes the directory once. The writer may close one batch before all messages have arrived,
+    // and the rest then share the next.
     assert!(flushes <= 2, "{flushes}");
 }
 

@@ -20,7 +20,8 @@ use std::time::Duration;
 const START_S: u32 = 1_000_000;
 /// How long after the start a `message` is valid.
 const LIFETIME_S: u32 = 60;
-/// The first millisecond after the start at which a `message` has expired.
+/// The first millisecond after the start at which a `message` has expired. It is valid to the end of its last
+/// second, so this is one second more than `LIFETIME_S`.
 const PAST_EXPIRY_MS: u64 = 61_000;
 
 /// A server, with the results of its submissions.
@@ -100,6 +101,7 @@ impl Server {
                 match submission.handler {
                     Handler::Accepts => Ok(()),
                     Handler::Rejects => Err("no"),
+                    // Unlike `panic!`, this does not print a message.
                     Handler::Panics => std::panic::resume_unwind(Box::new("a handler panics")),
                 }
             };

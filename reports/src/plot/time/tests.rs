@@ -51,8 +51,9 @@ fn no_two_series_of_a_chart_share_a_colour() {
 
 #[test]
 fn samples_are_dots_and_levels_last_to_the_end_of_the_chart() {
-    // A *level* is a limit whose use is known at all times. The limit "sampled" is read only now and then,
-    // and a 0 means that a slice has no sample.
+    // A *level* is a limit whose use is known at all times. The limit "sampled" is read only now and then, so
+    // its own series is empty. Its readings are under its name in the metric `GAUGE_SAMPLES`, where a 0 means
+    // that a slice has no sample.
     let samples = Shape::Longest([("sampled", vec![0, 50, 0, 0, 20])].into_iter().collect());
     let figures =
         vec![("level", limit(vec![50, 10])), ("sampled", limit(Vec::new())), (GAUGE_SAMPLES, samples)];

@@ -25,10 +25,11 @@ use groundhog_sim::run::RunError;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
-/// The name of the phase in reports.
+/// The name under which reports list these runs, which are one phase of a nightly run.
 pub const PHASE: &str = "random settings";
 
-/// The work limit of one run, in polls of its tasks.
+/// The work limit of one run, in polls of its tasks. Random settings can make a run arbitrarily large, and
+/// the limit keeps one seed from using up the time of the others. Such a run ends as `Verdict::TooLong`.
 const MAX_POLLS: u64 = 300_000;
 
 /// Stops the rare run whose work is not in polls, such as days of millisecond timers outside any node.
@@ -61,8 +62,9 @@ impl RandomRuns<'_> {
         mut report: impl FnMut(u64, &str, Verdict) + Send,
     ) {
         let seeds = seeds.take_while(|_| !self.is_stopped());
-        // Nothing is reported after an interrupted run. The reported seeds then have no gaps, so a resumed
-        // phase only needs their number to know where to continue.
+        // A run that the deadline or a stop request interrupts has no result. Neither it nor any later seed
+        // is reported. The reported seeds then have no gaps, so their number tells a resumed phase where to
+        // continue.
         let mut is_interrupted = false;
         let work = |_worker, seed: &u64| {
             let result = self.run_seed(*seed);
@@ -70,7 +72,8 @@ impl RandomRuns<'_> {
         };
         pool::run(self.jobs, seeds, work, |seed, (result, was_stopped)| {
             let (repeat, verdict) = result;
-            // A run that was interrupted has the same verdict as one that reached its work limit.
+            // `TooLong` means that the run either reached its work limit or was interrupted. `was_stopped`
+            // distinguishes the two.
             is_interrupted |= was_stopped && matches!(verdict, Verdict::TooLong);
             if !is_interrupted {
                 report(seed, &repeat, verdict);
@@ -145,8 +148,10 @@ impl RandomRuns<'_> {
                 return Verdict::ExceedsGuarantee(deviation);
             }
         }
-        let is_nondeterministic = false;
-        match Totals::of_run(&plan, &outcome, is_nondeterministic).exit() {
+        // Violations and early ends were handled above, and the run is not repeated to check its determinism.
+        // The only result left besides a pass is that no traffic was checked.
+        let failed_determinism_check = false;
+        match Totals::of_run(&plan, &outcome, failed_determinism_check).exit() {
             Exit::Passed => Verdict::Passed,
             _ => Verdict::NothingChecked,
         }

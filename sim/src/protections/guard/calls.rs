@@ -31,10 +31,11 @@ pub(super) type Verdict = Result<Place, Refused>;
 /// What the simulator knows about an envelope, independently of the guard.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Provenance {
-    /// The workload's message, or `None` for a probe.
+    /// The workload's message, or `None` for a probe: an unusual input that a node passes directly to its own
+    /// guard.
     pub message: Option<MessageId>,
     pub signer: Did,
-    /// Whether it was changed in a way that its signature must reveal.
+    /// Whether the envelope was altered after signing, so that its signature must fail to verify.
     pub is_forged: bool,
 }
 
@@ -91,7 +92,8 @@ pub(super) struct ObservedGuard {
     guard: Guard,
     /// The call that was polled last.
     current_call: Arc<Mutex<Option<Call>>>,
-    /// The tasks that may be using or waiting for a processor.
+    /// The number of tasks that may be using or waiting for a processor. Each call to `receive` derives its
+    /// `max_signature_operations` from it.
     busy_tasks: AtomicU64,
     next_call_id: AtomicU64,
 }

@@ -73,7 +73,8 @@ impl FaultInjector {
     }
 
     /// Completes when a send is to be cancelled, which is within three windows or never. A *window* is the
-    /// time for which one attempt waits for its receipt.
+    /// time for which one attempt waits for its receipt. A send makes up to three attempts, so the range
+    /// reaches beyond the first of them.
     pub async fn cancellation(&self, window_ms: u64) {
         if !self.occurs(self.faults.cancelled_per_mille) {
             return pending().await;

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The overlay's id.
+    /// The id of the overlay network, which is part of each stream's key.
     pub network_id: u32,
     /// Hard limit of each table, in streams.
     pub stream_capacity: u32,
@@ -91,7 +91,8 @@ pub struct Quota {
     pub bytes_per_s: u64,
     /// The maximum burst, in bytes of data.
     pub byte_burst: u64,
-    /// The maximum number of streams per class that have token buckets at one time.
+    /// The maximum number of streams per class that have token buckets at one time. Each origin has one such
+    /// stream per class to this node, so the key `quota_records` counts origins.
     pub records: u32,
 }
 
@@ -104,7 +105,8 @@ impl Quota {
         let Self { messages_per_s, message_burst, bytes_per_s, byte_burst, records } = *self;
         let records = records as usize;
         let quota_per_class = LaneQuota { messages_per_s, message_burst, bytes_per_s, byte_burst, records };
-        QuotaConfig::new([quota_per_class; 4])
+        const CLASS_COUNT: usize = 4;
+        QuotaConfig::new([quota_per_class; CLASS_COUNT])
     }
 }
 

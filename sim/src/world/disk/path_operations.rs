@@ -1,7 +1,10 @@
 //! The operations that take a path: opening, renaming and removing files, and all operations on directories.
 //!
-//! A change of names is visible at once and stays pending until a flush. A listing is complete and sorted by
-//! name. A directory has one lock.
+//! An *entry* is one name in a directory, and may point to an inode. A creation, rename or removal moves an
+//! inode between entries. The change is visible at once, but stays *pending* until a flush, so a power
+//! failure can undo it.
+//!
+//! A listing is complete and sorted by name. A directory has one lock.
 
 use super::handles::{Access, OpenFile};
 use super::operations::Outcome;
@@ -104,11 +107,13 @@ impl Disk {
         self.create_inode_at(path, directory, EntryKind::Directory).map(|_| DiskAnswer::Done)
     }
 
-    /// Removes an empty directory. Its durable and pending entries are hidden, and reappear with it if a
-    /// power failure undoes the removal.
+    /// Removes a directory that is empty to readers. Its files may still be on the medium, if their removal
+    /// is pending. Their entries are therefore only hidden, and reappear if a power failure restores the
+    /// directory.
     pub(super) fn remove_directory(&mut self, path: &DiskPath) -> Outcome {
         let inode = self.directory_at(path.as_str())?;
         let is_root = path.as_str().is_empty();
+        // `WrongKind` is also the error for a directory that is not empty.
         if is_root || self.names_in(path).next().is_some() {
             return Err(DiskErrorKind::WrongKind);
         }

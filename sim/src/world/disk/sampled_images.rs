@@ -47,6 +47,7 @@ impl Sample {
     /// Adds the state of `disk` to `images`, with the decisions that led to it.
     fn add_state(&self, images: &mut Images, disk: &Disk, is_unread: IsDeletedUnread<'_>) {
         images.images.entry(disk.state(is_unread)).or_insert_with(|| self.survivors.clone());
+        // The samples cover every possible state only if the bits of the index have decided every change.
         let is_exhaustive = self.survivors.of <= self.index_bits;
         images.complete &= is_exhaustive;
     }
@@ -67,6 +68,8 @@ impl Disk {
         let mut power = process.clone();
         let index_bits = max_samples.max(1).ilog2();
         for index in 0..1 << index_bits {
+            // The number of the disk's latest operation serves as the seed, so the samples are reproducible
+            // and vary between crash points.
             let dice = Dice::new(self.latest_operation, "crash-sample", index);
             let survivors = Survivors { of: 0, kept: Vec::new() };
             let mut sample = Sample { index, index_bits, dice, survivors };

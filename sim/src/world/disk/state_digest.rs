@@ -6,9 +6,10 @@
 //! Two disks with equal digests read the same, and after any identical operations a power failure can leave
 //! the same states on both. The digest omits history, such as inode and operation numbers.
 //!
-//! It also omits *unread* names, which a boot deletes without reading them, with two exceptions. An unread
-//! name matters if a pending rename could move its file to a name that is read. And if a directory holds only
-//! unread names, the digest records that it is not empty, but not what the files contain.
+//! A name is *unread* if a boot deletes it without reading it, as it does with a temporary file. All other
+//! names are *read*. The digest omits unread names, with two exceptions. An unread name matters if a pending
+//! rename could move its file to a name that is read. And a boot can tell an empty directory from one that
+//! holds only unread names, so the digest records that difference, but not what the files contain.
 
 use super::boot_scope::Scope;
 use super::content::FileContent;
@@ -24,9 +25,9 @@ use std::fmt;
 /// Returns whether a boot deletes a path without reading it.
 pub type IsDeletedUnread<'a> = &'a dyn Fn(&DiskPath) -> bool;
 
-/// The digest of a disk state. It is the sum of the hashes of the names and pending changes, so a state that
-/// differs in one name costs only one more hash. 128 bits are enough, because collisions can only be
-/// accidental.
+/// The digest of a disk state. It is a sum of *terms*: one hash for each name, and one for all pending
+/// changes. Code that enumerates the states after a power failure can therefore hash what they share only
+/// once, and add the terms in any order. 128 bits are enough, because collisions can only be accidental.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State(pub u128);
 
@@ -102,6 +103,7 @@ fn content_digest(bytes: &[u8], bad_sectors: impl Iterator<Item = u32>) -> u128 
 impl Disk {
     /// The digest of the state that the next boot would find if the process crashed now.
     pub fn state(&self, is_unread: IsDeletedUnread<'_>) -> State {
+        // `scope.read` holds the entries whose names are read.
         let scope = Scope::new(self, is_unread);
         let mut state = State::default();
         // These two sets find the directories in which every visible name is unread.
@@ -128,11 +130,14 @@ impl Disk {
             let path = self.path_of_directory(*directory, &|id| self.entries[id].visible);
             state = state.plus_term(unread_only_term(path));
         }
+        // Disks that read the same can still differ in what a later power failure loses, so the pending
+        // changes are part of the state.
         let pending = PendingEncoder::encode(self, &scope);
         if pending.is_empty() { state } else { state.plus_term(digest(b'p', &[&pending])) }
     }
 
-    /// The directories that are reachable from the root. `lookup` returns the inode of an entry.
+    /// The directories that are reachable from the root. `lookup` returns the inode of an entry, and so
+    /// selects the tree to walk: for example the durable one, or one that a power failure could leave.
     pub(super) fn reachable_directories(
         &self,
         lookup: &dyn Fn(EntryId) -> Option<InodeId>,
@@ -150,7 +155,7 @@ impl Disk {
         reachable
     }
 
-    /// The path of a directory. `lookup` returns the inode of an entry.
+    /// The path of a directory, in the tree that `lookup` selects by returning the inode of each entry.
     pub(super) fn path_of_directory(
         &self,
         directory: InodeId,

@@ -15,8 +15,8 @@ pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub type OnForcedExit<'a> = &'a (dyn Fn() -> Exit + Sync);
 
 /// Runs `work` while a watcher thread polls `poll_stop`, which returns true once it has requested a stop. If
-/// `work` is still running `grace` after that, or at a second interrupt, the watcher calls `on_forced_exit`
-/// and exits the process.
+/// `work` is still running `grace` after that, or at a second interrupt (a signal such as Ctrl-C), the
+/// watcher calls `on_forced_exit` and exits the process.
 pub fn run_with_watcher<T>(
     grace: Duration,
     poll_stop: impl Fn() -> bool + Sync,
@@ -36,7 +36,8 @@ fn run_boxed_with_watcher(
     on_forced_exit: OnForcedExit<'_>,
     work: Box<dyn FnOnce() + '_>,
 ) {
-    /// Ensures that only one of several nested watchers reports.
+    /// Watched work can start watchers of its own, so several may find their work stuck. The first holds this
+    /// lock until the process exits, so that the results are reported only once.
     static REPORTER: Mutex<()> = Mutex::new(());
     std::thread::scope(|scope| {
         // Nothing is ever sent. Dropping the sender signals the end of the work.

@@ -53,6 +53,7 @@ struct PartialMessage {
     header: Header,
     /// The positions of the chunks that have arrived.
     positions: SortedSet<u32>,
+    /// The total length of their data.
     bytes: usize,
 }
 
@@ -161,7 +162,7 @@ impl ReassemblyModel {
         ]));
         let outcome = refusal.unwrap_or_else(|| self.store(&mut model, envelope));
         self.cost_bytes = cost_of_others + model.cost_bytes(&limits);
-        // A new peer is added only if its chunk was accepted.
+        // A new peer is added only if its chunk was accepted. Otherwise `model` is empty and can be dropped.
         if is_new_peer && refusal.is_some() {
             return outcome;
         }

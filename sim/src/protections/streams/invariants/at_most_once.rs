@@ -31,7 +31,8 @@ pub struct Dispatches {
     had_clock_excursion: bool,
 }
 
-/// Checks each dispatch against the earlier dispatches of its transaction.
+/// Checks each dispatch against the earlier dispatches of its transaction. The monitor's only state is one
+/// history per transaction, which `at` creates on first use.
 pub type AtMostOnce = DenseMap<TransactionNumber, Dispatches>;
 
 impl Dispatches {
@@ -75,8 +76,9 @@ fn check_redelivery(
 ) {
     findings.checked();
     let delivery = now.custody.get(node, now.transaction());
-    // Custody expires, so it is judged at `delivery.wall`: the node's clock at the mail's latest
-    // arrival from the inbox.
+    // The model cannot always tell whether mail is in custody, for example after a failed batch, so it is
+    // enough that the mail may be. Custody expires, so it is judged at `delivery.wall`: the node's clock at
+    // the mail's latest arrival from the inbox.
     let may_be_in_custody = delivery.is_some_and(|delivery| delivery.may_be_held(life, delivery.wall));
     if !passage.is_from_inbox() || !may_be_in_custody {
         let name = now.names.transaction(transaction);
@@ -85,15 +87,19 @@ fn check_redelivery(
     }
 }
 
-/// Excuses a second dispatch only if a fault destroyed the version of the record that held the first, and a
-/// later boot restored the stream without it. `subject.since` is the boot of the first dispatch, and `life`
-/// that of the second.
+/// Returns the id of the tolerated deviation that excuses a second dispatch, or `None` if it is a violation.
+/// It is excused only if a fault destroyed the version of the record that held the first dispatch, and a
+/// later boot restored the stream without it.
+///
+/// `subject` names the node and the stream's record. `subject.since` is the boot of the first dispatch, and
+/// `life` that of the second.
 fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>) -> excuses::Excuse {
     let Subject { node, record, since: first_life } = subject;
     // The model compares digests by their first 64 bits.
     let digest_word = DigestKey::word(&transaction.digest);
-    // A `RecordImage` is one version of the record's file. If all its transactions are spent, the engine
-    // retires the stream before the admission, so that version could not have prevented the dispatch.
+    // A `RecordImage` is one version of the record's file. A version prevents the second dispatch if its
+    // window refuses the transaction and its stream is not yet spent. The engine retires a spent stream
+    // before the admission, so its window refuses nothing.
     let is_unspent = |image: &RecordImage| match read_record(image) {
         Some(Stored::Receiver { spent, .. }) => !now.lifespans.is_past(node, spent),
         _ => false,

@@ -22,6 +22,7 @@ impl Monitor for Quota {
         let EngineEvent::Quota { stream, charge, .. } = event else { return };
         let actual = charge.refused;
         let has_prediction = now.quota_answer.is_some();
+        // Without a prediction, the case counts as skipped.
         findings.checked_if(has_prediction);
         if now.plan.config.quota.is_none() {
             findings.violation(*node, format!("{node} used a quota, but the plan sets none"));
@@ -56,6 +57,7 @@ mod tests {
     use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
     use groundhog_engine::units::MonotonicNs;
 
+    /// A burst of two messages or 100 bytes, and a table (`records`) with room for the buckets of one origin.
     const LIMITS: streams::Quota =
         streams::Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
 
@@ -89,8 +91,8 @@ mod tests {
     }
 
     /// Reports the end of call `number`. The model then assigns the call's charge to the newest unfinished
-    /// batch, if there is one. The model ignores the decision, so this uses a link-local refusal, which needs
-    /// no stored record.
+    /// batch, if there is one, so that it can refund the charge if that batch fails. The model ignores the
+    /// decision, so this uses a link-local refusal, which needs no stored record.
     fn end_call(ledger: &mut Ledger, number: u64, stream: &StreamKey) {
         let transition = TransitionNumber(number);
         let decision = Decision::Refused { reason: "any" };

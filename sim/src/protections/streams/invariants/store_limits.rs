@@ -1,9 +1,13 @@
 //! `streams/store-bounds`: a store stays within its limits on records and bytes, and a running node removes
 //! record files only by retirement.
 //!
+//! Each store is checked when its node becomes *ready*, having opened the store, and when the run ends. To
+//! *retire* a stream is to remove its record once none of its transactions can be valid.
+//!
 //! An *image* is one version of a record's file; the *visible* one is what a read would return. An *effect*
-//! is the simulator's note of what a fault did to a file. It is *unavoidable* if even a correct engine loses
-//! data to it.
+//! is the simulator's note of what a fault did to a file. Its cause is *unavoidable* if even a correct engine
+//! cannot defend against it, as with a lying flush. Only such a cause can be an excuse; a power failure or a
+//! failed write or flush cannot.
 //!
 //! `now` is the model of the run at the current event. `now.view` shows the simulated disks, `now.numbers`
 //! maps between the names of records and the model's numbers for them, and `now.lifespans` knows when each
@@ -20,7 +24,8 @@ pub const MOST_RECORDS: u64 = 32_768;
 #[derive(Clone, Copy)]
 struct InitialRecord {
     record: RecordName,
-    /// Only a receiver's record that was restored can ever be retired.
+    /// Whether it is a receiver's record that the node could read at boot. Leases and damaged records are
+    /// never retired.
     can_retire: bool,
 }
 
@@ -82,8 +87,8 @@ fn check_size(node: NodeId, now: &Now<'_>, findings: &mut Found) {
     }
 }
 
-/// Checks that each initial record still exists, unless it may have been retired. Stops at the first
-/// violation.
+/// Checks that each initial record still exists, unless it may have been retired. Reports each loss that a
+/// fault excuses, and stops at the first one that is a violation.
 fn check_kept(node: NodeId, initial_records: &[InitialRecord], now: &Now<'_>, findings: &mut Found) {
     let visible = now.view.visible_records(node);
     for &InitialRecord { record, can_retire } in initial_records {

@@ -32,7 +32,8 @@ pub(crate) mod prelude {
     pub(crate) use groundhog_engine::streams::key::Class;
 }
 
-/// The duration to pass to `start_us` if only the start of an action has to fall into the fault period.
+/// The `duration_us` to pass to `plan::Draft::start_us`, which picks the start of a fault or burst, if only
+/// that start has to fall into the fault period.
 pub(crate) const NO_DURATION: u64 = 0;
 
 /// The streams-specific parts of a plan under construction. It dereferences to the shared draft.
@@ -61,8 +62,9 @@ impl DerefMut for Draft<'_> {
     }
 }
 
-/// Picks the class of a fault or burst. It is random, unless `dice.aim` directs the fault or burst at a node
-/// of the steady traffic, whose class it then shares.
+/// Picks the class of a fault or burst. With steady traffic, `dice.aim` holds a target that was chosen in
+/// advance. If it names a node, the class is that of the steady traffic, so that the two interact. Otherwise
+/// it is random.
 pub(crate) fn any_class(dice: &mut Dice) -> Class {
     if dice.aim.is_some_and(|aim| aim.node.is_some()) {
         return steady::CLASS;
@@ -141,7 +143,8 @@ impl Draft<'_> {
 
 /// Generates a streams plan, and calls the shared generators of links and faults at the right points.
 pub(crate) fn generate(shared: &mut plan::Draft) {
-    // These two come first, because they may extend the fault period.
+    // Steady traffic and lost mail extend the fault period until it covers them. They come first, because the
+    // other generators choose their times within that period.
     let traffic = Traffic::sample(shared);
     let lost_mail = LostMail::sample(shared);
 
@@ -151,6 +154,7 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
         None => shared.draw_links(),
         Some(ring) => shared.near = ring::peer_pairs(shared, ring),
     }
+    // A *wave* is a set of a hub's bursts that start together.
     let hub_streams = load::sample_hub_streams_and_waves(shared);
     let config = config::sample(shared);
     shared.config = config::to_plan_entry(shared, &config);
@@ -176,10 +180,12 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     fault::generate(draft);
     store_faults::generate(draft);
     link_features::generate_dropped_connections(draft);
+    // Hostile bursts carry options that a typed `Action` cannot hold, so they are returned already
+    // serialized.
     let hostile_actions = hostile::generate(draft);
     super::dependencies::report_unused_keys(draft);
 
-    // Serialize the results into the shared draft.
+    // Serialize the results into the shared draft. `own` holds the plan's fields that only streams has.
     let ring = draft.ring.take();
     draft.own = Entry::of(&Own { ring });
     let serialize = |Action { id, at_us, node, act }| plan::Action { id, at_us, node, act: act.into() };

@@ -6,9 +6,9 @@
 //! *spent*, which is when no copy can be valid any more. Once all entries are used, the node *stalls*: it can
 //! admit no new mail.
 //!
-//! Each run loses a given number of mails, and then sends one new message a day. The result is compared with
-//! a formula that shares no code with the engine.
-//! `plan.rs` builds a run, `point.rs` measures it, and this file reports the results.
+//! Each run loses a given number of mails, and then sends one new message a day for `DAYS` days. The result
+//! is compared with a formula that shares no code with the engine. `plan.rs` builds a run, `point.rs`
+//! measures it as one `Point` of the chart, and this file reports the results.
 
 mod plan;
 mod point;
@@ -40,11 +40,13 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let options = &arguments.output;
     let seed = options.seed;
     let measure = |lifetime_s, lost| Ok(Point::run(seed, lost, lifetime_s * 1_000)?);
-    // Measure every pair of a lifetime and a loss. The points are sorted by lifetime.
+    // Measure every pair of a lifetime and a loss. The points are sorted by lifetime. The lock keeps other
+    // commands out of the output folder until the results are written.
     let (_folder_lock, points) =
         options.run_all("--lifetimes", &arguments.lifetimes, &arguments.lost, measure)?;
     let answer = answer_sentence(&points);
-    // Subtract the seven days that all stalls share, so that the chart distinguishes the lifetimes.
+    // Mail may be held for seven days, so every stall includes that time. Subtract it, so that the chart
+    // distinguishes the lifetimes.
     let excess_s = |ms: Option<u64>| ms.unwrap_or(0).saturating_sub(RELAY_INBOX_MAX_MS) / 1_000;
     // The chart has one curve for each lifetime.
     let curve = |points: &[Point]| {
@@ -72,6 +74,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
          Refused: delivery attempts during the stall, counted at every pass.",
         DRAIN_INTERVAL_US / 1_000_000
     );
+    // A point has `trouble` if its run violated an invariant, stopped early or contradicted the formula.
     let failures = points.iter().filter_map(|point| point.trouble.clone()).collect();
     let json = serde_json::json!({
         "question": "custody", "answer": answer, "seed": seed, "entries": CUSTODY_MAX_ENTRIES,

@@ -1,5 +1,9 @@
 //! Derives the state with which a guard must start from its disk, without the engine's decoder.
 //!
+//! A peer's name can have several *spellings*, and a store may hold a record for each. One of them is
+//! *canonical*. A record states the peer's highest sequence and its *regime*: whether its counter is
+//! unproven, durable, or migrating from the first to the second.
+//!
 //! While the guard opens, [`Startup`] collects the peers that it reports as restored. [`Startup::finish`]
 //! then decodes the records that the boot read, merges those of each peer, compares the results, and returns
 //! the model's initial tables.
@@ -15,6 +19,7 @@ use groundhog_engine::guard::events::Hold;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
 
+/// The record version of the *legacy release*: simulated older software whose counter restarts at each boot.
 const LEGACY_VERSION: u64 = format::LEGACY_VERSION as u64;
 
 /// The state with which a guard starts for one peer.
@@ -78,6 +83,8 @@ fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> 
         }
     }
     let (regime, floor) = match highest_by_regime {
+        // If all usable records agree on one of these two regimes, their highest sequence is the floor. A
+        // peer without a usable record counts as unproven.
         [unproven, None, None] => (Regime::Unproven, unproven),
         [None, durable, None] => (Regime::Durable, durable),
         // The peer was changing to a durable counter, or its records disagree about the regime. The sequences
@@ -95,9 +102,11 @@ fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> 
 }
 
 impl Startup {
-    /// Builds the tables from the records that the boot has read, and checks that the guard has restored the
-    /// same peers. `version` is the record version of the running release. An error names the record about
-    /// which the guard and the model disagree.
+    /// Builds the tables from `loaded`, the records that the boot has read, and checks that the guard has
+    /// restored the same peers. `names` identifies the lease and the canonical records. `version` is the
+    /// record version of the running release. Quarantines and idle times start at `now_ns`.
+    ///
+    /// An error names the record about which the guard and the model disagree.
     pub fn finish(
         mut self,
         loaded: Vec<LoadedRecord>,
@@ -106,6 +115,7 @@ impl Startup {
         limits: GuardLimits,
         now_ns: u64,
     ) -> Result<Tables, (RecordName, Mismatch)> {
+        // A misfiled record is complete, but is stored under the wrong name. It counts as damaged.
         let decode = |record: LoadedRecord| match record.image {
             RecordImage::Whole { value, .. } if !record.is_misfiled => {
                 (record.name, Some(format::decode(&value)))

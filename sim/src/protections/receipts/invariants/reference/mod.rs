@@ -76,7 +76,7 @@ impl Judge for MatchesModel {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        // A scripted probe brings its own expected result.
+        // Some probes follow a fixed script and state their own expected result, so they need no model.
         if let Some(CheckedCase { case, actual, expected }) = value.downcast_ref() {
             found.checked();
             if actual != expected {
@@ -87,7 +87,8 @@ impl Judge for MatchesModel {
         let Some(&ObservedCall { instance, ref call }) = value.downcast_ref::<ObservedCall>() else { return };
         let config = self.config.as_ref().expect("the run has begun");
         let model = self.devices.entry((node, instance)).or_insert_with(|| DeviceModel::new(config, node));
-        // A diverged model cannot judge the call, which then counts as skipped.
+        // After its first difference from the engine, a model has *diverged* and its state is unreliable.
+        // Later calls count as skipped.
         if !found.checked_if(!model.has_diverged) {
             return;
         }

@@ -237,20 +237,22 @@ fn every_coverage_point_has_a_unique_id_a_description_and_a_scenario() {
             "{}",
             point.id
         );
+        // Because the id is unique, a lookup by id finds this point.
         assert_eq!(COVERAGE_POINTS.iter().find(|other| other.id == point.id), Some(point));
     }
 }
 
 #[test]
 fn the_points_for_batches_must_be_reached_in_five_percent_of_the_seeds() {
-    // These are the crashes during a batch, and `batch/failed-with-another-gathering`. Lowering the target of
-    // one of them changes the count.
+    // There is one point for each kind of crash (process or power), each table that a batch can write to
+    // (sender or receiver) and each `BatchPhase`. The last point is `batch/failed-with-another-gathering`.
+    // Lowering the target of one of them changes the count.
     let crash_kinds = 2;
-    let roles = 2;
+    let tables = 2;
     let phases = 5;
     let failed_batch_points = 1;
     assert_eq!(
         COVERAGE_POINTS.iter().filter(|point| point.per_thousand_seeds == 50).count(),
-        crash_kinds * roles * phases + failed_batch_points
+        crash_kinds * tables * phases + failed_batch_points
     );
 }

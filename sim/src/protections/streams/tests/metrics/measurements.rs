@@ -16,13 +16,15 @@ use groundhog_engine::units::WallMs;
 
 #[test]
 fn latency_is_measured_to_the_first_dispatch_from_intended_and_actual_send() {
-    // The message is due at 0.4 ms, sent at 0.9 ms, and dispatched at 1 ms and again at 6 ms.
+    // The message is due at 0.4 ms, sent at 0.9 ms, and dispatched at 1 ms and again at 6 ms. The times of
+    // events are in microseconds, and all others in nanoseconds.
     let dispatch = dispatched_with_times(400_000, 900_000);
     let events = [(1_000, dispatch), (6_000, dispatch)];
     let outcome = run_timed_events(&two_node_plan(vec![]), &EMPTY_STORE, &events);
     let Shape::Latency(latencies) = &outcome.figures["latency"].shape else { panic!("unexpected shape") };
     let latency = &latencies[Class::Application.id()];
     assert_eq!((latency.from_intended.len(), latency.from_sent.len()), (1, 1));
+    // A histogram rounds its values. `equivalent` tests whether two values fall into the same bucket.
     assert!(latency.from_intended.equivalent(latency.from_intended.max(), 600_000));
     assert!(latency.from_sent.equivalent(latency.from_sent.max(), 100_000));
     assert!(latencies.values().all(|other| std::ptr::eq(other, latency) || other.from_sent.is_empty()));
@@ -50,7 +52,8 @@ fn batches_are_counted_when_durable_with_their_records_and_sizes_when_closed() {
     let records_per_batch = 2;
     let closed_batches = 2;
     assert_eq!(outcome.figures["batches"].shape, Shape::Sizes([(records_per_batch, closed_batches)].into()));
-    // Both batches were pending at once, which is also the limit.
+    // "busiest-store" is the most unfinished batches of one store. Both batches were unfinished at once,
+    // which is also the limit: one is being written while the next gathers changes.
     assert_eq!(peak_and_limit(&outcome, "busiest-store"), (2, 2));
 }
 

@@ -1,5 +1,8 @@
 //! The action in which an attacker floods a node with transactions from new accounts. Accounts cost nothing
 //! to create, and each one asks for a new stream in the victim's table.
+//!
+//! The *adversary* is the node that sends the flood. The *party* is the numbered owner of the accounts, which
+//! reports call "attacker N". One party can send from several nodes.
 
 use super::{ActionContext, FRAME_LIMIT};
 use crate::accounts::derive_key;
@@ -19,7 +22,7 @@ const MAX_STAMP_MS: u64 = 86_400_000;
 pub enum Forgery {
     /// The origin's signature is invalid.
     Transaction,
-    /// The last hop's signature is invalid.
+    /// The signature that the last hop puts on the payload around the transaction is invalid.
     Payload,
     /// The account never delegated to the key that signs.
     Delegation,
@@ -48,8 +51,8 @@ pub struct Flood {
     pub via: Option<NodeId>,
     /// The class.
     pub class: Class,
-    /// The party (attacker) that owns the accounts. The same number gives the same accounts, whichever node
-    /// sends.
+    /// The number of the party that owns the accounts. The same number gives the same accounts, whichever
+    /// node sends.
     pub keys: u32,
     /// The index of the first of the party's accounts to use.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -111,7 +114,7 @@ impl Flood {
         context.check_can_connect(self.to)
     }
 
-    /// Describes the flood in a sentence. `node` is the attacker's node.
+    /// Describes the flood in a sentence. `node` is the adversary.
     pub(super) fn describe(&self, node: NodeId) -> String {
         let messages = counted(self.count.into(), &format!("{} message", self.class));
         let accounts = format!("from new accounts of attacker {}", self.keys);
