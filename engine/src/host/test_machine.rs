@@ -1,8 +1,12 @@
 //! A machine for the engine's unit tests, with the disk of [`super::memory`]. Its disk operations can be
 //! blocked, failed and inspected.
 //!
-//! Operations are logged in the order in which they start, and complete at their first poll unless a test
-//! blocks them. No written data is ever lost; power failures are tested on the simulator's disk.
+//! Tests select an operation by its name, which is `DiskRequest::id`: for example `write`, `flush`, `rename`
+//! or `flush directory`. A *blocked* operation completes when the test unblocks it. A *hung* disk completes
+//! nothing until the next crash.
+//!
+//! Operations are logged in the order in which they start, and otherwise complete at their first poll. No
+//! written data is ever lost; power failures are tested on the simulator's disk.
 
 use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle};
 use super::memory::disk::{Disk, Failure};

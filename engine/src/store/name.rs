@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `NAME` | A record |
 //! | `NAME.p` | Its presence marker, an empty file that reveals if the record is lost |
-//! | `NAME.BATCH.tmp`, `NAME.tmp` | A new value of the record, before it is renamed into place |
+//! | `NAME.BATCH.tmp` | A new value of the record, before it is renamed into place |
+//! | `NAME.tmp` | Also recognised as a temporary file, although the store does not write this name |
 //! | `NAME.p.tmp` | A new marker, before it is renamed into place |
 //!
 //! `NAME` is exactly 40 lower-case hex digits, and `BATCH` is a decimal number. Any other file is *foreign*:
@@ -91,7 +92,8 @@ pub fn marker_path(root: &DiskPath, name: RecordName) -> DiskPath {
     with_hex_name(name, ".p", |text| root.join(text))
 }
 
-/// The temporary file that is renamed over a marker to renew it.
+/// The temporary file that is renamed over an existing marker. The rename makes the next directory flush
+/// cover the marker, even if its old entry was never flushed.
 pub fn marker_temporary_path(root: &DiskPath, name: RecordName) -> DiskPath {
     with_hex_name(name, ".p.tmp", |text| root.join(text))
 }

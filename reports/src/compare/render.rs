@@ -39,7 +39,9 @@ impl Comparison<'_> {
         (!names.is_empty()).then(|| format!("Newly violated: {names}."))
     }
 
-    /// States whether the second side is slower. A latency that rose takes priority over other slowdowns.
+    /// States whether the second side is slower. The sentence prefers to report the *highest percentiles*:
+    /// for each message class, the highest one up to p99 that both sides have. Other slowdowns are reported
+    /// only if none of those rose.
     fn slowdown_sentence(&self) -> String {
         let mut latencies = self.scenarios.iter().flat_map(ScenarioPair::highest_percentiles);
         let has_latency_risen = latencies.any(|latency| latency.before_ns < latency.after_ns);
@@ -60,8 +62,8 @@ impl Comparison<'_> {
             .iter()
             .flat_map(|pair| pair.highest_percentiles().map(move |latency| (pair.scenario, latency)));
         match latencies.max_by_key(|(_, latency)| ratio_in_millionths(latency)) {
-            // No percentile can be compared. That is still enough if every scenario is identical on both
-            // sides.
+            // No percentile can be compared. `has_enough_data` then means that every scenario is identical on
+            // both sides, so nothing can be slower.
             None if self.has_enough_data() => "Not slower.".to_owned(),
             None => "Latency cannot be compared: both sides must run the same seeds, and enough of them."
                 .to_owned(),
@@ -152,6 +154,7 @@ impl ScenarioPair<'_> {
                 "a format 1 summary has no fingerprints, so only metrics are compared".to_owned()
             }
             (None, _) if !self.has_same_seeds => "the common seeds are identical".to_owned(),
+            // The fingerprints are equal. If more seeds ran, a difference is attributed to one of those.
             (None, Some(last)) => format!("the first seed that differs comes after {last}"),
             (None, _) => "the events are identical, but metrics are computed differently".to_owned(),
         };

@@ -1,4 +1,5 @@
-//! Converts a format 1 summary to the field names and layout of format 3, so that it can be compared.
+//! Converts a format 1 summary to the field names and layout of format 3, the current one, so that it can be
+//! compared. No other format is converted.
 //!
 //! Format 1 stored each kind of metric in a top-level list or map. Format 3 stores them all under `figures`,
 //! by id. A summary describes either a single run or a *campaign* of many seeds, which has a list of
@@ -68,6 +69,8 @@ pub fn migrate(summary: &mut Value) -> serde_json::Result<()> {
         return migrate_totals(summary, fingerprints);
     };
     for scenario in scenarios {
+        // A comparison learns which seeds ran from the keys of `fingerprints`, so each seed gets a stand-in.
+        // If the seeds are unknown, none is listed.
         let seeds = campaign_seeds(&command, scenario["seeds"].as_u64()).unwrap_or_default();
         let fingerprints = seeds.take(MAX_FINGERPRINTS).map(|seed| (seed.to_string(), UNKNOWN_FINGERPRINT));
         migrate_totals(scenario, fingerprints.collect())?;

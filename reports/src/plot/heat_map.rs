@@ -16,8 +16,10 @@ const ROW_HEIGHT: u32 = 56;
 /// The maximum number of boundaries between shades.
 const MAX_THRESHOLDS: usize = 6;
 
-/// Top and middle of the cells, as shares of the row. The caption is above them.
+/// Where a cell begins, measured from the top of its row as a share of the row's height. The row's caption
+/// takes the space above.
 const CELL_TOP: f64 = 0.44;
+/// Halfway between `CELL_TOP` and the bottom of the row. The marker is drawn here.
 const CELL_MIDDLE: f64 = 0.72;
 
 /// The heat map of the first metric, if the report has a second key.
@@ -47,7 +49,8 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
             let right = centres.get(index + 1).map_or(f64::MAX, |next| next.midpoint(centre));
             let Shade { legend: name, colour, opacity } = shade(scale.coordinate(value), &thresholds);
             let tooltip = format!("{} at {}", metric.unit.format(value), decimal(trial.value));
-            let y_range = (top + 1.0, top + CELL_TOP);
+            let bottom = top + 1.0;
+            let y_range = (bottom, top + CELL_TOP);
             // A band is a filled rectangle, and its `name` is its entry in the legend.
             plot.bands.push(Band { name, tooltip, colour, opacity, x_range: (left, right), y_range });
             let markers = if trial.passed { &mut passed } else { &mut failed };
@@ -81,7 +84,8 @@ fn shade(coordinate: f64, thresholds: &[Tick]) -> Shade {
     const MIN_OPACITY: f64 = 0.1;
     const MAX_OPACITY: f64 = 0.7;
     if coordinate.is_infinite() {
-        // The legend is sorted by opacity, and this entry must come last.
+        // An undelivered message counts as infinitely late. The legend is sorted by opacity, and this entry
+        // must come last.
         let opacity = MAX_OPACITY + 0.01;
         return Shade { legend: "infinite (undelivered)".to_owned(), colour: FAILED, opacity };
     }

@@ -1,7 +1,7 @@
 //! Published real-world incidents, each of which an injected bug reproduces.
 //!
-//! `incidents.toml` lists them with their published measurements. The simulation must match those both with
-//! and without the bug.
+//! `incidents.toml` lists them with their published measurements. A run with the bug must match the
+//! measurements of the incident, and a run without it must match those that were published for correct code.
 
 use crate::support::Result;
 use crate::support::invocation::command;
@@ -83,6 +83,7 @@ impl Comparison {
 pub fn all() -> &'static [Incident] {
     static INCIDENTS: LazyLock<BTreeMap<String, Vec<Incident>>> =
         LazyLock::new(|| toml::from_str(include_str!("incidents.toml")).expect("a test reads it"));
+    // The file is a list of `[[incident]]` tables.
     &INCIDENTS["incident"]
 }
 
@@ -96,7 +97,9 @@ impl Incident {
     }
 
     fn target(&self) -> Result<Target> {
-        Ok(target::find(&self.target, &[])?.remove(0))
+        let no_settings = &[];
+        // The name of a scenario or plan matches exactly one target.
+        Ok(target::find(&self.target, no_settings)?.remove(0))
     }
 
     /// Simulates the incident. Returns each metric's description, and its values with and without the bug.

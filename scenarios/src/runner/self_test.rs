@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-/// The detections of a bug by one invariant.
+/// How soon one invariant detected the bug in each search.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Trial {
     pub invariant: &'static str,
@@ -143,7 +143,7 @@ pub struct SelfTestConfig<'a> {
     pub swarm: bool,
     /// The number of bugs to test in parallel.
     pub jobs: usize,
-    /// Set to stop.
+    /// Becomes true when the self-test must stop early.
     pub stop: Arc<AtomicBool>,
     /// Ends the command if a run does not stop.
     pub on_forced_exit: OnForcedExit<'a>,
@@ -290,6 +290,7 @@ fn add_minimal_case(
     fingerprint: [u8; 32],
     config: &SelfTestConfig<'_>,
 ) -> Result<()> {
+    // Bugs are already tested in parallel, so each one is shrunk with a single job.
     let budget =
         Budget { time: shrinking::time_limit(), jobs: 1, max_polls: POLL_BUDGET, shows_progress: false };
     match shrinking::shrink(plan, case.outcome.invariant, Some(fingerprint), &budget, config.on_forced_exit) {
@@ -342,9 +343,12 @@ mod tests {
             assert_eq!((case.is_detected(), case.is_passed()), (is_detected, is_detected), "{case:?}");
             assert_eq!(case.other_invariants().is_empty(), has_no_other_violation, "{case:?}");
         }
-        let mut unsound = case(always(), None, &["outcome"]);
-        unsound.broken_without = Some(3);
-        assert!(!unsound.is_passed(), "an invariant that breaks without the injected bug proves nothing");
+        let mut failed_control = case(always(), None, &["outcome"]);
+        failed_control.broken_without = Some(3);
+        assert!(
+            !failed_control.is_passed(),
+            "an invariant that breaks without the injected bug proves nothing"
+        );
         assert_eq!(case(always(), None, &["other", "outcome"]).other_invariants(), ["other"]);
     }
 }

@@ -23,7 +23,7 @@ struct Request {
     has_met_fault: bool,
     /// What the server did to its files for the request's calls.
     work: Arc<RequestWork>,
-    /// The number of the server's crashes before its latest reply.
+    /// How often the server had crashed when it finished the request's latest call.
     server_crashes: usize,
 }
 
@@ -39,8 +39,8 @@ pub struct Acceptance {
     pub message: MessageId,
     /// What the server did to its files for the request's calls.
     pub work: Arc<RequestWork>,
-    /// The number of the server's crashes before its last reply. It can crash again while that reply is in
-    /// flight.
+    /// How often the server had crashed when it finished the request's last call. The server can crash again
+    /// while the reply is in flight.
     pub server_crashes: usize,
     /// If the message was accepted before: the explanations that need no crash of the server.
     pub causes: Vec<String>,
@@ -53,7 +53,7 @@ pub struct Acceptance {
 pub struct ServerUse {
     /// `None` until a server has started to listen.
     pub server: Option<NodeId>,
-    /// The number of its crashes before its current boot.
+    /// How often the server has crashed before its current boot.
     server_crashes: usize,
     /// The replica whose call the server ran last.
     caller: Option<NodeId>,
@@ -97,6 +97,7 @@ impl ServerUse {
             Step::ConnectionRefused | Step::Disconnected => {
                 self.requests.entry(node).or_default().has_met_fault = true;
             }
+            // The server's reply has reached the replica, so its connection works.
             Step::Replied { .. } => self.requests.entry(node).or_default().has_met_fault = false,
             _ => {}
         }

@@ -1,8 +1,8 @@
 //! Invariants, tolerated deviations and coverage points.
 //!
-//! To write an invariant, implement [`Judge`](crate::program::Judge). Outcome invariants read only observed
-//! events and the disk, so they catch an engine that misreports. Mechanism invariants may also read the
-//! engine's reports.
+//! To write an invariant, implement [`Judge`](crate::program::Judge). There are two kinds. An *outcome
+//! invariant* reads only observed events and the disk, so it catches an engine that misreports. A *mechanism
+//! invariant* may also read the engine's reports.
 //!
 //! A violation is excused only by an [`Effect`] that a fault really had on its subject, such as one
 //! record of one node. A fault that is merely in the plan excuses nothing.
@@ -65,7 +65,7 @@ pub struct Point {
     pub says: &'static str,
     /// The scenarios that must reach it.
     pub scenarios: &'static [&'static str],
-    /// How often 1,000 seeds of such a scenario must reach it.
+    /// The minimum number of times that it must be reached per 1,000 seeds of each of those scenarios.
     pub per_thousand_seeds: u64,
 }
 
@@ -98,7 +98,8 @@ pub trait Invariant: Send {
     fn deviations(&self, _counts: &mut BTreeMap<&'static str, u64>) {}
     /// Adds its counts of coverage points, by id.
     fn coverage(&self, _counts: &mut BTreeMap<&'static str, u64>) {}
-    /// The cases that it checked and skipped. By default it does not count them, and reports show no numbers for it.
+    /// The cases that it checked and skipped. By default it does not count them, and reports show no numbers
+    /// for it.
     fn cases(&self) -> Option<CaseCounts> {
         None
     }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub struct Adjustment {
     /// The scenario key, such as `clocks.offset_ms`, or the plan field if no single key is affected.
     pub key: String,
-    /// The requested value. Of several, this is the one that was changed the most.
+    /// The requested value. If several values of the key were changed, this is the one that changed the most.
     pub requested: i64,
     /// The value applied in its place, or `None` if the key had no effect.
     pub applied: Option<i64>,
@@ -73,6 +73,7 @@ impl Plan {
             // An action that does not repeat lacks these fields.
             let Ok(RepeatedAction { count, every_us }) = action.act.read() else { continue };
             let remaining_us = self.end_us.saturating_sub(action.at_us);
+            // With an interval of 0, all repetitions happen at once, so they all fit.
             let Some(intervals) = remaining_us.checked_div(every_us) else { continue };
             // There is one repetition at the start, and one more after each whole interval.
             let fitting_count = intervals + 1;

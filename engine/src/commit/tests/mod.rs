@@ -125,7 +125,8 @@ impl Node {
             // A record's generation is the number of the batch that wrote it.
             restored.push((key, stored.generation));
         }
-        let commit = GroupCommit::open(&machine.host(), store, numbers, restored, bugs).expect("running");
+        let commit = GroupCommit::open(&machine.host(), store, numbers, restored, bugs)
+            .expect("the group commit is running");
         machine.take_commit_events();
         machine.take_disk_log();
         Self { machine: Arc::clone(machine), commit }
@@ -139,7 +140,7 @@ impl Node {
             staging.stage(key, KeyUndo { key, previous });
             staging.batch()
         });
-        ticket.expect("running")
+        ticket.expect("the group commit is running")
     }
 
     fn remove(&self, key: u8) -> Ticket<()> {
@@ -147,7 +148,7 @@ impl Node {
             let previous = numbers.values.remove(&key);
             staging.stage(key, KeyUndo { key, previous });
         });
-        ticket.expect("running")
+        ticket.expect("the group commit is running")
     }
 
     /// Reads a key in a transition that writes nothing.
@@ -157,7 +158,7 @@ impl Node {
             staging.depend_on(key);
             numbers.values.get(&key).copied()
         });
-        ticket.expect("running")
+        ticket.expect("the group commit is running")
     }
 
     /// The values in memory, including those that are not durable yet.
@@ -165,7 +166,8 @@ impl Node {
         self.commit.read(|numbers| numbers.values.clone())
     }
 
-    /// Blocks the last step of writing a batch until `unblock`, which keeps that batch in flight.
+    /// Blocks the last step of writing a batch, which keeps that batch in flight until the test calls
+    /// `machine.unblock()`.
     fn block_directory_flush(&self) {
         self.machine.block_operation("flush directory");
     }
@@ -183,9 +185,11 @@ impl Node {
     }
 }
 
-/// Yields often enough for all other tasks to become idle.
+/// Lets all other tasks run until they are idle. This does not detect idleness, but yields a generous number
+/// of times.
 async fn run_until_idle() {
-    for _ in 0..400 {
+    const YIELDS: u32 = 400;
+    for _ in 0..YIELDS {
         tokio::task::yield_now().await;
     }
 }

@@ -97,6 +97,8 @@ impl MemoryMachine {
             tasks.extend(std::mem::take(&mut locked(&self.state).spawned));
             let polled = tasks.poll_next_unpin(&mut Context::from_waker(&waker));
             let task_finished = matches!(polled, Poll::Ready(Some(())));
+            // `Pending` does not prove that all tasks are blocked, because `FuturesUnordered` can yield while
+            // some are runnable. It then wakes its caller, which sets the flag.
             let task_woken = wake_flag.0.swap(false, Ordering::Relaxed);
             if !task_finished && !task_woken && locked(&self.state).spawned.is_empty() {
                 return;

@@ -63,10 +63,13 @@ fn an_id_never_has_two_handlers_at_once_not_even_after_its_message_expired() {
         let server = Server::start(RegistryConfig { max_entries: 1, when_rejected, ..Default::default() });
         let handler_ms = 100_000;
         let old = Submission { handler: Handler::Rejects, handler_ms, ..message(1) };
+        // This message is valid throughout the test.
         let newer_with_same_id = Submission { expires_at_s: START_S + 500, handler_ms, ..message(1) };
+        // This one is still valid when it is submitted at 61 s, but frees its entry before 100 s.
         let other_id = Submission { expires_at_s: START_S + 62, ..message(2) };
 
-        // The old message expires while its handler runs. Its id stays reserved, but frees the only entry.
+        // The old message expires while its handler runs. Its id stays reserved, but no longer counts against
+        // the limit of one entry, so another id fits.
         server.submit_as("old", old);
         server.advance_ms(PAST_EXPIRY_MS);
         assert_eq!(server.submit_and_answer(newer_with_same_id), "already-received");

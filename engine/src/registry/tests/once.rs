@@ -3,6 +3,8 @@
 //! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
 //! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
 //! finish. `submit_as` gives a submission a name, and `handled` lists the names that reached the handler.
+//!
+//! Each test starts at the second `START_S`. After `PAST_EXPIRY_MS`, which is 61 s, a `message` has expired.
 
 use super::*;
 
@@ -68,7 +70,7 @@ fn an_older_certificate_is_refused_and_a_refusal_does_not_advance_it() {
     // valid once those ids have expired.
     assert_eq!(server.submit_and_answer(with_certificate(4, 5)), "full");
     server.advance_ms(PAST_EXPIRY_MS);
-    // The default expiry has passed, so this message needs a later one.
+    // The default expiry has passed, so this message needs a later one. Any time after 61 s would do.
     assert_eq!(
         server.submit_and_answer(Submission { expires_at_s: START_S + 90, ..with_certificate(5, 4) }),
         "accept"

@@ -13,8 +13,9 @@
 //! message, so a peer may send the remaining chunks after it reconnects. An incomplete message counts against
 //! its peer's limits until it expires.
 //!
-//! A reassembled message leaves a tombstone until it expires, so that a full retransmission is dropped early.
-//! Tombstones are bounded, so they are only an optimisation; the replay window provides the guarantee.
+//! The receiver remembers the key of a reassembled message until it expires, so that a full retransmission is
+//! dropped early. The number of these *tombstones* is bounded, so they are only an optimisation; the replay
+//! window provides the guarantee.
 
 mod reassembly;
 #[cfg(test)]
@@ -40,7 +41,8 @@ pub const CHUNK_DATA_MIN_BYTES: usize = 1_024;
 /// The maximum data length of a chunk, in bytes. With its envelope, it fits a frame of 64 KiB.
 pub const CHUNK_DATA_MAX_BYTES: usize = 64 * 1_024 - 1_024;
 
-/// The maximum number of chunks in a message.
+/// The maximum number of chunks in a message: the longest message in the smallest chunks, plus one chunk for
+/// the remainder.
 pub const CHUNKS_MAX: u32 = (MESSAGE_MAX_BYTES / CHUNK_DATA_MIN_BYTES + 1) as u32;
 
 /// The length of the [`MessageKind`] with which an envelope's data starts.
@@ -79,8 +81,9 @@ pub enum CutError {
 
 /// Splits a payload into chunks of `chunk_bytes`, without copying; the last may be shorter.
 ///
-/// The chunked payload carries the origin's and the last hop's delegations in full. A reference to an earlier
-/// delegation needs frames to be decoded in arrival order, but this payload is decoded after reassembly.
+/// An ordinary frame may replace a delegation with a reference to one that was sent earlier, but that works
+/// only if frames are decoded in arrival order. A chunked payload is decoded later, after reassembly, so it
+/// carries the origin's and the last hop's delegations in full.
 ///
 /// # Errors
 /// [`CutError`].

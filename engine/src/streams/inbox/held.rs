@@ -23,7 +23,8 @@ use bytes::Bytes;
 /// The prefix of encoded held mail.
 pub const HELD_MAIL_MARKER: &[u8; 19] = b"GROUNDHOG-HELD-MAIL";
 
-/// The maximum length of a held payload's encoding, in bytes.
+/// The maximum length of a held payload's encoding, in bytes. It is 1 KiB above the longest payload that can
+/// be split into chunks.
 const PAYLOAD_MAX_BYTES: usize = 60_001_024;
 
 /// The maximum length of a `u64` that is encoded as a varint.
@@ -37,7 +38,7 @@ pub struct HeldMail {
     pub payload: Payload,
     /// The hold time: when the holder accepted the mail, by the holder's clock.
     pub held: WallMs,
-    /// The holder's signature and delegation.
+    /// The holder's proof: its signature and delegation.
     pub seal: Seal,
 }
 

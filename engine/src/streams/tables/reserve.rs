@@ -92,7 +92,8 @@ impl Tables {
     }
 }
 
-/// The outcome of a successful reservation. If the lease grew, `batch` will write the record.
+/// The outcome of a successful reservation: the `result` for the caller, and the details for its events. If
+/// the lease grew, `batch` will write the record. There is no `charge`, because a reservation uses no quota.
 fn reserved_outcome(key: RecordKey, reserved: &Reserved, batch: BatchNumber) -> ReservationOutcome {
     let first = Sequence(reserved.first);
     let last = Sequence(reserved.last);

@@ -1,10 +1,16 @@
-//! Reruns failing seeds to trace, explain and diagnose them, and writes the report of each.
+//! Reruns failing seeds to collect the details of each failure, and writes their reports.
 //!
-//! A campaign keeps only totals, so the details of a failure come from running its seed again. One seed is
-//! rerun for each [`Cause`], a group of failing runs that probably show the same bug. Reruns go through
-//! [`Monitor::track_run`], so that the real-time limit applies to them.
+//! A campaign keeps only totals, so the details come from running a seed again. One seed is rerun for each
+//! [`Cause`], a group of failing runs that probably show the same bug. Reruns for traces and explanations go
+//! through [`Monitor::track_run`], so that the real-time limit applies to them.
 //!
-//! A *target* is the index of a scenario or plan in the campaign.
+//! There are three kinds of detail. The *trace* holds the run's events, for `trace.json`. The *explanation*
+//! has the plan in words, the effects of its faults and a sequence diagram. The *diagnosis* states what an
+//! external program lost in its crashes.
+//!
+//! `self.tally()` locks the totals of the seeds. `self.other_results()` locks the remaining results, which
+//! include these details and the minimal cases. A *target* is the index of a scenario or plan in the
+//! campaign.
 
 use super::causes::Cause;
 use super::failures::ShrinkResult;
@@ -158,13 +164,15 @@ impl Results<'_> {
             self.tally().by_target[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
         let may_rise_percent = self.targets[target].may_rise_percent();
         let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, is_nondeterministic) };
-        // The report of a single seed has no coverage targets.
+        // A single seed has no coverage targets, so it needs no reason for not judging them. It also has no
+        // `parts`, which are a campaign's other phases, such as the regression cases.
         let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
         let contents = ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures };
         // The command that runs this seed again.
         let repeat = (self.repeat)(target, plan.seed);
         let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&contents) };
         let timelines = self.other_results().timelines();
+        // An interim report would omit the chart and histogram files.
         let is_interim = false;
         let report_path = write_with_timelines(&self.folder(plan)?, &report, &timelines, is_interim)?;
         self.other_results().report_paths.insert((target, plan.seed), report_path);

@@ -1,7 +1,9 @@
 //! Identifies the nightly run that saved results belong to, and decides which results may be merged.
 //!
-//! `groundhog merge` combines shards only if they have the same work list. The default first seed depends on
-//! the UTC date, so shards that started around midnight may differ in that one field.
+//! A nightly run can be split between machines, and each machine's part is a *shard*. The run's *work list*
+//! (`NightlySpec`) determines which scenarios and seeds it runs. `groundhog merge` combines shards only if
+//! they have the same work list. The default first seed depends on the UTC date, so shards that started
+//! around midnight may differ in that one field.
 
 use crate::runner::seed_list::{NightlySpec, first_seed_of_day};
 use crate::support::print::text;
@@ -12,8 +14,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-/// Processes closer in time than this can belong to one nightly run, even on different dates. It is half the
-/// daily period.
+/// Two invocations that are less than this apart can belong to one nightly run, even on different dates.
+/// Nightly runs are a day apart, so half a day separates one from the next.
 pub const SAME_RUN_WINDOW: Duration = Duration::from_hours(12);
 
 /// Identifies a nightly run, and the shards of it that a set of results covers.

@@ -1,7 +1,8 @@
 //! Collects the keys of a scenario file and of `--set`, and adds locations to errors.
 //!
-//! A [`Reader`] flattens the file into assignments to `section.key`, each with its position. The caller then
-//! reads each key with a function that converts its value.
+//! A [`Reader`] flattens the file into assignments to `section.key`, each with its position. Each *setting*,
+//! which is one `--set` option, adds another assignment. The caller then reads each key with a function that
+//! converts its value.
 
 use crate::compat;
 use groundhog_sim::protection;
@@ -118,7 +119,7 @@ impl<'a> Reader<'a> {
         self.known.contains(&assignment.key.as_str())
     }
 
-    /// Adds settings, which override the file.
+    /// Adds settings, which override the file. Like the file, they may use the old name of a renamed section.
     pub fn apply_settings(&mut self, settings: &'a [Setting]) {
         let sections: Vec<&str> = self.sections().collect();
         self.assignments.extend(settings.iter().map(|Setting { key, value: text }| {

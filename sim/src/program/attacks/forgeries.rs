@@ -1,9 +1,12 @@
 //! Sends a forged packet just before a genuine one, to a receiver that declares that it authenticates
 //! packets.
 //!
+//! Many receivers keep a window of the packet numbers that they have seen. One that moves its window before
+//! it authenticates a packet can be made to refuse genuine ones. This attack finds that bug.
+//!
 //! An action of the plan *arms* a forgery for a sender and a receiver. When the next packet between them is
-//! sent, the program's own `Forge` function derives the forgery from it, with a packet number that is higher
-//! by `ahead`. A receiver that updates its window before it authenticates would then refuse genuine packets.
+//! sent, the program's own `Forge` function derives the forgery from it. The forgery has invalid
+//! authentication, and its number exceeds the genuine one by `ahead`.
 
 use crate::ledger::event::Observation;
 use crate::program::transport::{self, FrameHeader, Transport};
@@ -16,7 +19,8 @@ use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
 use std::fmt;
 use std::sync::Arc;
 
-/// Makes the random delay and loss of a forgery independent of those of the genuine packet.
+/// Makes the random delay and loss of a forgery independent of those of the genuine packet. The value only
+/// has to differ from the salts of other frames, and `transport` uses the two above it.
 const SALT: u64 = u64::MAX - 2;
 
 /// Identifies [`Forgery`] among the kinds of event.
@@ -70,7 +74,6 @@ pub(in crate::program) fn send_if_armed(world: &mut World, genuine: &Sent, bytes
         return;
     }
     let Armed { ahead, .. } = world.protection_state_mut::<Transport>().forgeries.remove(index);
-    // Record the event.
     world.record_event(&Forgery { from, to, stage: ForgeryStage::Sent { ahead } });
     let forged = Arc::new(Sent { tampering: Some(Tampering::Forged), ..*genuine });
     let header = FrameHeader { from, to, message: None, copy: 0, number: genuine.number, salt: SALT };

@@ -21,10 +21,11 @@ pub(super) const MAX_SEQUENCE: u64 = 20;
 /// Generates a record's version, regime and highest sequence, or no record.
 fn generate_value(random: u64) -> Option<Bytes> {
     const CHOICES: u64 = 32;
-    // Versions.
+    // A legacy record was written before records had versions.
     const LEGACY: u8 = 0;
     const CURRENT: u8 = 1;
-    // Regimes.
+    // The regimes: the peer has not declared a durable counter, has one, or has just changed to one, so that
+    // messages from its old counter may still be fresh.
     const UNPROVEN: u8 = 0;
     const DURABLE: u8 = 1;
     const MIGRATING: u8 = 2;
@@ -49,6 +50,7 @@ fn generate_value(random: u64) -> Option<Bytes> {
 /// Writes the records before the guard first opens. An error is the reason with which the node exits; see
 /// [`Peer::exit_and_restart`].
 pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'static str> {
+    // These are the first `inherited_peers` nodes, except the node itself.
     let peers = (0..config.inherited_peers).map(NodeId).filter(|peer| config.inherits(node.id(), *peer));
     // One key for each spelling of each peer's name.
     let keys = peers.flat_map(|peer| storage_keys(node.account_of(peer)));
@@ -64,6 +66,7 @@ pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'
         records.extend(probes::inherited_records(node));
     }
     let to_put = |record: Record| {
+        // The records for probes include the node's own lease. All others are peer records.
         let table = if *record.storage_key == *LEASE_KEY { Table::Sender } else { Table::Receiver };
         Put { name: record_name(&record.storage_key), table, record }
     };

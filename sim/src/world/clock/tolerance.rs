@@ -1,8 +1,9 @@
-//! Bounds the difference between a plan's wall clocks. Generators use the bound to stay within the clock
-//! tolerance, and invariants to learn whether a plan does.
+//! Bounds the difference between a plan's wall clocks. Generators use the bound to keep a plan within the
+//! clock tolerance, and invariants use it to check whether a plan is within it.
 //!
-//! Changes whose times the plan fixes are replayed on real [`Clock`]s. Faults that wait for a trigger, and
-//! reboots, can happen at any time, so their worst case is added to each clock as [`Slack`].
+//! If the plan fixes the time of a change, the change is applied to a [`Clock`], just as in a run. Faults
+//! that wait for a trigger, and reboots, can happen at any time, so their worst case is added to each clock
+//! as [`Slack`].
 //!
 //! No run of the plan exceeds the bound. It is exact up to rounding if every clock fault has a start time and
 //! no machine reboots with a wrong clock.
@@ -61,7 +62,8 @@ enum ChangeKind {
 
 impl TimedChange {
     fn apply_to(&self, clock: &mut Clock) {
-        let _ = match self.kind {
+        // Only the new state of the clock is needed, so the description of the change is dropped.
+        let _clock_change = match self.kind {
             ChangeKind::FirstBoot => clock.boot(self.at, None),
             ChangeKind::Correction => clock.correct(self.at),
             ChangeKind::BeginFault(id, fault) => clock.begin_fault(self.at, id, fault),
@@ -113,7 +115,7 @@ struct Slack {
 impl Slack {
     fn for_node(node: &NodePlan, faults: &[Fault], quiesce: SimTime) -> Self {
         let mut slack = Self { behind_ns: 0, ahead_ns: 0 };
-        let run_ns = i128::from(quiesce.0);
+        let fault_period_ns = i128::from(quiesce.0);
         // Only a power failure reboots the machine. A process crash keeps its clocks.
         let reboots = faults.iter().any(|fault| {
             matches!(&fault.kind, FaultKind::Crash { node: target, death: Death::Power, .. } if *target == node.id)
@@ -131,12 +133,12 @@ impl Slack {
             match *kind {
                 ClockFault::BehindAtBoot { by_ms } if reboots => slack.add(-i128::from(by_ms) * NS_PER_MS),
                 ClockFault::Step { by_ms } if !timed => slack.add(i128::from(by_ms) * NS_PER_MS),
-                // At worst it drifts for the whole run. The result is rounded away from zero.
+                // At worst it drifts for the whole fault period. The result is rounded away from zero.
                 ClockFault::Drift { ppm } if !timed => {
-                    let ns = (run_ns * i128::from(ppm.unsigned_abs()) + MILLION - 1) / MILLION;
+                    let ns = (fault_period_ns * i128::from(ppm.unsigned_abs()) + MILLION - 1) / MILLION;
                     slack.add(if ppm < 0 { -ns } else { ns });
                 }
-                ClockFault::Freeze if !timed => slack.add(-run_ns),
+                ClockFault::Freeze if !timed => slack.add(-fault_period_ns),
                 _ => {}
             }
         }

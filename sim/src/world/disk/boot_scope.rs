@@ -1,8 +1,14 @@
 //! Finds the directory entries and operations that can affect the next boot.
 //!
-//! A boot deletes some names, such as temporary files, without reading them. These names are *unread*, and
-//! all others are *read*. An unread name still matters in two cases: if it could be the only name in its
-//! directory, or if a pending rename moves its file to a name that matters.
+//! A crash can leave very many disk images. Those that differ only in what the next boot ignores are
+//! equivalent, so the search for images explores only one of them.
+//!
+//! An *entry* is one name in a directory. A boot deletes some names, such as temporary files, without reading
+//! them. These names are *unread*, and all others are *read*.
+//!
+//! An unread name still matters in two cases. It could be the only name in its directory, and a boot can tell
+//! an empty directory from one that is not. Or a pending (not yet durable) rename moves its file to a name
+//! that matters.
 
 use super::names::NameChange;
 use super::operations::changes_the_disk;
@@ -34,6 +40,7 @@ impl Scope {
                 continue;
             }
             read.insert(id);
+            // The name is on the medium, and no pending change could remove it.
             let is_certain_to_survive = entry.durable.is_some() && entry.changes.is_empty();
             let is_root = entry.path.as_str().is_empty();
             if is_certain_to_survive && !is_root {
@@ -71,7 +78,8 @@ impl Scope {
         change.entry_updates().any(|(entry, _)| self.relevant.contains(&entry))
     }
 
-    /// Whether a relevant entry refers to the inode, or could after a power failure.
+    /// Whether a relevant entry refers to the inode now (`visible`), or could after a power failure. It could
+    /// if the medium has that inode (`durable`), or if a pending change involves it.
     fn refers_to(&self, disk: &Disk, inode: InodeId) -> bool {
         let named = |id: &EntryId| {
             let entry = &disk.entries[*id];
@@ -85,7 +93,8 @@ impl Scope {
 impl Disk {
     /// Whether executing this operation now could affect the next boot.
     pub(super) fn affects_next_boot(&self, is_unread: IsDeletedUnread<'_>, request: &Request) -> bool {
-        // Only basic requests are analysed. Any other request counts if it changes the disk at all.
+        // Only basic requests are analysed: operations on names, and plain reads, writes and flushes. Any
+        // other request, such as an append or a hard link, counts if it changes the disk at all.
         let Request::Basic(request) = request else { return request.changes_the_disk() };
         let scope = Scope::new(self, is_unread);
         let is_relevant = |path: &DiskPath| match self.entry_id(path.as_str()) {

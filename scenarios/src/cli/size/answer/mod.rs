@@ -1,13 +1,16 @@
-//! Interprets the trials of one search of `size`: the answer, what it assumes, and how it was confirmed.
-//! `warnings` adds the reasons to distrust it.
+//! Turns the trials of one search of `size` into the answer that the user reads: the value, what it assumes,
+//! and how it was confirmed.
 //!
-//! A trial runs some seeds with one value of the varied key. The search's [`Finding`] maps each tested value
-//! to whether it passed; its *decisive* verdicts are those of the confirmation, if there was one. A
-//! [`Boundary`] is a passing (`good`) value next to a failing (`bad`) one, and its good value is the answer.
-//! A [`Check`] is one requirement, resolved to a metric.
+//! A *trial* runs some seeds with one value of the varied key, and passes if it meets every requirement. A
+//! [`Check`] is one requirement, resolved to a metric. The search looks for a [`Boundary`]: a passing
+//! (`good`) value next to a failing (`bad`) one. The good value is the answer.
 //!
-//! The *confirmation* repeats trials after the search, with more seeds or a longer run. A trial's
-//! `length_settings` are the settings that made it longer. A search's `by_settings` are its values of `--by`.
+//! After the search, the *confirmation* repeats trials with more seeds or a longer run. The [`Finding`]
+//! records whether each tested value passed. Its *decisive* verdicts are those of the confirmation if there
+//! was one, and otherwise those of the search.
+//!
+//! An *objection* is a reason to withhold the answer, for example that the trials were too short. A *warning*
+//! leaves the answer in place, but gives a reason to distrust it.
 
 mod warnings;
 
@@ -95,7 +98,8 @@ impl Answer {
             boundary = None;
             sentence = format!("there is no answer: {objection}.");
         }
-        // The sentence starts in lower case, so that it can follow the `--by` values.
+        // The sentence starts in lower case, so that it can follow `by_settings`, the values of `--by` for
+        // this search.
         if search.by_settings.is_empty() {
             sentence[..1].make_ascii_uppercase();
         } else {
@@ -186,11 +190,12 @@ impl Analysis<'_> {
         }
     }
 
-    /// Whether `value` was seen to fail, and its most thorough trial did not pass.
+    /// Whether the answer may say that `value` "fails" instead of "may fail". A trial of it must have been
+    /// seen to fail, and its most thorough trial must not have passed.
     fn certainly_fails(&self, value: i64) -> bool {
         let failing_trial = self.search.failing_trial(value);
-        // A trial can fail although its measurements meet every requirement, because a confidence bound does
-        // not. The value is then unproven, but was not seen to fail.
+        // A failure was seen if noise cannot explain it (`fails_clearly`), or if a measurement misses its
+        // requirement. Otherwise only a confidence bound missed it, and the value is merely unproven.
         let failure_was_observed = failing_trial.fails_clearly()
             || self.checks.iter().any(|check| !check.holds(&failing_trial.metrics));
         failure_was_observed && !self.last_trial(value).passed()
@@ -251,6 +256,7 @@ impl Analysis<'_> {
                 let ends =
                     [failed().min_by_key(|trial| trial.value), failed().max_by_key(|trial| trial.value)];
                 let mut texts: Vec<String> = ends.into_iter().flatten().map(describe).collect();
+                // If only one value was tested, both ends can have the same text.
                 texts.dedup();
                 Some(texts.join(" "))
             }
@@ -265,6 +271,7 @@ impl Analysis<'_> {
             confirmed.filter(|trial| boundary.is_none_or(|boundary| trial.value == boundary.good));
         let trial = of_answer.max_by_key(|trial| trial.seeds)?;
         let seeds = counted(trial.seeds, "seed");
+        // `length_settings` are the settings that made the trial longer than those of the search.
         if trial.length_settings.is_empty() {
             return Some(format!("with {seeds} of the same length; steady state was not checked"));
         }

@@ -51,18 +51,21 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
     },
 ];
 
-/// Counts the coverage point that a decision reaches, if any.
+/// Counts the coverage point that a receiver's decision about one copy of a message reaches, if any. An
+/// *upgrade* is a sender's change of regime from an in-memory counter to a durable one.
 pub(super) fn count_coverage(decision: &Decision, found: &mut Found<'_>) {
-    let was_accepted = decision.previous_acceptance.is_some();
+    let was_accepted_before = decision.previous_acceptance.is_some();
     // `legacy_boot` is set only if an in-memory counter issued the sequence.
     let has_durable_counter = decision.signed.legacy_boot.is_none();
     // `refusal` is the reason for a refusal, or `None` if the message was accepted.
     let point = match decision.refusal {
         // Within one boot, the filter refuses a replay. The floor covers an accepted sequence only after a
         // restart, or much more rarely after the filter has rotated.
-        Some("floor") if was_accepted => COPY_AFTER_RESTART,
+        Some("floor") if was_accepted_before => COPY_AFTER_RESTART,
         // An earlier copy arrived but was not accepted, and a disk operation has failed in this boot.
-        None if !decision.is_only_copy && !was_accepted && decision.disk_failed => ACCEPTED_AFTER_FAILURE,
+        None if !decision.is_only_copy && !was_accepted_before && decision.disk_failed => {
+            ACCEPTED_AFTER_FAILURE
+        }
         Some("quarantined") => QUARANTINED,
         // The upgraded sender is accepted, so any quarantine that its upgrade caused has ended.
         None if decision.may_be_in_upgrade_quarantine && has_durable_counter => ACCEPTED_AFTER_UPGRADE,

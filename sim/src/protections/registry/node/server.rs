@@ -23,7 +23,8 @@ use std::time::Duration;
 struct ConnectionId {
     client: NodeId,
     network_connection: u32,
-    /// One network connection carries several logical ones.
+    /// The number that the client wrote into the submission. It lets one network connection stand for several
+    /// connections of the client.
     logical_connection: u64,
     releases_rejected: bool,
 }
@@ -39,6 +40,7 @@ pub(crate) struct Server {
 /// The application that authenticates, handles and answers submissions.
 #[derive(Clone)]
 struct Application {
+    /// The simulated node that this server runs on.
     peer: Peer,
     config: Config,
     /// The number of handler runs, by message and `releases_rejected`.
@@ -79,6 +81,7 @@ impl Application {
     /// Passes a submission through the registry, and sends the result to the client.
     async fn answer(self, submission: Submission, registry: Arc<Registry>, packet: Packet) {
         let from = packet.from;
+        // A message has two ids. This is the simulator's, and `message.id` is the one in the registry.
         let workload_id = packet.id();
         // The handler takes the packet to act on it. If the packet is still here afterwards, the registry has
         // refused it.
@@ -96,6 +99,7 @@ impl Application {
             // Returning `None` makes `calls::submit` cancel the submission while it is still in its handler.
             if self.should_cancel(&submission) { None } else { Some(result) }
         };
+        // `probed` would select one of the extra registries that only probes call.
         let workload_registry = RegistryId { releases_rejected: submission.releases_rejected, probed: None };
         let returned =
             calls::submit(&self.peer, &registry, workload_registry, message, authenticate, handle).await;

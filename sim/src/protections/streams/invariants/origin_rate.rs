@@ -1,7 +1,7 @@
 //! `streams/origin-rate`: no origin gets more messages through than its quota, and none is refused for a
 //! quota that it has not used.
 //!
-//! The check uses only observed events. From an origin's first arrival in an incarnation of the receiver, its
+//! The check uses only observed events. From an origin's first arrival in a boot of the receiver, its
 //! dispatches in each class may not exceed the burst plus what the rate has added by the node's monotonic
 //! clock.
 //!
@@ -22,7 +22,7 @@ struct OriginUsage {
     dispatched: u64,
 }
 
-/// The traffic that one node has received in its current incarnation.
+/// The traffic that one node has received in its current boot.
 #[derive(Default)]
 pub struct Node {
     /// An origin has one allowance per class at a node, whichever destination it signs for.
@@ -134,8 +134,9 @@ fn count_refusal(reason: &str, class: Class, plan: &Plan, findings: &mut Found) 
     }
 }
 
-/// Whether this invariant sees all traffic of the class. It does not see a namespace that applies the message
-/// limit itself, although that traffic takes quota records too.
+/// Whether this invariant sees every origin of the class that takes an entry in the quota's table. An
+/// application namespace can limit its own message rate. Its traffic is then not seen here, but its origins
+/// still take entries.
 fn sees_every_origin(class: Class, plan: &Plan) -> bool {
     class != Class::Application
         || plan.config.links.namespace.is_none_or(|namespace| !namespace.delegates_message_limit)

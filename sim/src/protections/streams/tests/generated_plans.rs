@@ -156,6 +156,7 @@ proptest! {
             let plan = generator(&scenario, seed);
             prop_assert_eq!(plan.check().map_err(|error| error.to_string()), Ok(()));
             prop_assert_eq!(&plan, &generator(&scenario, seed));
+            // Another seed also gives another order of tasks.
             prop_assert_ne!(plan.schedule_seed, generator(&scenario, seed.wrapping_add(1)).schedule_seed);
             let parsed = Plan::from_json(&plan.to_json()).map_err(|error| error.to_string());
             prop_assert_eq!(parsed.as_ref(), Ok(&plan));
@@ -213,6 +214,7 @@ fn a_thousand_nodes_have_load_faults_and_links_in_proportion() {
     assert_eq!(large.check().map_err(|error| error.to_string()), Ok(()));
     // The large plan has 125 times as many nodes. The bound is loose because the counts are random.
     assert!(large.actions.len() > 20 * small.actions.len());
+    // There are only a few links per node, where a full mesh would have about 500.
     assert!(large.links.len() < 4 * large.nodes.len(), "links exist where they are used");
 }
 
@@ -234,7 +236,8 @@ fn crashes_in_group_commit_are_spread_evenly_over_kind_table_and_phase() {
     use crate::plan::crash_model::Point;
     const SEEDS: u32 = 200;
     const CRASHES_PER_SEED: u32 = 10;
-    // Two kinds of crash, two tables and five steps.
+    // Two kinds of crash, the sender and receiver tables, and five steps of a commit: gathering, after the
+    // flush of the temporary file, after the rename, after the directory flush, and before the release.
     const COMBINATIONS: u32 = 20;
     let mut scenario = scenario_with_common_faults(16, 2_000);
     scenario.draws.insert("links.hubs", Draw::Fixed(3));
@@ -266,8 +269,9 @@ fn crashes_in_group_commit_are_spread_evenly_over_kind_table_and_phase() {
 #[test]
 fn signers_with_short_delegations_rotate_keys_before_the_final_bursts() {
     let mut scenario = scenario_with_common_faults(8, 2_000);
-    // The first delegations expire long before the faults end at 2 s. Bursts are relayed, and a relay signs
-    // too, so both the sender and the relay need a new key.
+    // The final bursts are those after quiescence, which test recovery. The first delegations expire long
+    // before that, which is at 2 s. Bursts are relayed, and a relay signs too, so both the sender and the
+    // relay need a new key.
     scenario.draws.insert("config.delegation_lifetime_ms", Draw::Fixed(900));
     scenario.draws.insert("links.hubs", Draw::Fixed(3));
     scenario.draws.insert("load.relayed_per_mille", Draw::Fixed(1_000));

@@ -1,14 +1,15 @@
 //! Declares the `[adversaries]` keys, and generates replays, reconnections and restored backups. `flooders`
 //! and `second_runtimes` generate the other attacks of this section.
 //!
-//! Each occurrence of an attack samples from its own random stream, `dice`. If the scenario has steady
-//! traffic, `dice.aim` holds the time at which the occurrence must strike; otherwise the time is random. The
-//! *fault period* is the start of the run, up to `draft.chaos_us`.
+//! Each generator adds actions to the `Draft`, the plan under construction. They all strike in the *fault
+//! period*, which is the start of the run, up to `draft.chaos_us`.
 //!
-//! The `Draft` is the plan under construction. `fault_count` returns how often an attack occurs in this seed,
-//! and `roll` and `chance` sample a scenario key. The strings that are passed to `fault_count` and
-//! `occurrence_streams` name random streams. `report_unused` warns that a key has no effect, and gives a
-//! remedy.
+//! A generator first asks `fault_count` how often its attack occurs in this seed. `occurrence_streams` then
+//! gives each occurrence its own random stream, `dice`, with which `roll` and `chance` sample scenario keys.
+//! The strings that are passed to the first two name their random streams.
+//!
+//! If the scenario has steady traffic, `dice.aim` holds the time at which the occurrence must strike.
+//! Otherwise the time is random.
 
 use super::draft::prelude::*;
 use crate::plan::generator::crashes::CRASHES;
@@ -73,6 +74,7 @@ pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
     let count = draft.fault_count(&ADVERSARIES.replays, "replays");
     for mut dice in draft.occurrence_streams(&ADVERSARIES.replays, count, "replay") {
         let Some(recorded) = dice.pick(&recorded_bursts) else {
+            // There is nothing to replay. Warn that the key has no effect, and give the remedy.
             return draft.report_unused(&[ADVERSARIES.replays.path], "set load.bursts");
         };
         let uses_other_lane = draft.chance(&ADVERSARIES.other_lane_per_mille, &mut dice);
@@ -113,11 +115,15 @@ struct RecordedBurst {
 }
 
 impl RecordedBurst {
+    /// Picks a message of the burst, and one of its `copies`, the number of times that the sender transmits
+    /// it.
     fn pick_frame(&self, dice: &mut Dice) -> FrameName {
         let PlannedBurst { at_us, from, burst } = &self.planned;
         let mut candidates = u64::from(burst.count);
         if let Some(aim) = dice.aim {
-            // The time of the replay is given, so pick among the older half of the messages sent by then.
+            // The time of the replay is given, and only a frame that was sent before it can be replayed. Pick
+            // among the older half of the messages that are due by then, because the newest may not have left
+            // yet.
             let sent_by_then = aim.at_us.saturating_sub(*at_us) / burst.every_us.max(1);
             candidates = candidates.min(sent_by_then / 2 + 1);
         }
@@ -173,6 +179,8 @@ pub(crate) fn generate_backup_restores(draft: &mut Draft<'_>) {
         let node = draft.busy_node(&mut dice);
         // This is the latest time that still lets the node restart within the fault period.
         let latest_us = draft.fault_horizon_us();
+        // A random restore skips the first quarter of that time, and the backup skips the first eighth of the
+        // time before the restore. That gives the node time to store something first.
         let restore_us = match dice.aim {
             Some(aim) => aim.at_us,
             None => dice.between(latest_us / 4, latest_us - 1),

@@ -1,8 +1,9 @@
 //! Generates mail that is lost at a steady rate, to test how long custody lasts.
 //!
 //! The receiver is the first hub (a node with many neighbours), whose application takes no mail meanwhile.
-//! For each mail it crashes, is sent a message while it is down, and fetches that mail into custody. Every
-//! carrier then loses the mail, so its custody entry stays occupied until the mail is spent.
+//! For each mail, the hub crashes, and a neighbour sends it a message while it is down. After its restart,
+//! the hub fetches that mail into custody. Every carrier then loses the mail, so its custody entry stays
+//! occupied until the mail is spent.
 
 use super::draft::prelude::*;
 use super::mail::MAIL;
@@ -24,8 +25,8 @@ pub(crate) static NOTATIONS: Notations = &[(&LOST_MAIL.lost_per_day, Notation::D
 
 const DAY_US: u64 = 86_400_000_000;
 
-/// How long the hub is down for each mail. Only a message to an absent node becomes mail.
-const AWAY_US: u64 = 10_000_000;
+/// How long the hub is down for each mail. Only a message to a node that is down becomes mail.
+const DOWN_US: u64 = 10_000_000;
 
 /// The mail loss of one seed.
 pub(crate) struct LostMail {
@@ -48,8 +49,8 @@ impl LostMail {
         let mut dice = draft.dice("lost-mail", 0);
         let interval_us = interval_us(draft.roll(&LOST_MAIL.lost_per_day, &mut dice))?;
         let until_us = draft.roll::<u64>(&LOST_MAIL.lost_for_days, &mut dice) * DAY_US;
-        // Leave time for the last absence, and for the application to resume afterwards.
-        draft.extend_chaos(until_us + 3 * AWAY_US);
+        // Leave time for the last downtime, and for the application to resume afterwards.
+        draft.extend_chaos(until_us + 3 * DOWN_US);
         Some(Self { interval_us, until_us })
     }
 
@@ -67,18 +68,18 @@ impl LostMail {
         draft.add_action(0, hub, Act::Mail(stop_taking));
         let mail_count = self.until_us.div_ceil(self.interval_us);
         for (index, origin) in (0..mail_count).zip(origins.iter().cycle()) {
-            let at_us = AWAY_US + index * self.interval_us;
+            let at_us = DOWN_US + index * self.interval_us;
             // The carriers lose the previous mail, and the crash makes the application forget it.
             draft.add_action(at_us, hub, Act::Mail(MailAct::Lose {}));
             let crash =
-                FaultKind::Crash { node: hub, death: Death::Process, down_us: AWAY_US, survivors: None };
+                FaultKind::Crash { node: hub, death: Death::Process, down_us: DOWN_US, survivors: None };
             draft.fault(When::Time { us: at_us }, None, crash);
-            // The message is sent halfway through the hub's absence, so it becomes mail.
+            // The message is sent halfway through the hub's downtime, so it becomes mail.
             let message = Burst { route, ..Burst::one(hub, Class::Application) };
-            draft.add_action(at_us + AWAY_US / 2, *origin, Act::Send(message));
+            draft.add_action(at_us + DOWN_US / 2, *origin, Act::Send(message));
         }
         let resume_taking = MailAct::Taking { after_us: Some(mail.take_after_us) };
-        draft.add_action(self.until_us + 2 * AWAY_US, hub, Act::Mail(resume_taking));
+        draft.add_action(self.until_us + 2 * DOWN_US, hub, Act::Mail(resume_taking));
     }
 }
 
@@ -87,8 +88,9 @@ impl LostMail {
 pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     let (_, highest_rate) = scenario.distribution(&LOST_MAIL.lost_per_day).bounds();
     let interval_us = interval_us(highest_rate)?;
-    // The hub must fetch the mail between its return and its next crash, with a margin of one absence.
-    let max_drain_ms = (interval_us - 2 * AWAY_US) / 1_000;
+    // The hub must fetch the mail between its restart and its next crash, with a margin of one downtime. The
+    // key allows at most 1,000 mails a day, which are 86.4 s apart, so this cannot underflow.
+    let max_drain_ms = (interval_us - 2 * DOWN_US) / 1_000;
     let (shortest_lifetime_ms, _) = scenario.distribution(&MAIL.lifetime_ms).bounds();
     // A drain is one pass in which a node fetches the mail in its relay inbox.
     let (_, longest_drain_ms) = scenario.distribution(&MAIL.drain_every_ms).bounds();

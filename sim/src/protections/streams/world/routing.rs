@@ -10,7 +10,8 @@ use smallvec::SmallVec;
 
 impl StreamsWorld<'_> {
     /// Puts a signed message into the lane of its first hop. The workload may send a message several times,
-    /// and `copy` counts those transmissions from 0.
+    /// and `copy` counts those transmissions from 0. Does nothing if the sender is not ready, or if it has
+    /// lost the message in a crash.
     pub(super) fn push_copy(&mut self, message: MessageId, copy: u32) {
         let now = self.now();
         let RunState { signed_messages, plan, .. } = self.streams();
@@ -18,13 +19,16 @@ impl StreamsWorld<'_> {
         if !self.is_ready(signed.from) {
             return;
         }
+        // `via` is the burst's fixed relay, if it has one.
         let &Burst { to, via, route, class, .. } = burst_of(plan, message);
         let from = signed.from;
         let sequence = signed.transaction.sequence.0;
         let tag = FrameTag {
             intended_at: signed.intended_at,
+            // Only an original that goes directly to its destination is sent in signing order.
             in_order: copy == 0 && via.is_none() && route == Route::Links,
             out_of_band: route == Route::OutOfBand,
+            // An honest sender builds its frames without defects.
             form: Some(Form::WellFormed),
             ..FrameTag::new(FrameName { origin: from, destination: to, class, sequence, copy }, now)
         };
@@ -35,6 +39,7 @@ impl StreamsWorld<'_> {
         });
         let frames = frames.collect();
         match route {
+            // A search is a lookup on the ring, whose final node is found by routing.
             Route::Ring | Route::Search => self.push_over_ring(from, frames),
             // Out-of-band signalling opens its own connection, and is lost if it cannot.
             Route::OutOfBand if !self.try_connect(from, to) => {
@@ -65,7 +70,8 @@ impl StreamsWorld<'_> {
         self.queue_and_send(Direction { from: relay, to: tag.name.destination }, frames);
     }
 
-    /// Queues a message for its next hop on the ring, if there is one within its hop budget.
+    /// Queues a message for its next hop on the ring. There is none if the node knows no route, or if the
+    /// message has already made the maximum number of hops (its *hop budget*).
     fn push_over_ring(&mut self, node: NodeId, mut frames: SmallVec<[QueuedFrame; 1]>) {
         let QueuedFrame { message, tag: FrameTag { name, hops, .. }, .. } = frames[0];
         match self.next_hop(node, message, name.destination, hops) {
@@ -87,7 +93,8 @@ impl StreamsWorld<'_> {
             _ => return self.record_not_sent(message, name.copy, node, cause),
         };
         if node == name.origin {
-            // Mail does not pass through `send_frame`, which normally records that a message has left.
+            // A message is *exposed* once it has left its origin. `send_frame` normally records that, but
+            // mail does not pass through it.
             self.mark_exposed(mail);
         }
         if !self.give_to_holder(node, queued) {

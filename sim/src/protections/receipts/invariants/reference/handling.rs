@@ -1,12 +1,12 @@
-//! The part of the reference model that predicts when each recorded copy is handled, deferred and abandoned.
+//! The part of the reference model that predicts when each message is handled, deferred and abandoned.
 //!
-//! Each copy is a [`Job`], which is queued until its receipt is written and then runs its handler. If the
-//! handler returns `NotYet`, the job is *deferred*: it is queued again, until the deferred queue is full or
-//! its time limit has passed. It is then abandoned, and the engine must *audit* it, that is, ask the
-//! application to log it.
+//! A *copy* is one transmission of a message, which its `CopyTag` identifies. When the receiver records a
+//! copy in its seen table, the copy becomes a [`Job`]. The job is queued until its receipt is written, and
+//! then runs its handler. At most `config.handlers` handlers run at once, and each occupies one *slot*.
 //!
-//! A *copy* is one transmission of a message, which its `CopyTag` identifies. A *slot* is one of the
-//! `config.handlers` places for a running handler. The *window* is how long a sender waits for a receipt.
+//! If the handler returns `NotYet`, the job is *deferred*: it is queued again, and its handler is called
+//! again later. It is *abandoned* instead if the deferred queue is full, or if it has reached the time limit
+//! for deferrals (the `ceiling`). The engine must then *audit* it, that is, ask the application to log it.
 
 use super::answering::AnsweredCopies;
 use super::{
@@ -67,8 +67,9 @@ impl HandlerModel {
     /// Queues a newly recorded copy.
     pub fn enqueue(&mut self, config: &Config, attempt: Attempt, message: &Message, now: Duration) {
         // Normally the handler starts when the write of the receipt ends. That write is given up after one
-        // window, and `mark_answered` makes the handler due earlier if it ends sooner. If the receipt is
-        // configured to follow the handler, the handler is due at once.
+        // window, the time for which a sender waits for a receipt. `mark_answered` makes the handler due
+        // earlier if the write ends sooner. If the receipt is configured to follow the handler, the handler
+        // is due at once.
         let due = if config.timing.is_receipt_after_handler() {
             now
         } else {
