@@ -22,7 +22,7 @@ pub struct SearchReport {
     pub by: Option<String>,
     /// Paragraphs below the answer, such as the binding limit and warnings.
     pub notes: Vec<String>,
-    /// The metrics to chart. The heat map shows the first.
+    /// The metrics to chart. The report's heat map, which compares the searches, shows only the first.
     pub metrics: Vec<Metric>,
     /// One search, or one for each value of [`by`](Self::by).
     pub searches: Vec<Search>,

@@ -3,8 +3,13 @@
 //! A *transition* is one atomic operation on the tables. [`GroupCommit::transact`] runs it under a lock, adds
 //! the records that it changed to the *gathering* batch, and returns a [`Ticket`]: a future that yields the
 //! transition's result once that is durable. One writer task takes each batch in turn and writes it to the
-//! record store, outside the lock. While that batch is *in flight*, the next one gathers. A record's
-//! *generation* is the number of the batch that writes its current value.
+//! record store, outside the lock. While that batch is *in flight*, the next one gathers.
+//!
+//! A transition *stages* each change that it makes: it supplies the data that undoes the change if the batch
+//! fails. A transition that changes no record has nothing to write, but it may have read a change that is not
+//! durable yet. It therefore waits for the latest pending batch, if there is one.
+//!
+//! Batches are numbered. A record's *generation* is the number of the last batch that it was added to.
 //!
 //! Group commit maintains five invariants:
 //! - *Release.* No result is returned before its batch is durable, including refusals and results that wrote
@@ -74,7 +79,8 @@ pub trait State: Send + 'static {
     /// Reverts one effect. Called in reverse lock order, and within a transition in reverse order of staging.
     fn undo(&mut self, undo: Self::Undo);
 
-    /// A digest of everything that a failed batch must restore.
+    /// A digest of everything that a failed batch must restore. It is only reported in the event of a failed
+    /// batch, so that an observer can check that the rollback restored the tables.
     fn digest(&self) -> [u8; 32];
 }
 
@@ -162,7 +168,8 @@ impl<'a, S: State> Staging<'a, S> {
         self.is_buffered = true;
     }
 
-    /// Declares that the result depends on the record of `key`, or on its absence.
+    /// Declares that the result depends on the record of `key`, or on its absence. This is reported to
+    /// observers in events. It does not change which batch the result waits for.
     pub fn depend_on(&mut self, key: S::Key) {
         self.read_keys.push(key);
     }
@@ -194,8 +201,8 @@ struct Shared<S: State> {
 }
 
 impl<S: State> Shared<S> {
-    /// Locks the core. Fails if a transition panicked under the lock, because its partial changes must not be
-    /// written.
+    /// Locks the tables and the pending batches. If a transition panicked under the lock, its partial changes
+    /// must not be written, so this fails with the same error as a shutdown.
     fn lock(&self) -> Result<MutexGuard<'_, Core<S>>, Unscheduled> {
         self.core.lock().map_err(|_| Unscheduled)
     }
@@ -259,7 +266,7 @@ impl<S: State> GroupCommit<S> {
     }
 
     /// Runs one transition. `run` changes the tables, stages its changes and declares what it read. It must
-    /// not block, and must leave the tables unchanged if it stages nothing.
+    /// not block, and must stage every change, whether it is written or memory-only.
     ///
     /// # Errors
     /// [`Unscheduled`] when the machine is going down, or an earlier transition panicked: nothing was
@@ -299,7 +306,7 @@ impl<S: State> GroupCommit<S> {
         read_keys.extend(staged.iter().copied());
         let dependencies = core.generations_of(&mut read_keys);
 
-        // Choose the batch that the result waits for.
+        // Choose the batch that the result waits for. `already_durable` is a placeholder that causes no wait.
         let batch = if releases_early || bug_skips_wait(shared.bugs, staged.as_slice()) {
             Arc::clone(&core.already_durable)
         } else {

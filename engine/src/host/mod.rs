@@ -58,12 +58,13 @@ pub trait Machine: Send + Sync + 'static {
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled>;
     /// Performs a raw disk request. Prefer the typed methods of [`Host`].
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>>;
-    /// Performs an operation that updates or reads part of a file. The default implementation refuses every
-    /// request.
+    /// Performs an operation that updates or reads part of a file. A machine that is used only with whole
+    /// files need not implement it: the default implementation refuses every request.
     fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         Box::pin(std::future::ready(Err(DiskError {
             kind: DiskErrorKind::PermissionDenied,
             operation: "use the unimplemented Machine::file_operation on",
+            // The paths of handles are unknown here, so an error about a handle names the root directory.
             path: request.path(|_| None),
         })))
     }

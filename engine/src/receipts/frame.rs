@@ -70,7 +70,8 @@ pub struct Message {
     pub body: Bytes,
 }
 
-/// One frame. Attempts are numbered from 1.
+/// One frame. The attempts of a message that wants a receipt are numbered from 1. A message that wants none
+/// is sent once, with the attempt number `NO_RECEIPT` (0).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Frame {

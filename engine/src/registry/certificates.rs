@@ -35,7 +35,8 @@ impl Certificates {
     }
 
     /// Advances the signer's newest number. At `capacity`, a new signer replaces the one whose messages
-    /// expire first.
+    /// expire first. The evicted signer's older certificates are accepted again, so this picks the signer
+    /// that is least likely to have a valid message left.
     pub fn record(
         &mut self,
         Certificate { signer, number }: Certificate,

@@ -65,7 +65,8 @@ impl Reservations {
             && config.is_forgettable(expires_at_s, now)
         {
             forgotten.push(id);
-            // If the handler is still running, `end_handler` removes the id later.
+            // If the handler is still running, `end_handler` removes the id later. The injected bug removes
+            // it now, so that `end_handler` can remove a newer reservation of the same id.
             let is_running = self.ids.get(&id) == Some(&HandlerState::Running);
             if !is_running || config.bugs.has(Bug::LateEndFreesNewer) {
                 self.remove(id);
@@ -136,14 +137,15 @@ impl Reservations {
         self.record_certificate(message, certificate);
     }
 
-    /// Advances the signer's newest certificate number.
+    /// Advances the signer's newest certificate number. Only an injected bug calls this without `insert`.
     pub fn record_certificate(&mut self, message: &Message, certificate: Option<Certificate>) {
         if let Some(certificate) = certificate {
             self.certificates.record(certificate, message.expires_at_s, self.config.capacity());
         }
     }
 
-    /// Records the end of a handler. The id is removed if `is_freed` is set or its message has expired.
+    /// Records the end of a handler. The id is removed if its message has expired, or if the caller sets
+    /// `is_freed` to release it after a rejection.
     pub fn end_handler(&mut self, message: &Message, is_freed: bool) {
         let expiry_entry = (message.expires_at_s, message.id);
         if is_freed {
@@ -189,6 +191,7 @@ mod tests {
     #[test]
     fn an_id_is_reserved_once_while_its_message_is_valid_and_up_to_the_limit() {
         for entries in [1, 2, 64, 1_000] {
+            // Expiry times are whole seconds.
             let granularity_ms = 1_000;
             let promise = Promise::capacity(entries, Refuses).lifetime(LIFETIME_S * 1_000, granularity_ms);
             let config = RegistryConfig {

@@ -12,6 +12,7 @@ use crate::sections::{Section, counts_with_shares, latency_table, sections};
 use crate::totals::Totals;
 use groundhog_sim::figures::{ByName, Shape};
 use groundhog_sim::latency::Latency;
+use groundhog_sim::units::SimTime;
 use hdrhistogram::Histogram;
 use maud::{Markup, html};
 
@@ -22,7 +23,7 @@ pub(super) fn metric_chapters(
     run: Option<Run<'_>>,
     charts: &mut Charts,
 ) -> Vec<Chapter<'static>> {
-    // An inline section is empty or only a list of counts.
+    // Sections that are empty or only list counts (`is_inline`) share the chapter "Counters".
     let (counters, tables): (Vec<_>, Vec<_>) = sections(totals).into_iter().partition(Section::is_inline);
     let mut chapters: Vec<Chapter<'static>> = Vec::new();
     let mut other_tables = Vec::new();
@@ -59,7 +60,8 @@ fn counter_columns(counters: &[Section], totals: &Totals) -> Markup {
     }
 }
 
-/// Charts and tables of latency from the intended send time (corrected) and the actual one (uncorrected).
+/// Charts and tables of latency, measured in two ways. *Corrected* latency starts at the intended send time,
+/// so it includes the time for which the sender was held up. *Uncorrected* latency starts at the actual one.
 fn latency_chapter(corrected_table: &Section, latencies: &ByName<Latency>, charts: &mut Charts) -> Markup {
     let corrected_title = format!("{} from the intended send time (corrected)", corrected_table.title);
     let uncorrected_title = format!("{} from the actual send time (uncorrected)", corrected_table.title);
@@ -114,7 +116,7 @@ fn other_metrics(run: Run<'_>, charts: &mut Charts) -> Markup {
 
 /// Renders charts over simulated time, followed by `note`, and by a remark if they end before the run did.
 fn over_time((_, outcome): Run<'_>, time_charts: &TimeCharts, note: &str, charts: &mut Charts) -> Markup {
-    let run_length_ns = outcome.covered.0;
+    let SimTime(run_length_ns) = outcome.covered;
     if time_charts.plots.is_empty() {
         return html! { p.none { "No data." } };
     }

@@ -236,7 +236,8 @@ fn print_introduction() -> Result<Exit> {
 fn print_completions(shell: Shell) -> Result<Exit> {
     let mut script = Vec::new();
     let cli = Cli::command();
-    // Rebuild the command, so that hidden subcommands are not completed.
+    // Rebuild the command from `invocation::subcommands`, which omits the hidden subcommands, so that the
+    // script does not offer them.
     let mut command = clap::Command::new("groundhog")
         .args(cli.get_arguments().cloned())
         .subcommands(invocation::subcommands().cloned());

@@ -7,7 +7,8 @@ use crate::ledger::mask::{EventMask, event_kinds};
 use crate::outcome::Violation;
 use crate::units::SimTime;
 
-/// Adds case counts to [`NoPanic`] or [`NoThread`]: each boot is one case.
+/// Wraps [`NoPanic`] or [`NoThread`] to count its *cases*: the occasions on which it was checked, which
+/// reports list for each invariant. Each boot is one case.
 #[derive(Default)]
 pub(crate) struct PerBoot<I> {
     invariant: I,

@@ -17,7 +17,7 @@ pub struct Line<'a> {
     pub at: SimTime,
     /// Where it happened, if at one node.
     pub node: Option<NodeId>,
-    /// The task or world step that caused it.
+    /// What caused it: a task of a node, or the simulator itself.
     pub doer: Actor,
     /// The traffic that it concerns, in order. Empty for most disk events.
     pub subjects: &'a [Subject],
@@ -27,7 +27,7 @@ pub struct Line<'a> {
     pub event: &'a Event<'a>,
     /// The formatted line.
     pub text: &'a str,
-    /// Its encoding. Unlike the text, this distinguishes any two different events.
+    /// The event in binary form. Unlike the text, this distinguishes any two different events.
     pub encoded: &'a [u8],
     /// The violations that this event caused. Those found at the end of the run appear only in the outcome.
     pub broken: &'a [Violation],
@@ -49,7 +49,7 @@ impl Line<'_> {
         self.lanes.get(usize::from(subject.lane.0)).copied().unwrap_or("traffic")
     }
 
-    /// The node and incarnation that the event names, or else those of the running task.
+    /// The node and boot that the event names, or else those of the running task.
     pub fn place(&self) -> (Option<NodeId>, Option<Life>) {
         let (event_node, event_life) = self.event.place();
         match self.doer.place() {

@@ -19,6 +19,7 @@ async fn deliver_two_messages<F: Future<Output = Handled> + Send + 'static>(
     world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
     let handlers = NonZeroU32::new(handlers).unwrap();
     let bob = world.add_device(BOB, ReceiptsConfig { handlers, ..ReceiptsConfig::DEFAULT }, handler);
+    // A reply is part of an introduction, so Bob accepts it although the sender's identity is only claimed.
     for id in [1, 2] {
         bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, id), u32::from(id))).unwrap();
     }

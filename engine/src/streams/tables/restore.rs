@@ -2,8 +2,11 @@
 //! open.
 //!
 //! A record that cannot be restored stays on disk and is remembered as bad, so that its stream is refused
-//! instead of starting again with an empty window. A record is *misfiled* if it decodes, but its file name or
-//! storage key is not that of the stream in its value.
+//! instead of starting again with an empty window.
+//!
+//! A record consists of a value and a *storage key*, which is a string that names its table and stream. Its
+//! file name is a hash of that key. A record is *misfiled* if it decodes, but its file name or storage key is
+//! not that of the stream in its value.
 
 use super::{ReceiverStream, RecordId, RecordKey, SenderStream, Tables};
 use crate::bugs::Bug;
@@ -129,7 +132,8 @@ impl Tables {
                     custody,
                     introducer,
                     spent,
-                    // The time under which the index of spent times lists the stream.
+                    // `spent` is the time after which the stream can be retired. An index lists streams by
+                    // that time, but is updated lazily, so each stream remembers where it is listed.
                     indexed_time: spent,
                 }));
             }

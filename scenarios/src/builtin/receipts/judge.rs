@@ -95,7 +95,8 @@ impl Receipts {
         }
     }
 
-    /// Sends `text` as a `Kind::Reply`, because the sender of that kind waits for a receipt.
+    /// Sends `text` and waits for its receipt. It is sent as a `Kind::Reply`, so the receipt window of
+    /// introductions applies.
     fn send(&mut self, to: &str, text: String) -> Answer {
         let to = Did(id_from_name(to));
         let message = message_named(Kind::Reply, text.clone());

@@ -1,7 +1,8 @@
-//! Orders the scenarios of a phase by their estimated cost, and predicts whether a long one can finish.
+//! Orders the scenarios of a nightly run by their estimated cost, and predicts whether a long one can finish.
 //!
-//! The cost of a scenario is the number of simulated events in its baseline. The *backlog* lists the work
-//! that earlier nightly runs skipped for lack of time.
+//! A nightly run works in *phases*, such as running new seeds, and each phase has its own order. The cost of
+//! a scenario is the number of simulated events in its baseline. The *backlog* lists the work that earlier
+//! nightly runs skipped for lack of time.
 
 use crate::runner::backlog::Backlog;
 use std::time::Duration;
@@ -31,7 +32,8 @@ pub fn order(items: &mut [Item], backlog: &Backlog, phase: &str) {
     backlog.prioritise(phase, items, |item| item.name.clone());
 }
 
-/// The speed of this machine: the real time that the first seeds took, and their number of events.
+/// The speed of this machine, as the real time that a number of simulated events took. It is measured while
+/// the nightly run tries one seed of each scenario that is not long.
 #[derive(Clone, Copy)]
 pub struct Pace {
     pub time: Duration,

@@ -1,8 +1,8 @@
 //! Selects the events that `replay` shows, by node, stream and time.
 //!
-//! A stream is the traffic of one class (or *lane*) from one node to another, and is identified by a
-//! [`Subject`]. Each event arrives as a [`Line`], which lists the streams that it concerns and the violations
-//! that it caused.
+//! A stream is the traffic of one class from one node to another, and is identified by a [`Subject`]. Each
+//! class has its own *lane* of the same name, so `Subject` and `Line` call the class a lane. Each event
+//! arrives as a [`Line`], which lists the streams that it concerns and the violations that it caused.
 //!
 //! A stream filter includes the boots, crashes and faults of the stream's endpoints. A fault matches every
 //! node that it affects, and a lost frame matches both ends.
@@ -151,6 +151,7 @@ impl Filter {
                 .get(fault)
                 .is_some_and(|affected| affected.iter().any(|node| nodes.contains(node))),
             (_, Some(node)) => nodes.contains(&node),
+            // An event without a node, such as a lost frame, concerns both ends of its streams.
             (_, None) => line.subjects.iter().any(has_endpoint),
         }
     }

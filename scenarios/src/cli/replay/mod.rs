@@ -94,6 +94,7 @@ impl Arguments {
     /// Runs the plan once to find its streams, the names of its messages and the verdict's invariant.
     fn prepare(&self, plan: &Plan, run_settings: &RunSettings) -> Result<(Filter, Until, MessageNames)> {
         // `gather_with_logs` runs the plan, and passes each event (`Line`) to `on_event` with this state.
+        // `take`, here and on a `Diagram`, adds an event.
         let on_event = |(traffic, names): &mut (Traffic, MessageNames), line: &Line<'_>| {
             traffic.record(line);
             names.take(line);
@@ -167,7 +168,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::read_plan(&arguments.plan)?;
     let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
     let repeat = arguments.repeat_command(&arguments.stream);
-    // The process exits if the user interrupts the replay, or if the replay exceeds the memory limit.
+    // The process exits if the user interrupts the replay, or if the replay exceeds the memory limit. The
+    // outer error is a failure to set that up, and the inner one comes from the replay.
     let replay_result = exit_on_interrupt_within(arguments.memory_bytes, &repeat, || {
         replay(arguments, &plan, &run_settings)
     })?;
@@ -193,6 +195,7 @@ fn replay(arguments: &Arguments, plan: &Plan, run_settings: &RunSettings) -> Res
 /// Adds to the failure of a violation its explanation, the other violated invariants and the injected bugs.
 fn with_details(mut failure: Failure, cause: &Cause, plan: &Plan, run_settings: &RunSettings) -> Failure {
     let explanation = Explanation::best_effort(plan, cause.invariant, run_settings);
+    // For an external program, the explanation has already diagnosed the failure.
     let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
     failure.details.extend(diagnosis::details(
         plan,
@@ -225,6 +228,7 @@ fn print_diagram(plan: &Plan, run_settings: &RunSettings, filter: Filter, until:
     // The diagram shows only the violations inside the time window of `--around`.
     let mut outcome_in_window = outcome.clone();
     outcome_in_window.violations.retain(|violation| filter.is_in_window(violation.at));
+    // `story` lays out the collected events, and `picture` renders the result as text.
     let finished_diagram = diagram.story(&outcome_in_window, width);
     let diagram_text = picture(&finished_diagram, width);
     let hint = wrapped(

@@ -13,6 +13,8 @@ use groundhog_sim::plan::{Draw, Scenario};
 const NS_PER_US: u128 = 1_000;
 const NS_PER_MS: u128 = 1_000_000;
 
+/// Latency ends when the handler starts, so a stall delays only the messages behind the one that enters it.
+/// The user must know this, because it makes the answer optimistic for an application with one handler.
 const STALLED_HANDLERS: &str =
     "Each connection has its own handler, and the message that enters a stalled one counts as on time.";
 
@@ -68,6 +70,7 @@ fn describe_series(scenario: &Scenario, series: &Series<'_>, measured_time: &str
 
 fn describe_arrivals(scenario: &Scenario) -> &'static str {
     if max_value(scenario, "traffic.in_flight") > 0 {
+        // The key fixes the number of messages in progress, instead of their rate.
         "A closed loop, whose senders slow down with the receiver."
     } else if max_value(scenario, "traffic.arrivals") > 0 {
         // The key holds the index of its keyword: 0 for `constant`, and 1 for `poisson`.

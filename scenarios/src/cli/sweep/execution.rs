@@ -1,7 +1,9 @@
-//! Executes a sweep: first the survey, which lists each node's crash points, and then the points themselves.
+//! Executes a sweep: first the *survey*, which lists each node's crash points, and then the points
+//! themselves.
 //!
-//! The points are swept in *parts* of a few each, and every finished part is appended to the journal. The
-//! simulator's `sweep::explore` decides which plans to run for a part, and calls the `Runner` below.
+//! The points are swept in *parts* of a few each. Every finished part is appended to the *journal*, a file
+//! from which an interrupted sweep resumes. The simulator's `sweep::explore` decides which plans to run for a
+//! part, and calls the `Runner` below. A `Tested` counts the attacks and faults that runs have exercised.
 
 use super::journal::{Part, append_part, open_journal};
 use super::{Sweep, SweepState};
@@ -25,7 +27,8 @@ const POINTS_PER_THREAD: u64 = 4;
 impl Sweep<'_> {
     /// Sweeps and journals all parts. Returns whether the sweep is complete.
     pub(super) fn run_all_parts(&self) -> Result<bool> {
-        // `Runner` is implemented for `&Sweep`, because the state is behind a lock.
+        // The survey needs a `&mut` runner. The runner is the shared reference itself, which can update the
+        // sweep's state through its lock.
         let mut runner = self;
         let survey = match Survey::of(&self.plan, &self.settings, &mut runner) {
             Ok(survey) => survey,
@@ -135,11 +138,14 @@ impl Runner for &Sweep<'_> {
             let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
             let options =
                 RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
-            // `run_counting` also returns the attacks and faults that the run exercised.
-            self.monitor.track_run(worker, /* target */ 0, job.plan.seed, || job.run_counting(options))
+            // The monitor identifies a run by the index of its scenario, and a sweep has only one.
+            let target_index = 0;
+            // `run_counting` returns a `Tested` beside the result.
+            self.monitor.track_run(worker, target_index, job.plan.seed, || job.run_counting(options))
         };
         let mut results: Vec<Result<(JobResult, Tested), RunError>> = Vec::with_capacity(jobs.len());
         let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
+        // Apply `--down-us` to the crashes that the sweep has added.
         let jobs = jobs.map(|job| Job { plan: self.with_downtime(job.plan), ..job });
         pool::run(self.arguments.jobs.threads(), jobs, run_job, |_, result| results.push(result));
         if self.monitor.is_stopped() {

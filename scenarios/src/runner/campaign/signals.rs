@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Signals within this interval count as one request, because `timeout` signals both the process and its
-/// process group.
+/// Signals within this interval count as one request, because the `timeout` command sends its signal twice:
+/// to the process and to its process group.
 const DEBOUNCE: Duration = Duration::from_millis(200);
 
 static REQUESTS: AtomicU8 = AtomicU8::new(0);
@@ -64,8 +64,8 @@ fn handles_sighup(status: &str) -> Option<bool> {
     ignored.map(|mask| mask & 1 == 0)
 }
 
-/// The same check without `/proc`: a child inherits ignored signals, so it survives its own SIGHUP only under
-/// `nohup`.
+/// Whether to handle SIGHUP, on a system without `/proc`. It starts a child that sends SIGHUP to itself. A
+/// child inherits ignored signals, so it survives only if this process ignores SIGHUP too.
 fn child_handles_sighup() -> bool {
     let status = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status();
     // A process that a signal killed has no exit code.

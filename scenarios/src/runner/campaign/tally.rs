@@ -1,8 +1,8 @@
-//! Accumulates the results of a campaign in bounded memory.
+//! Accumulates the results of a *campaign*, which is all the runs of one command, in bounded memory.
 //!
 //! A *target* is one scenario or plan of the campaign. For each, the tally keeps totals and the first failure
-//! of each kind, but not the runs themselves. Nightly runs save these results in order to resume or merge
-//! them.
+//! of each kind, but not the runs themselves. Nightly runs save these results, in order to resume later or to
+//! merge *shards*: the parts of one nightly run that ran on different machines.
 
 use super::RunResult;
 use crate::support::external;
@@ -26,8 +26,8 @@ pub struct TargetResults {
     /// Seeds that were in progress when the campaign stopped. Later seeds may have finished before them.
     #[serde(default)]
     postponed: BTreeSet<u64>,
-    /// A running hash over all seeds and their fingerprints. It is not saved, because merged shards cannot
-    /// restore the seed order.
+    /// A running hash over all seeds and their fingerprints. It is not saved, because it depends on the order
+    /// of the seeds, so the hashes of two shards could not be merged.
     #[serde(skip)]
     fingerprints: Sha256,
     /// The first seed that failed the determinism check.
@@ -35,7 +35,7 @@ pub struct TargetResults {
     /// The first seed whose run ended in an error instead of an outcome.
     pub failed: Option<(u64, Failure)>,
     /// The seed and the run in which an external program first violated each invariant. Shrinking starts from
-    /// there.
+    /// this result, which saves running the program again.
     #[serde(skip)]
     first_violations: BTreeMap<&'static str, (u64, CandidateResult)>,
 }

@@ -1,5 +1,7 @@
-//! Decides which of two plans is simpler. The plan with fewer parts, such as actions and nodes, is simpler.
-//! If the counts are equal, the plan whose values are easier to read is simpler.
+//! Decides which of two plans is simpler, so that the shrinker can tell whether an edit is progress.
+//!
+//! The plan with fewer *parts*, such as actions and nodes, is simpler. If the counts are equal, the plan
+//! whose *details* are easier to read is simpler. The details are the values in the plan's JSON form.
 
 use super::numbers::{cost, is_repetition_field};
 use super::plan_json::{Defaults, as_integer, to_tree, visit_values};
@@ -46,11 +48,12 @@ fn part_counts(plan: &Plan) -> PartCounts {
 /// How hard a plan's values are to read. The fields are compared in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct DetailCosts {
-    /// The number of values, plus the non-numeric ones that differ from their defaults, plus `penalties`.
+    /// How much there is to read. Each value that is not null counts 1, and a non-numeric value that differs
+    /// from its default counts 1 more. The result of `penalties` is added to that.
     values: u64,
-    /// The total of the repetition counts.
+    /// The sum of the fields that specify how often something happens, such as an action's `count`.
     repetitions: u64,
-    /// The total [`cost`] of the numbers.
+    /// The total [`cost`] of the numbers. A default costs nothing, and small or round numbers cost little.
     numbers: u64,
 }
 
@@ -74,6 +77,7 @@ fn detail_costs(plan: &Plan) -> DetailCosts {
         match (as_integer(value), as_integer(&default)) {
             (Some(number), Some(default)) => {
                 costs.numbers += cost(number, default);
+                // Repetition fields are recognised by their default, which is 1.
                 if is_repetition_field(default)
                     && let Some(count) = value.as_u64()
                 {
@@ -91,6 +95,9 @@ fn detail_costs(plan: &Plan) -> DetailCosts {
 /// The cost of a fault's trigger, counted as a number of extra values in the plan. A crash is easiest to
 /// understand if it strikes at a step of the engine, and any other fault if it starts at a time. Operation
 /// and poll numbers mean little to a reader, so they cost more.
+///
+/// The difference between two costs is the number of values that the plainer trigger may add to the plan
+/// before it stops being an improvement.
 fn trigger_cost(fault: &Fault) -> u64 {
     let is_crash = matches!(fault.kind, FaultKind::Crash { .. });
     match fault.at {

@@ -1,7 +1,11 @@
 //! The plan under construction, and the methods with which generators sample counts, times and nodes for it.
 //!
-//! A `Dice` is a random stream, named by a *purpose* string and an index. The *fault period* is the first
-//! `chaos_us` of the run. A *burst* is an action that sends a series of messages.
+//! Every random choice comes from a `Dice`: a stream of random numbers that is determined by the seed, a
+//! *purpose* string and an index. In this file, *stream* always means such a random stream. Each fault has
+//! its own, so adding one kind of fault does not change the others.
+//!
+//! The *fault period* is the first `chaos_us` of the run. The rest is the *settling time*, in which the nodes
+//! must recover. A *burst* is an action that sends a series of messages.
 //!
 //! In a scenario with steady traffic, each fault and burst is *aimed*: its time and target are chosen in
 //! advance, so that it affects the measured traffic, and are stored in its stream as `dice.aim`.
@@ -38,28 +42,29 @@ pub struct Draft {
     pub chaos_us: u64,
     /// The earliest end of the run.
     pub end_us: u64,
-    /// The protection's limits.
+    /// The protection's limits, as a JSON object that only the protection interprets.
     pub config: Entry,
-    /// The protection's other fields of the plan.
+    /// Any further fields that the protection adds to the plan, also as a JSON object.
     pub own: Entry,
     /// The links, sorted by their ends.
     pub links: Vec<LinkPlan>,
     /// The nodes that many others talk to.
     pub hubs: Vec<Hub>,
-    /// Pairs of nodes that can connect without a listed link.
+    /// Pairs of nodes that connect on demand, as in a ring. Link faults choose among these pairs if the plan
+    /// lists no links.
     pub near: Vec<(NodeId, NodeId)>,
     /// The sender of each burst. Faults affect these nodes more often than others.
     pub busy: Vec<NodeId>,
-    /// The nodes that are added beyond the scenario's number, such as a shared server or a second runtime of
-    /// one account. Each entry names the node whose cores and clock the added node copies. An added node that
-    /// copies nothing has its own id here.
+    /// The nodes that are added beyond the scenario's number, such as a shared server or a second process
+    /// under one account. Entry `i` describes node `scenario.nodes + i`. It holds the id of the node whose
+    /// cores and clock that node copies, or the node's own id if it copies nothing.
     pub more: Vec<NodeId>,
     /// The actions. They get their ids at the end, in order of time.
     pub actions: Vec<Action>,
     pub(crate) faults: Vec<Fault>,
     /// The swarm level of each kind of fault. Empty without swarm testing.
     pub(super) levels: Levels,
-    /// Whether `crashes.down_us` has been applied to anything.
+    /// Whether `crashes.down_us` has been applied to anything. If not, the key may be reported as unused.
     pub(crate) uses_down_time: bool,
     /// The settings that were changed or left unused. Behind a lock because values are sampled through shared
     /// references.
@@ -160,7 +165,8 @@ impl Draft {
         self.span_from(from_us, duration_ms)
     }
 
-    /// A fault with a random start begins before this time, which is 90 % into the fault period.
+    /// A fault with a random start begins before this time, which is 90 % into the fault period. Every
+    /// fault ends with that period, so a later start would leave it almost no time to act.
     pub(super) fn fault_start_bound_us(&self) -> u64 {
         self.chaos_us * 9 / 10 + 1
     }

@@ -15,11 +15,13 @@ use std::collections::VecDeque;
 /// The number of each sender's first packets that are always kept.
 const OLDEST_KEPT: usize = 4;
 
-/// The number of packets that are kept for each sender. It is enough to reach past the edge of a replay
-/// window of 4,096 packets, the largest that is tested.
+/// The number of packets that are kept for each sender. The largest replay window that is tested has 4,096
+/// packets. This leaves room for the packets just beyond its edge and for the `OLDEST_KEPT` first ones.
 const CAPACITY: usize = 4_200;
 
-/// Makes the random delay and loss of these replays independent of other frames with the same number.
+/// A frame's random delay and loss are derived from its route, its number and a salt. A replay has the number
+/// of the original, so it needs its own salt to be delayed or lost independently. This value is far from the
+/// small salts of the plan's other replays.
 const SALT: u64 = 1 << 62;
 
 /// Which of each sender's accepted packets are replayed.

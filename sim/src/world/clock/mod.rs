@@ -1,8 +1,12 @@
 //! A node's wall clock and monotonic clock, as functions of true simulated time.
 //!
 //! A [`Clock`] stores its state as of its last change, and extrapolates from there. The monotonic clock
-//! starts when the machine boots and never goes back. [`Clock::monotonic_reaches`] is its exact inverse. A
-//! process crash keeps both clocks.
+//! starts when the machine boots and never goes back. [`Clock::monotonic_reaches`] converts one of its
+//! readings back to true time, to schedule a timer. A process crash keeps both clocks.
+//!
+//! A boot can make the wall clock wrong in two ways. The node's `ClockPlan` can add an error at every boot,
+//! which is corrected after a fixed delay (`BootError`). The fault `BehindAtBoot` models a restored snapshot,
+//! and sets the clock back once, at the next boot.
 //!
 //! Quiescence, the moment at which all faults end, never steps the wall clock back. A clock that is behind
 //! steps forward to true time, and one that is ahead runs at half speed until true time catches up.
@@ -35,7 +39,7 @@ const UNITS_PER_MS: i128 = 1_000_000 * UNITS_PER_NS;
 const CENTURY_UNITS: i128 = CENTURY_MS as i128 * UNITS_PER_MS;
 const CENTURY_NS: u64 = CENTURY_MS * 1_000_000;
 
-/// The consequences of a clock change that the driver must handle.
+/// The consequences of a clock change that the caller, the world, must handle.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[must_use]
 pub struct ClockChange {

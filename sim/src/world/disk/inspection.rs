@@ -1,11 +1,13 @@
 //! Inspects what a reader sees now and what a power failure could leave. Invariants use this; engines cannot.
 //!
+//! A change is *pending* until it is durable, and a power failure may keep or lose it. An *entry* is a name
+//! in a directory. It has a `visible` inode, a `durable` one, and the pending changes between them. A
+//! *survivor* of a path is an inode that the path could refer to after a power failure.
+//!
+//! A *record* is a file that is written as a whole and carries a version number, its generation. The function
+//! `Disk::tag` reads that number from a file's bytes. A file that is not a complete record is *torn*.
+//!
 //! Inspection changes nothing. The cost of inspecting a path is proportional to its pending changes.
-//!
-//! A *record* is a file that is written as a whole and carries a version number, its generation. A file that
-//! is not a complete record is *torn*.
-//!
-//! An *entry* is a name in a directory. It has a `visible` inode, a `durable` one, and pending changes.
 
 use super::choice::RecordContent;
 use super::content::{FileContent, NO_FORCED_WRITES};
@@ -28,8 +30,8 @@ impl Disk {
     /// The distinct records that the path could hold after a power failure now, sorted. A single result is
     /// certain to survive.
     ///
-    /// If a file has more than ten pending sizes and sectors, only the states after each whole operation are
-    /// examined, and a torn state is assumed to be possible too.
+    /// Each pending size or sector of a file doubles the number of states. If it has more than ten, only the
+    /// states after each whole operation are examined, and a torn state is assumed to be possible too.
     pub fn possible_contents(&self, path: &str) -> SmallVec<[RecordContent; 4]> {
         let mut records = SmallVec::new();
         self.for_each_survivor(path, &mut |inode, forced_up_to| match inode {
@@ -43,7 +45,8 @@ impl Disk {
     }
 
     /// The distinct contents that the path could have after a power failure now, sorted. `None` is a missing
-    /// file and `Some(None)` an unreadable one. The limit of [`Disk::possible_contents`] applies.
+    /// file and `Some(None)` an unreadable one. Beyond the limit of [`Disk::possible_contents`], the result
+    /// omits the torn states.
     pub fn surviving(&self, path: &DiskPath) -> Vec<Option<Option<Bytes>>> {
         self.surviving_at(path.as_str())
     }
@@ -72,7 +75,7 @@ impl Disk {
     }
 
     /// Makes [`Disk::counted_files`] include files created in `directory` from now on whose names
-    /// pass `accepts_name`.
+    /// pass `accepts_name`. Streams uses this to measure the size of a node's store.
     pub fn count_files(&mut self, directory: DiskPath, accepts_name: fn(&str) -> bool) {
         self.count_filter = Some(CountFilter { directory, accepts_name });
     }

@@ -7,10 +7,10 @@
 //! in which they come up, and the listed ones survive. Otherwise random values decide, keyed by the seed, the
 //! node, its boot (`Life`) and the choice.
 //!
-//! There are two random methods. `surviving_versions` picks one version of each sector and length, and
-//! decides the power failures of newly generated plans. `survives` decides each change independently. It is
-//! used for interrupted operations, early write-backs, and the power failures of plans without the rule
-//! `sector_versions`.
+//! There are two random methods. `surviving_versions` picks one version of each sector and length. It decides
+//! the power failures of a plan that sets the crash rule `sector_versions`, as every generated plan does.
+//! `survives` decides each change independently. It is used for interrupted operations, early write-backs,
+//! and the power failures of stored plans that lack the rule.
 
 mod versions;
 
@@ -88,7 +88,8 @@ impl Survival {
         disk.interrupt(request, &mut self.decider(Purpose::DiskPartly, disk.interruption_choices(request)));
     }
 
-    /// Applies none, part or all of another operation that is in flight at the crash.
+    /// Applies none, part or all of an operation that happens to be in flight at the crash. In contrast,
+    /// `interrupt` always treats its operation as partly done.
     pub(super) fn resolve_in_flight(&mut self, disk: &mut Disk, call: &DiskCallMeta) {
         // Listed survivors leave nothing to chance: they decide each part of the operation.
         if self.survivors.is_some() {

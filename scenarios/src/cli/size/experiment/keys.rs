@@ -8,7 +8,8 @@ use crate::support::scenario_file::Setting;
 use groundhog_reports::count;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
 
-/// The only numeric key that is not in a protection's vocabulary.
+/// The only numeric key outside any section. All others are in the protection's *vocabulary*, which is the
+/// list of the keys that its scenarios can set.
 const NODES: &str = "nodes";
 
 /// The key that `--vary` names.
@@ -46,7 +47,7 @@ impl VariedKey {
         match Unit::of(self.path()) {
             Unit::CountPerSecond => format!("{number}/s"),
             Unit::BytesPerSecond => format!("{number} B/s"),
-            // A key that counts single bytes.
+            // The argument is the size of the key's unit, so this excludes a key in MiB.
             Unit::Bytes(1) => format!("{number} B"),
             Unit::Time(unit_ns) if !is_decimal => {
                 format!("{sign}{}", exact_time(u128::from(value.unsigned_abs()) * unit_ns.unsigned_abs()))

@@ -26,10 +26,12 @@ const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
 pub struct Trial {
     /// The value of the varied key.
     pub value: i64,
+    /// Whether it is part of the search, or a confirmation of the answer.
     pub phase: Phase,
     /// The number of seeds run so far.
     pub seeds: u64,
     pub scenario: Scenario,
+    /// What differs between the seeds of the scenario.
     pub randomness: Randomness,
     /// The settings that made a confirmation longer.
     pub length_settings: Vec<Setting>,
@@ -63,10 +65,10 @@ impl Trial {
 
     /// Whether the verdict is still open, and `range` allows more seeds. An assessment is *settled* if more
     /// seeds are not needed to decide it.
+    ///
+    /// A trial runs at least `range.first` seeds, needs `range.to_pass` to pass, and stops at `range.max`.
     fn needs_more_seeds(&self, range: SeedRange) -> bool {
         let has_settled_failure = self.assessments.iter().any(|verdict| !verdict.holds && verdict.is_settled);
-        // `range.first` is the number of seeds that every trial runs, and `range.to_pass` is the number that
-        // it needs to pass.
         let is_in_doubt =
             self.seeds < range.to_pass || self.assessments.iter().any(|verdict| !verdict.is_settled);
         let is_decided = !is_in_doubt || has_settled_failure || self.fails_clearly();
@@ -124,7 +126,8 @@ pub struct Measurements {
 }
 
 impl Measurements {
-    /// Looks up the metrics of the question. Only a run reveals which metrics a protection has.
+    /// Looks up the metrics of the question in `samples`, the results of the first runs. Only a run reveals
+    /// which metrics a protection has.
     fn resolve_metrics(&mut self, experiment: &Experiment<'_>, samples: &[&Metrics]) -> Result<()> {
         let mut columns = Vec::new();
         for requirement in &experiment.requirements {

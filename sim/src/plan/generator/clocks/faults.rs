@@ -1,8 +1,9 @@
 //! Generates the clock faults that occur during a run: steps, drifts, freezes, pauses and restarts from a
 //! snapshot.
 //!
-//! Each fault takes its error from the node's `Allowance`, which reduces the error if it would exceed the
-//! protection's clock tolerance. `Draft::roll` samples a key from the fault's random stream, a `Dice`.
+//! Two clocks must stay within the protection's clock tolerance, so each node has an `Allowance`: a budget of
+//! half that tolerance for all its clock errors. Each fault takes its error from this budget, and is reduced
+//! if too little is left. `Draft::roll` samples a key from the fault's random stream, a `Dice`.
 
 use super::CLOCKS;
 use super::allowance::Allowance;
@@ -102,6 +103,8 @@ fn build_pause(_: &Draft, _: &mut Allowance, _: NodeId, span: Span, _: &mut Dice
     Some(BuiltFault { fault: ClockFault::Pause, until_us: Some(span.until_us) })
 }
 
+/// Models a machine that restarts from an old snapshot, so that its wall clock is behind. The fault has no
+/// end of its own, so the error lasts until all faults end.
 fn build_snapshot(
     draft: &Draft,
     allowance: &mut Allowance,

@@ -10,7 +10,8 @@ use crate::protections::probes::{flip_bit, near_integer_limit, one_of};
 use crate::protections::registry::calls::wall_s;
 use groundhog_engine::registry::{Certificate, Message, MessageId, Rejection};
 
-/// The prober waits for an expiry only if it is this near.
+/// The longest wait, for an expiry or in a handler. It exceeds the default limit on a message's lifetime (30
+/// minutes), so a message with that lifetime can expire during the wait.
 const MAX_WAIT_MS: u64 = 2_000_000;
 
 pub struct Prober<'a> {
@@ -53,7 +54,7 @@ impl<'a> Prober<'a> {
         });
     }
 
-    /// An earlier message, or one whose id differs from an earlier one in a single bit.
+    /// Repeats a recent message, or flips one bit of its id. The first message starts from an id of zeros.
     fn generate_message(&mut self) -> Message {
         let recent = &self.messages[self.messages.len().saturating_sub(4)..];
         let mut id = self.dice.pick(recent).map_or(MessageId([0; 32]), |earlier| earlier.id);
@@ -65,7 +66,8 @@ impl<'a> Prober<'a> {
         }
         let now_s = wall_s(&self.target.peer);
         let expires_at_s = match self.dice.below(10) {
-            // Already expired, or extremely far away.
+            // Already expired, or extremely far away. One value differs from the clock only in bit 31, which
+            // is the sign if the expiry is mistaken for a signed number.
             0 => one_of(self.dice, &[0, now_s.saturating_sub(1), now_s ^ (1 << 31), u32::MAX.into()]),
             // At the longest allowed lifetime, or one second beyond it.
             1..4 => now_s + self.target.lifetime_s + self.dice.below(2),
@@ -87,9 +89,11 @@ impl<'a> Prober<'a> {
                 flip_bit(self.dice, &mut certificate.signer);
                 certificate.number = self.dice.below(2);
             }
-            // An older certificate, a newer one, or one at the edge of an integer width.
+            // An older certificate.
             2 => certificate.number = certificate.number.wrapping_sub(1),
+            // A newer one. Skipping a number lets the arm above produce an older one that was never used.
             3..5 => certificate.number = certificate.number.wrapping_add(2),
+            // The largest value of an integer width, or one of its two neighbours.
             5 => certificate.number = near_integer_limit(self.dice, u64::BITS).wrapping_add(1),
             _ => {}
         }

@@ -1,7 +1,13 @@
-//! Tests of `store/markers`.
+//! Tests of `store/markers`: after a power failure, every marker file has its record, and every record that
+//! was followed by a later durable batch has its marker.
+//!
+//! The store creates a marker after its record is durable, so only the next batch's directory flush makes the
+//! marker durable. The invariant infers batches from admissions that do not overlap. It treats all admitting
+//! verdicts alike, so these tests use `First` and `Advance` interchangeably.
 //!
 //! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
-//! `short_lived` makes transactions that are spent after `SHORT_LIVED_SPENT_MS`.
+//! `view.set_visible` sets what the disk holds. `short_lived(origin, destination, sequence)` makes a
+//! transaction that is spent after `SHORT_LIVED_SPENT_MS`.
 
 use super::*;
 use crate::plan::{Death, DiskOperation};
@@ -40,6 +46,7 @@ fn admit(ledger: &mut Ledger, origin: u16, sequence: u64) {
     );
 }
 
+/// Fails a directory flush at the receiver. The invariant ignores the operation's `number`.
 fn disk_error(ledger: &mut Ledger) {
     let life = ledger.life(RECEIVER);
     ledger.event(&Event::World(World::DiskAnswered {
@@ -87,9 +94,9 @@ fn a_record_has_its_marker_once_a_later_batch_was_durable() {
     }
 }
 
-/// The receiver admits a short-lived stream, reads `clock_ms`, admits to that stream once more if
-/// `admits_again` is set, and then admits `later_batches` messages of another. A power failure leaves the
-/// first record without its marker. Returns the number of violations.
+/// The receiver admits a short-lived stream, and its clock then advances to `clock_ms`. It admits to that
+/// stream once more if `admits_again` is set, and then admits `later_batches` messages of another. A power
+/// failure leaves the first record without its marker. Returns the number of violations.
 fn violations_of_short_lived_stream(clock_ms: u64, admits_again: bool, later_batches: u64) -> usize {
     let mut ledger = ledger();
     ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
@@ -97,7 +104,8 @@ fn violations_of_short_lived_stream(clock_ms: u64, admits_again: bool, later_bat
     // The second admission was a later batch, so the first marker is due unless its stream is spent.
     ledger.receiver_reads_clock_ms(clock_ms);
     if admits_again {
-        let long_lived = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 2) };
+        let after_the_test = WallMs(50_000);
+        let long_lived = Transaction { expires: after_the_test, ..short_lived(SENDER, RECEIVER, 2) };
         ledger.arrived_and_judged(RECEIVER, &long_lived, HONEST, VerdictKind::First);
     }
     (1..=later_batches).for_each(|sequence| admit(&mut ledger, OTHER_SENDER, sequence));

@@ -2,7 +2,8 @@
 //! of a node's current boot ([`VolatileState`]).
 //!
 //! This file only declares and initialises it. The sibling modules named in the imports implement each part.
-//! Arrays of four have one element per class.
+//! Arrays of four have one element per class. The *ring* is the overlay along which nodes route messages, and
+//! a *member* is a node that takes part in it.
 
 use super::adversary::{AcceptedFrame, Recorder};
 use super::hostile::HostilePeer;
@@ -41,7 +42,8 @@ pub(super) struct RunState {
     pub ring_changes: u64,
     /// The outbound lanes of each direction of each open connection.
     pub sending: IndexMap<Direction, SendingSide, FxBuildHasher>,
-    /// Delegations that were sent. Only a receiver with an injected bug asks for them again.
+    /// The delegations that were sent, kept only with the injected bug `MissedFrameHeld`. That bug holds a
+    /// frame whose delegation the receiver has evicted, and the world then supplies the delegation from here.
     pub sent_delegations: IndexSet<Delegation, FxBuildHasher>,
     /// Messages that may be sent again, or have not left yet.
     pub signed_messages: FxHashMap<MessageId, SignedMessage>,
@@ -63,7 +65,8 @@ pub(super) struct RunState {
     pub backups: SortedMap<ActionId, Box<Disk>>,
     /// The events of pending timers, by the number that the timer carries.
     pub scheduled_events: Slab<ScheduledEvent>,
-    /// The key that signs for all of one attacker's accounts, by the attacker's number.
+    /// In a flood, all of one attacker's accounts delegate to the same signing key. This caches that key, by
+    /// the attacker's number.
     pub flood_delegatees: SortedMap<u32, KeyPair>,
     /// The peer that produces the invalid input of each hostile action.
     pub hostile_peers: SortedMap<ActionId, HostilePeer>,
@@ -121,24 +124,28 @@ pub(super) struct VolatileState {
     pub new_lanes: Queue<(NodeId, Class)>,
     /// The tables that resolve delegation references, created on first use.
     pub references: Option<FrameResolver>,
-    /// Frames that the engine has received and not released.
+    /// Frames that the engine has received and not released, each with its message if it has one. A crash
+    /// records them as lost.
     pub unreleased_frames: FxHashMap<FrameNumber, Option<MessageId>>,
     /// Messages to sign and send, per class.
     pub jobs: [Queue<SendJob>; 4],
     /// Messages that the sending tasks have taken and not sent.
     pub unsent_messages: FxHashSet<MessageId>,
-    /// Messages of each class that were dispatched and not handled.
+    /// The number of messages of each class that were dispatched and not handled. The plan can limit it with
+    /// `mailbox_messages`.
     pub in_mailbox: [u32; 4],
     /// Dispatched mail that the application has not taken yet, with the time of its dispatch.
     pub untaken: Queue<(SimTime, MailId)>,
     /// The hostile actions that are due to attack this node with mail. A task of the node removes each entry,
     /// generates the mail and passes it to the engine.
     pub hostile_mail: Queue<ActionId>,
-    /// The number of unfinished calls of the engine's `drain_inbox` and `take_mail`.
+    /// The number of unfinished calls of the engine's `drain_inbox` and `take_mail`. It must be 0 for an idle
+    /// node at the end of the run, which detects a call that hangs.
     pub unfinished_mail_calls: u32,
     /// Signals a ring member to drain its inbox.
     pub drain_requests: Queue<()>,
-    /// Whether mail was waiting at the node's previous periodic maintenance of the ring.
+    /// Whether mail was waiting at the node's previous periodic maintenance of the ring. If so, the node
+    /// drains its inbox once more, so that the engine is also tested with an empty inbox.
     pub had_mail_at_maintenance: bool,
 }
 

@@ -1,9 +1,10 @@
 //! A simulated application that provides its own replay protection, using the engine's reference namespace.
 //!
 //! The namespace counts the node's boots on disk. That count, the *incarnation*, determines the *epoch* to
-//! which senders must address their payloads, so a payload for an earlier boot is refused. Each result is
-//! compared with a [`NamespaceModel`]. An `Auditor` reports each difference as a violation. Its `compare`
-//! takes a subject, the actual value and the expected one.
+//! which senders must address their payloads, so a payload for an earlier boot is refused.
+//!
+//! A [`NamespaceModel`] predicts each result of the namespace. Checks go through an `Auditor`, whose
+//! `compare(subject, actual, expected)` reports a violation if the two values differ.
 
 use super::DATA_DIRECTORY;
 use crate::protections::streams::conformance::namespace::NamespaceModel;
@@ -17,7 +18,8 @@ use groundhog_engine::streams::link_local::{
 };
 use std::sync::Mutex;
 
-/// The namespace's name, which is also the name of its directory.
+/// The namespace's name, which is also the name of its directory. It is only a label, and selects no
+/// behaviour.
 const NAME: &str = "onion";
 
 /// The declaration that the engine needs before the first frame arrives. With `message_limit`, the namespace
@@ -68,8 +70,8 @@ impl NamespaceApplication {
         }
         let incarnation = result?;
         if let Some(boots) = machine.alive(|world| boots_of_account(world, machine.id())) {
-            // Only damage gives a higher value. An engine that trusts it would also trust damage that repeats
-            // an epoch.
+            // A counter above the number of boots shows that the engine accepted a damaged file. That is
+            // unsafe, because other damage could lower the counter and so repeat an epoch.
             auditor.compare(
                 "whether the boot counter exceeds the number of boots",
                 incarnation > boots,

@@ -1,5 +1,7 @@
 //! Writes and reads the fields of the wire format: numbers, byte strings and seals.
 //!
+//! This deliberately duplicates the engine's codec, so that `streams/verification` does not share its bugs.
+//!
 //! A *seal* is a signature together with the delegation that authorises its key.
 
 use bytes::Bytes;
@@ -38,6 +40,8 @@ pub(super) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
+    /// Starts reading after `marker`, the leading bytes that identify the kind of input, such as a payload or
+    /// a mail. Returns `None` if the input starts with anything else.
     pub(super) fn after_marker(marker: &[u8], input: &'a Bytes) -> Option<Self> {
         Some(Self { input, rest: input.strip_prefix(marker)? })
     }
