@@ -53,7 +53,8 @@ pub enum Shape {
     },
     /// Named time series of counts.
     Rates(ByName<Vec<u64>>),
-    /// Named time series of maxima: durations in nanoseconds, or samples of a gauge. An empty slice holds 0.
+    /// Named time series of maxima: durations in nanoseconds, or samples of a gauge. A time slice without a
+    /// sample holds 0.
     Longest(ByName<Vec<u64>>),
     /// Intervals, in order of their start.
     Spans(Vec<Span>),

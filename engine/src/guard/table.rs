@@ -14,14 +14,16 @@ use std::hash::{Hash, Hasher};
 /// The default limit on dormant peers: idle ones of which only the counter regime is kept.
 pub const MAX_DORMANT_PEERS: usize = 16_384;
 
-/// The peers, keyed by the name of their canonical record.
+/// The peers, keyed by record name. If a peer's name has several spellings, the key is the record of the
+/// canonical one.
 pub(super) struct PeerTable {
     peers: BTreeMap<RecordName, Box<Peer>>,
     dormant_count: usize,
     max_dormant: usize,
 }
 
-/// Hashes only the peers, because the count is derived from them and the limit is constant.
+/// The hash is part of the state digest that a failed batch reports, which shows what its rollback restored.
+/// It covers only the peers, because the count is derived from them and the limit is constant.
 impl Hash for PeerTable {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.peers.hash(hasher);

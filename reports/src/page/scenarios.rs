@@ -65,7 +65,7 @@ fn scenario_row(scenario: &ScenarioFacts) -> Vec<StyledCell> {
     StyledCell::row(texts, scenario.exit().into())
 }
 
-/// One line with the scenario's verdict. It unfolds to the first chapter and a folded list of the others.
+/// One line with the scenario's verdict. It unfolds to the chapters, of which only the first is open.
 pub(super) fn folded(id: &str, scenario: &ScenarioFacts, chapters: &[Chapter<'_>]) -> Markup {
     let totals = &scenario.totals;
     html! {

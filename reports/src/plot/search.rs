@@ -1,7 +1,8 @@
 //! Charts of a capacity search: each measured metric against the scenario key that the search varies.
 //!
 //! A *trial* tests one value of that key. The *last good* value is the passing one nearest to the failing
-//! ones, and a *confirmation* is a longer run that checks the answer.
+//! ones, and a *confirmation* is a longer run that checks the answer. A report can hold several searches,
+//! such as one for each value of a second key.
 
 use super::axis::Scale;
 use super::theme::{Colour, FAILED, PASSED, SERIES};
@@ -84,6 +85,7 @@ fn make_room_for_infinity(y_axis: &mut Axis) {
 }
 
 /// A line through the ordinary trials of each series, then markers for infinite results and confirmations.
+/// A latency percentile is infinite if it falls among undelivered messages.
 fn measured_lines(series: &[Series<'_>], x_scale: Scale, y_scale: Scale) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut markers = Vec::new();

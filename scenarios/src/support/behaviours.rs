@@ -7,7 +7,8 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// An accepted cost of a protection, or a defect that is not simulated.
+/// Either an *accepted cost*, which is a drawback that a protection has by design, or a defect that is not
+/// simulated.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Behaviour {

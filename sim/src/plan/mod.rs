@@ -132,8 +132,8 @@ pub struct Plan {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "swarm::Levels::is_empty")]
     pub swarm: swarm::Levels,
-    /// Additional protection-specific fields. Edit them with [`Entry::change`]: assigning a new entry also
-    /// drops the plan's disk model and crash rules.
+    /// Additional protection-specific fields. Edit them with [`Entry::change`]. This entry also stores the
+    /// plan's disk model and crash rules, so assigning a new one drops them.
     #[serde(flatten, with = "extensions")]
     pub own: Entry,
 }
@@ -144,7 +144,7 @@ pub struct Plan {
 pub struct Action<A = Entry> {
     /// Its id, which stays the same when the shrinker removes other actions.
     pub id: ActionId,
-    /// True simulated time.
+    /// When it happens, in true simulated time and not by the node's clock.
     pub at_us: u64,
     /// The node that performs it.
     pub node: NodeId,

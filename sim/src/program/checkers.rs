@@ -108,7 +108,7 @@ impl Monitor for ProgramMonitor {
             tested_topics.event(event);
         }
         match *event {
-            // The workload requests a message.
+            // The workload requests a message, which is `Unexplained` until it is delivered or lost.
             Event::Intended { message, .. } => *self.statuses.entry(message) = DeliveryStatus::Unexplained,
             Event::NotSent { message, cause, .. }
             | Event::FrameLost { message: Some(message), cause, .. } => self.record_loss(message, cause),

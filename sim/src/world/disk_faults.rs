@@ -86,6 +86,7 @@ impl World {
                 _ if has_error => continue,
                 kind => call.effect.fault = Some(aim_at_random(kind, call, self.plan.seed)),
             }
+            // The fault has now had an effect, so the run's outcome must include its time span.
             self.faults.without_effect.remove(&id);
             active.count_affected_operation();
             // A stuck disk holds its operations until the fault's end time, even after its count is used up.
@@ -111,7 +112,8 @@ impl World {
     }
 }
 
-/// Chooses where a fault damages data, if it does. The disk reduces both numbers to the valid range.
+/// Chooses where a fault damages data, if it does: a sector of the write, and either the bit to flip or the
+/// sector that a misdirected write overwrites. The disk reduces both numbers to the valid range.
 fn aim_at_random(kind: DiskFault, call: &DiskCallMeta, seed: u64) -> OpFault {
     let identity = call.identity(seed);
     let sector = identity.draw(Purpose::DiskSector).below(1 << 16);

@@ -1,7 +1,7 @@
 //! Implements the engine's [`Machine`] trait (clocks, tasks, disk and processor) on the simulated world.
 //!
-//! Each incarnation (one boot of a node, `Life`) has its own machine. After a crash, its calls have no effect
-//! and its futures never complete.
+//! An *incarnation* (`Life`) is one boot of a node. Each has its own machine. Once the incarnation has
+//! crashed, calls to its machine have no effect and their futures never complete.
 //!
 //! An operation that takes simulated time opens a *slot* in the world and returns a [`Wait`] future. The
 //! world fills the slot with the result when the operation completes, which wakes the task.
@@ -35,12 +35,12 @@ pub struct SimMachine {
     pub(super) life: Life,
     pub(super) incarnation: Arc<IncarnationState>,
     pub(super) ready_tasks: Arc<ReadyTasks>,
-    /// Spawns its tasks.
+    /// The handle through which this incarnation spawns tasks.
     pub(super) executor: executor::NodeHandle,
 }
 
 impl SimMachine {
-    /// Spawns a task of any kind, not only one of the engine.
+    /// Spawns `future` on this node. `task` identifies it, and need not be a task of the engine.
     pub fn start(&self, task: Task, future: BoxFuture<'static, ()>) {
         executor::spawn(&self.executor, NodeTask::new(self, task, future));
     }
@@ -107,6 +107,7 @@ impl Machine for SimMachine {
         self.if_alive(|world| world.disks[self.node.index()].close(file));
     }
 
+    // The work occupies a simulated core, and a timer fires when it is done.
     fn charge(&self, work: Work) -> BoxFuture<'static, ()> {
         let (node, life) = (self.node, self.life);
         Box::pin(Wait::new(self.shared.clone(), move |world| {

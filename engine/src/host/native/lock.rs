@@ -21,7 +21,8 @@ pub(super) fn exclusive(directory: &Path) -> Result<File, DiskErrorKind> {
 /// Locks the directory for a reader, without creating anything.
 pub(super) fn shared(directory: &Path) -> Result<File, DiskErrorKind> {
     match File::open(directory.join(LOCK_FILE)) {
-        // A writer would have created the lock file, so there is no writer.
+        // A writer would have created the lock file, so there is no writer. Return a handle of the directory,
+        // which locks nothing but shows that the directory exists.
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(File::open(directory)?),
         opened => acquire(opened?, directory, File::try_lock_shared),
     }
@@ -34,7 +35,8 @@ fn acquire(
     try_lock: fn(&File) -> Result<(), TryLockError>,
 ) -> Result<File, DiskErrorKind> {
     match try_lock(&file) {
-        // The previous owner may have unlinked the file since it was opened. Locking it then excludes nobody.
+        // Removing a directory unlinks its lock file, and the previous owner may have done that since the
+        // file was opened here. Locking it then excludes nobody.
         Ok(()) if !is_current(&file, directory) => Err(DiskErrorKind::Locked),
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => Err(DiskErrorKind::Locked),

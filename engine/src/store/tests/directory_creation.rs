@@ -1,4 +1,4 @@
-//! An open recreates the store's directory, and its empty ancestors, unless the directory holds store files.
+//! Opening a store that has no files removes its directory and its empty ancestors, and creates them again.
 //!
 //! After a failed directory flush, a directory can be visible although no later flush makes it durable. The
 //! only remedy is to remove it and create it again. Store files prove that this is unnecessary, because they
@@ -113,9 +113,8 @@ async fn a_failed_recreation_is_repeated_by_the_next_open() {
 #[tokio::test]
 async fn a_directory_with_any_store_file_is_not_recreated() {
     let name = record_name("a");
-    for store_file in
-        [record_path(&root(), name), marker_path(&root(), name), root().join(&format!("{name}.3.tmp"))]
-    {
+    let temporary_file = root().join(&format!("{name}.3.tmp"));
+    for store_file in [record_path(&root(), name), marker_path(&root(), name), temporary_file] {
         let machine = TestMachine::new();
         open_empty(&machine).await;
         machine.put(&store_file, b"left");

@@ -55,7 +55,8 @@ async fn assert_only_alice_is_refused(node: &TestNode, reason: Unrestorable, bob
     assert_eq!(node.verdict(transaction_from(BOB, ADMITTED)).await, "replay");
     assert_eq!(node.verdict(transaction_from(BOB, bobs_next_sequence)).await, "advance");
     let counters = node.streams.counters();
-    assert_eq!((counters.unrestorable_record, counters.unavailable_stream), (1, 2));
+    assert_eq!(counters.unrestorable_record, 1, "Alice's record");
+    assert_eq!(counters.unavailable_stream, 2, "her two refused admissions");
 }
 
 #[tokio::test]
@@ -127,12 +128,13 @@ async fn a_valid_file_with_an_invalid_value_is_refused_with_the_right_reason() {
     // A value ends with its introducer and spent time. Earlier builds did not write them, and such a value is
     // rejected as `WithoutCharge`.
     let introducer_and_spent_bytes = 5;
+    let undecodable_length = 50;
     let cases = [
         // The value of another stream, and of the other table.
         (receiver_value(BOB), Unrestorable::Misfiled),
         (record::encode_sender(&stream_from(ALICE), Sequence(ADMITTED)), Unrestorable::Misfiled),
         // A value that is truncated early, and one in the format of an earlier build.
-        (valid.slice(..50), Unrestorable::Value(record::RecordError::Undecodable)),
+        (valid.slice(..undecodable_length), Unrestorable::Value(record::RecordError::Undecodable)),
         (
             valid.slice(..valid.len() - introducer_and_spent_bytes),
             Unrestorable::Value(record::RecordError::WithoutCharge),

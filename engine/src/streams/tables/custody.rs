@@ -2,8 +2,8 @@
 //!
 //! Each entry is kept in two places: its stream's list, which is written to the record, and the node-wide
 //! custody index. A spent entry leaves memory at the next admission or take, and leaves its record when that
-//! is next written. Mail stays in custody even if a carrier does not return it, because another carrier may
-//! still have it.
+//! is next written. An entry stays even if a pass over the relay inbox does not find its mail, because
+//! another carrier may still have it.
 //!
 //! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
 //! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
@@ -100,8 +100,9 @@ impl Tables {
         introducer == Introducer::Inbox && receiver.custody.iter().any(|entry| entry.is(sequence, digest))
     }
 
-    /// Checks that custody has room for a new delivery. A refusal waits until the record of every entry in
-    /// custody is durable, because a failed batch could remove the entries that caused it.
+    /// Checks that custody has room for new mail from the relay inbox. Other transactions need no custody.
+    /// A refusal waits until the record of every entry in custody is durable, because a failed batch could
+    /// remove the entries that caused it.
     pub(super) fn check_custody_room(
         &mut self,
         arriving: &ArrivingTransaction<'_>,

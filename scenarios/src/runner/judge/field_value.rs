@@ -23,8 +23,8 @@ const NANOSECONDS_PER_MS: i128 = 1_000_000;
 /// Parsing a larger JSON float may change its integer part.
 const MAX_EXACT_FLOAT: f64 = 1e15;
 
-/// A whole timestamp may be parsed to a float slightly below it. Adding this tolerance before rounding down
-/// gives the whole number back.
+/// Parsing a timestamp that is a whole number may give a float slightly below it. Adding this tolerance
+/// before rounding down gives the whole number back.
 const FLOAT_TOLERANCE: f64 = 0.0005;
 
 /// A deserializer for one field.
@@ -137,6 +137,7 @@ impl<'de> Deserializer<'de> for FieldValue<'de> {
         number.ok_or_else(|| self.error("out of range"))?.deserialize_any(visitor)
     }
 
+    /// Accepts a whole number in place of a string, so that `7` and `"7"` are the same value.
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         if self.value.is_number() {
             return visitor.visit_string(self.integer()?.to_string());

@@ -54,7 +54,7 @@ pub struct Target {
 }
 
 impl Value<'_> {
-    /// Replaces an argument that a call does not have.
+    /// The placeholder for an argument that a call does not have.
     pub const EMPTY: Self = Self { text: "" };
 
     /// Reads a non-negative number or a descriptor. Fails for the result of a failed call, which is -1.
@@ -116,6 +116,7 @@ fn decode(escaped: &str) -> Option<Vec<u8>> {
     escaped.as_bytes().chunks(4).map(byte).collect()
 }
 
+/// The error for text that cannot be parsed. It quotes only the start, because a line can hold a whole write.
 fn unreadable(text: &str) -> String {
     format!("cannot parse this output of strace: {text:.200}")
 }

@@ -27,7 +27,7 @@ struct Endpoint<'a> {
 
 impl Endpoint<'_> {
     /// Accounts for a read of `length` bytes, and returns the offset at which the read began, if it is known.
-    fn advance(self, task: &Task, length: u64) -> Result<Option<u64>, String> {
+    fn advance_for_read(self, task: &Task, length: u64) -> Result<Option<u64>, String> {
         let file = task.file(self.descriptor.number()?);
         if self.position.is_some() {
             return Ok(self.position);
@@ -119,7 +119,7 @@ impl Recorder {
         }
         // A copy counts as a read of its source, which may be standard input, wherever the data goes.
         self.note_read(source.descriptor);
-        let offset = source.advance(task, length)?;
+        let offset = source.advance_for_read(task, length)?;
 
         // The data matters only if it goes to the node's disk or to standard output.
         let path = self.opened_path(task, destination.descriptor);
@@ -136,6 +136,7 @@ impl Recorder {
         };
         match path {
             Some(path) => self.record_write(task, destination, path, bytes, Value::EMPTY),
+            // The destination is standard output, on which the program writes its answers.
             None => self.answers.append(&bytes),
         }
     }

@@ -72,7 +72,8 @@ fn delay_near_horizon(horizon_us: u64, dice: &mut Dice) -> u64 {
     horizon_us - dice.between(1, max_margin_us)
 }
 
-/// Adds an attack, unless it falls after the longest possible run. That happens if a burst outlasts the run.
+/// Adds an attack that is sent from `node`. It is omitted if it falls after the longest possible run, which
+/// can happen if a burst outlasts the run.
 fn add_attack(draft: &mut Draft, at_us: u64, node: NodeId, attack: &impl Serialize) {
     if at_us < MAX_RUN_US {
         add_action(draft, at_us, node, attack);

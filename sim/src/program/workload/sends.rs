@@ -62,6 +62,7 @@ fn add_steady_traffic(draft: &mut Draft, sender: &Sender, by_route: &mut BurstsB
     // A `Burst` can only express evenly spaced messages. Steady traffic can also be random or wait for
     // earlier messages, so the sender's schedule is added to the action as its `options`.
     let act = sender.scheduled(&Entry::of(&Act::Send(burst)));
+    // The id is a placeholder until the plan is complete.
     draft.actions.push(Action { id: ActionId(0), at_us, node, act });
 }
 
@@ -81,6 +82,7 @@ fn add_bursts(draft: &mut Draft, period: Period, by_route: &mut BurstsByRoute) {
             bytes: draft.roll(&LOAD.bytes, &mut dice),
         };
         let at_us = sample_start_us(draft, period, &mut dice);
+        // Attacks are aimed only at bursts that start during the period with faults.
         if at_us < draft.chaos_us {
             by_route
                 .entry((node, to))

@@ -97,8 +97,8 @@ impl GuardLimits {
         Ok(guard.with_lease_length(self.lease_length))
     }
 
-    /// The limits that are part of the engine's configuration. Unlike `override_limits`, this includes the
-    /// values that the plan leaves at their defaults.
+    /// The limits that are part of the engine's configuration, for the metrics to report. Unlike
+    /// `override_limits`, this includes the values that the plan leaves at their defaults.
     pub const fn engine_limits(self) -> Limits {
         let Self { max_peers, max_age_ms, max_skew_ms, max_peer_age_ms, .. } = self;
         Limits { max_age_ms, max_skew_ms, max_peer_age_ms, max_peers }
@@ -112,6 +112,7 @@ pub(super) fn find_conflict(scenario: &Scenario) -> Option<(&'static str, String
     let highest = |key: &Key| scenario.distribution(key).bounds().1.unsigned_abs();
     // For a key that is 0 or 1: whether any seed can switch it on.
     let may_be_set = |key: &Key| scenario.distribution(key).bounds().1 == 1;
+    // A flood of probes makes so many calls that the guard cannot finish them with one commit each.
     if may_be_set(&LIMITS.serial_flush) && may_be_set(&PROBES.probe_floods) {
         let remedy = "a flood needs shared commits: set guard.probe_floods to 0";
         return Some((LIMITS.serial_flush.path, remedy.to_owned()));

@@ -36,6 +36,7 @@ impl Network {
         assert!(!link_indices.is_empty(), "a valid plan has faults only on existing links");
         for index in &link_indices {
             let link = &mut self.links[*index as usize];
+            // `side` needs the generation only on a loopback link, whose two ends are the same node.
             let reverse_side = 1 - link.side(from, link.generation);
             let mut affects_side = [true; 2];
             affects_side[reverse_side] = !one_way;
@@ -113,6 +114,7 @@ fn relax_conditions(
     if before.stalled != after.stalled {
         scheduled.extend(release_held(direction, frames, now));
     }
+    // Ending a fault cannot slow the link down, so any change makes it faster.
     let is_faster =
         before.delay_ns != after.delay_ns || before.bandwidth_bytes_per_s != after.bandwidth_bytes_per_s;
     if is_faster {

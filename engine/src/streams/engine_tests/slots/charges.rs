@@ -29,13 +29,13 @@ async fn a_stream_stays_charged_to_its_first_introducer() {
     assert_eq!(introducers.map(|introducer| charges.of(introducer)), [1, 1, 1]);
     assert_eq!(charges.of(last_slot), 0);
     node.restart().await;
-    assert_eq!(node.streams.charges(), charges, "a restart rebuilds it from the records");
+    assert_eq!(node.streams.charges(), charges, "a restart rebuilds the charges from the records");
 }
 
 #[tokio::test]
 async fn table_use_is_reported_only_when_it_changes() {
     let mut node = TestNode::start_with(small_config()).await;
-    assert_eq!(node.last_table_use_and_report_count(), (TableUse::default(), 1), "at open");
+    assert_eq!(node.last_table_use_and_report_count(), (TableUse::default(), 1), "one report at open");
     for (origin, introducer) in [(1, slot(1)), (2, slot(1)), (3, slot(1)), (4, Introducer::Inbox)] {
         assert_eq!(node.verdict_via(introducer, first_from(origin)).await, "first");
     }

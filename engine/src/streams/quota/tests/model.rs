@@ -27,6 +27,7 @@ impl Levels {
     fn charged(self, data_bytes: u64, limit: MessageLimit) -> Result<Self, &'static str> {
         let (message_cost, byte_cost) = match limit {
             MessageLimit::Enforced => (UNITS_PER_TOKEN, data_bytes),
+            // The message's namespace limits its own message rate, so only bytes are charged.
             MessageLimit::Delegated => (0, data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
         };
         let messages = self.messages.checked_sub(message_cost).ok_or("message-rate-exhausted")?;
@@ -133,7 +134,10 @@ struct Action {
 fn actions() -> impl Strategy<Value = Vec<Action>> {
     let elapsed_ms = prop_oneof![6 => 0i64..300, 2 => 300i64..4_000, 1 => -200i64..0];
     let undo_count = prop_oneof![5 => Just(0usize), 1 => 1usize..5];
-    let action = (0u64..8, 0u64..29_000, proptest::bool::weighted(0.2), elapsed_ms, undo_count);
+    // There are more origins than the table has records, and every message fits into a full byte bucket.
+    let origin = 0u64..8;
+    let bytes = 0u64..29_000;
+    let action = (origin, bytes, proptest::bool::weighted(0.2), elapsed_ms, undo_count);
     let action = action.prop_map(|(origin, bytes, delegated, elapsed_ms, undo_count)| Action {
         origin,
         bytes,

@@ -1,8 +1,8 @@
 //! Checks `receipts/each-attempt-once`: a receiver handles each attempt of a message once.
 //!
-//! Events identify an attempt by its message and its `copy`, which is the attempt number counted from 0. The
-//! receiver lists recent attempts in its *seen table*. It may handle a duplicate again if the attempt was
-//! evicted from that table, or if a crash has cleared the table.
+//! An attempt can arrive several times, and each arrival is a *copy*. The receiver *accepts* every copy that
+//! it admits, whether new or a duplicate. It recognises duplicates by its *seen table* of recent attempts. It
+//! may handle a duplicate again if the attempt was evicted from that table, or if a crash has cleared it.
 
 use super::steps::{ReceiverStep, Step, receiver_step};
 use crate::program::prelude::*;
@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap;
 /// The coverage point for a duplicate that is acknowledged again.
 pub(super) const COPY_ANSWERED: &str = "receipts/copy-answered-again";
 
-/// A message and its `copy` number.
+/// A message and the number of one of its attempts, counted from 0.
 type AttemptKey = (MessageId, u32);
 
 /// Checks that each attempt is handled once while it is in the seen table.
@@ -87,8 +87,8 @@ impl EachAttemptOnce {
         Self { capacity, ..Self::default() }
     }
 
-    fn record_accepted(&mut self, node: NodeId, message: MessageId, copy: u32) {
-        let previous_copy = self.nodes.entry(node).or_default().record_arrival((message, copy));
+    fn record_accepted(&mut self, node: NodeId, message: MessageId, attempt_number: u32) {
+        let previous_copy = self.nodes.entry(node).or_default().record_arrival((message, attempt_number));
         let runs = self.messages.entry((node, message)).or_default();
         let is_new = matches!(previous_copy, PreviousCopy::Absent);
         let is_forgotten = match previous_copy {
@@ -120,9 +120,11 @@ impl Judge for EachAttemptOnce {
         if let Event::Died { node, .. } = event {
             return self.nodes.entry(*node).or_default().record_crash();
         }
-        let Some(ReceiverStep { step, node, message, copy }) = receiver_step(event) else { return };
+        let Some(ReceiverStep { step, node, message, copy: attempt_number }) = receiver_step(event) else {
+            return;
+        };
         if step == Step::Accepted {
-            return self.record_accepted(node, message, copy);
+            return self.record_accepted(node, message, attempt_number);
         }
         let runs = self.messages.entry((node, message)).or_default();
         match step {

@@ -2,10 +2,10 @@
 //!
 //! A carrier stores mail in one inbox per destination. A full inbox evicts its oldest mail, but a carrier
 //! that has used up its byte budget refuses new mail. [`CheckedCarrier`] applies each call to both the
-//! engine's carrier and the model, and compares the results. If the engine panics, the auditor reports that,
-//! and the call continues with an empty result.
+//! engine's carrier and the model, and compares the results.
 //!
-//! The `Auditor` turns each difference into a violation. Its `call` catches a panic, and then returns `None`.
+//! The `Auditor` turns each difference into a violation. If the engine panics, `Auditor::call` reports that
+//! too and returns `None`, and the carrier continues with an empty result.
 
 use super::Auditor;
 use crate::sorted::SortedMap;
@@ -123,7 +123,7 @@ impl CheckedCarrier {
         if inbox.iter().any(|stored| stored.digest == mail.digest) {
             return Some(Vec::new());
         }
-        // This is the oldest mail if the inbox is full, and `None` otherwise.
+        // Counting back from the newest mail finds the oldest one if the inbox is full, and `None` otherwise.
         let evicted = inbox.iter().nth_back(MAX_MAILS_PER_INBOX - 1).copied();
         let freed_bytes = evicted.map_or(0, |evicted| evicted.bytes);
         let free_bytes = self.config.budget_bytes - self.stored_bytes + freed_bytes;

@@ -33,7 +33,7 @@ impl Monitor for LinkLocal {
             Event::Seen(Observed::Arrived { life, transaction, passage, .. }) => {
                 let window = self.windows.entry((now.record(), connection));
                 let window = window.or_insert_with(|| WindowModel::in_memory(*life));
-                // The reference window keeps only the first 64 bits (the word) of each digest.
+                // `DigestKey::word` gives the first 64 bits of a digest, which is all that the window keeps.
                 window.push_in_memory(transaction.sequence.0, DigestKey::word(&transaction.digest), *passage);
             }
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) => {
@@ -41,7 +41,8 @@ impl Monitor for LinkLocal {
                 let sequence = transaction.sequence.0;
                 let digest_word = DigestKey::word(&transaction.digest);
                 window.record_answer(sequence, digest_word, Some(*passage), *answer);
-                // Disk errors do not affect a window in memory.
+                // The window checks answers in order of arrival, so a mismatch can concern another sequence.
+                // It is given no disk errors, because they do not affect a window in memory.
                 let disk_errors = 0;
                 let mismatch = window.check_answers(disk_errors, findings);
                 let Some(Mismatch { sequence, actual, expected }) = mismatch else { return };

@@ -1,5 +1,5 @@
 //! `streams/namespace-once`: a namespace with its own replay protection acts on each payload at most once,
-//! across connections, reconnects, envelopes and restarts.
+//! even if it arrives again in another transaction, on another connection or after a restart.
 //!
 //! The reference namespace derives an *epoch* from a boot counter on disk, and refuses payloads for other
 //! epochs. A second act is therefore excused only if a fault has rolled that counter back.

@@ -57,7 +57,8 @@ pub(super) struct Commits {
     /// The last transition whose batch is durable.
     durable_through: Option<u64>,
     in_flight_records: Vec<RecordName>,
-    /// Records of failed batches, which may be written again without a change.
+    /// The records of failed batches. Their state on disk is unknown, so a later batch may write them again
+    /// although they have not changed.
     uncertain_records: SortedSet<RecordName>,
     last_rollback: Option<Rollback>,
     /// Replies that were rolled back, and that their callers have not received yet.
@@ -157,6 +158,7 @@ impl Commits {
         if self.undelivered_failures > 0 {
             self.undelivered_failures -= 1;
         } else if self.unreleased.len() < BATCH_LIMIT {
+            // Each transition in a batch has an unreleased reply, so with so few the batch cannot be full.
             return Err("failed a call as not-durable although no batch of it had failed".to_owned());
         }
         Ok(())

@@ -79,6 +79,8 @@ impl RunningGuard {
             GuardEvent::Dropped { reason, .. } => self.check_dropped(reason, context)?,
             GuardEvent::Reserved { transition, first, last, lease, .. } => {
                 self.tables.transition = transition.0;
+                // If the boot could not read the lease, this call has read it again, so the prediction that
+                // was made at the start of the call is out of date.
                 self.reservations.predict_after_lease_read(&mut self.tables, context)?;
                 let actual = Reserved { first: first.0, last: last.0, lease_end: lease.0 };
                 self.reservations.check_reservation(
@@ -132,15 +134,15 @@ impl RunningGuard {
         let name = context.names.record_of(signer);
         // `shown` is the kind of counter that the connection's peer declares. If that peer is only a relay,
         // it proves nothing about the signer's counter.
-        let advertised = match call.connection.shown {
+        let signers_counter = match call.connection.shown {
             Some(_) if call.connection.peer != signer => Some(Shown::Unproven),
-            declared => declared,
+            shown => shown,
         };
         let is_false_positive = || {
             actual == Decision::Refused { reason: "replay" }
                 && self.tables.peers[&name].is_false_positive(call.sequence.0)
         };
-        let expected = match self.tables.expected_ruling(name, call.sequence.0, advertised, now_ns) {
+        let expected = match self.tables.expected_ruling(name, call.sequence.0, signers_counter, now_ns) {
             // `Late` is a new sequence below the highest. The Bloom filter may wrongly refuse it.
             Ruling::Late if is_false_positive() => actual,
             Ruling::Late => Decision::Accepted(Place::Late),
@@ -156,8 +158,9 @@ impl RunningGuard {
             return Err(wrong_verdict(&call, actual, expected));
         }
         if let Decision::Accepted(_) = expected {
-            self.tables.accept(name, call.sequence.0, advertised, now_ns);
+            self.tables.accept(name, call.sequence.0, signers_counter, now_ns);
         }
+        // If the peer has a stored record, the engine must report that the verdict depends on it.
         let has_record = self.tables.peers.get(&name).is_some_and(|peer| peer.status.has_record);
         self.commits.register_reply(&self.tables, Reply::Verdict(expected), has_record.then_some(name));
         Ok(())
@@ -180,6 +183,7 @@ impl RunningGuard {
         life: Life,
         context: &Context<'_>,
     ) -> Result<(), Mismatch> {
+        // A reservation that a durable lease covers needs no write, so the very next event must release it.
         self.reservations.check_immediate_release(&event)?;
         let tables = &mut self.tables;
         match event {

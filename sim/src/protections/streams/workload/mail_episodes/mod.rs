@@ -26,14 +26,18 @@ const CUSTODY_ENTRIES: u32 = 64;
 /// Makes the hub's application stop taking mail.
 const STOP_TAKING: MailAct = MailAct::Taking { after_us: None };
 
-/// The interval between the messages that follow a reset, and the longest one between the mails of a flood.
+/// The interval between the messages that follow a store reset. It also caps the interval in a flood.
 const MESSAGE_INTERVAL_US: u64 = 1_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum EpisodeKind {
+    /// The hub is offline while its neighbours send it mail.
     Absence,
+    /// The hub's custody fills up, so that further mail is refused.
     CustodyStall,
+    /// The hub's custody fills up, and then its store is removed.
     StoreReset,
+    /// An attacker sends the hub many mails, each from a new account.
     Flood,
 }
 
@@ -111,7 +115,9 @@ impl MailEpisode<'_, '_> {
         }
     }
 
-    /// Adds a mail flood in its own part of the fault period. The hub stays online and drains as usual.
+    /// Adds a mail flood, during which the hub stays online and fetches its mail as usual. The fault period
+    /// is divided into equal parts: one for each flood, and a last one without any. A flood lasts at most
+    /// half of its part, so floods do not overlap.
     fn add_flood(mut self, total_floods: u64) {
         let mails = self.draft.roll(&MAIL.flood_mails, &mut self.dice);
         let part_us = self.draft.chaos_us / total_floods.saturating_add(1);

@@ -1,8 +1,10 @@
 //! Makes a signature of a payload invalid, by altering a signed field or forging a seal.
 //!
 //! A [`Seal`] is a delegation and a signature by the delegated key. A payload has one seal from its origin
-//! and one from its last hop. A [`Claim`] is the content that a signature covers. The tables pair each choice
-//! with its weight.
+//! and one from its last hop. A [`Claim`] is the content that a signature covers. A hostile peer delegates to
+//! its own key, so `signer.key()` signs both its messages and its delegation.
+//!
+//! Each constant below lists the choices of one random decision, with their weights.
 
 use crate::protections::streams::conformance::verification::claims::{Claim, Domain};
 use crate::protections::streams::conformance::verification::wire::{CUSTOM, WirePayload, WireTransaction};
@@ -120,6 +122,7 @@ impl HostilePeer {
             // The first byte is the kind, which is a field of its own here.
             (Field::Data, _) if data.len() > 1 => self.flip_a_bit(&mut data[1..]),
             (Field::Data, _) => data.push(0),
+            // `CUSTOM` is the kind that can be held as mail. Either branch changes the kind.
             (Field::Kind, _) => data[0] = if data[0] == CUSTOM { 0 } else { CUSTOM },
         }
         transaction.data = data.into();
