@@ -6,9 +6,14 @@
 //! the result until any pending write of a record is durable.
 //!
 //! After a restart, a peer's floor is exactly the highest sequence in its records. An unusable record still
-//! proves that the peer existed, so that peer alone is quarantined. A peer's *aliases* are records that
-//! earlier releases stored under other spellings of its DID. They are deleted when its canonical record is
+//! proves that the peer existed, so that peer alone is quarantined. A peer is also quarantined when it
+//! *migrates*: it changes its regime from an in-memory counter to a durable one.
+//!
+//! A peer's *canonical* record is stored under the current spelling of its name (DID). Its *aliases* are
+//! records that earlier releases stored under other spellings. They are deleted when the canonical record is
 //! written.
+//!
+//! `config.semantics` is the version that records are written with.
 
 use super::events::{Decision, GuardEvent, Hold};
 use super::peer::{Admission, MergedRecords, Peer, PeerUndo};
@@ -214,6 +219,7 @@ impl Peers {
         staging: &mut Staging<'_, Self>,
     ) {
         let (bugs, config) = (self.config.bugs, self.config);
+        // `write_behind` returns the result before it is durable, and delays the write.
         if bugs.has(Bug::AcceptedFromBuffer) {
             staging.write_behind();
         }
@@ -367,8 +373,9 @@ impl State for Peers {
         }
     }
 
-    /// Hashes the state that a failed batch must restore: the peers and the lease. The counter's position is
-    /// left out, because a reservation within the lease has no undo. If it fails, its sequences are skipped.
+    /// Hashes the peers and the lease, so that an observer can check that a failed batch has restored them.
+    /// The counter's position is left out, because a reservation within the lease has no undo. If such a
+    /// reservation fails, its sequences are skipped.
     fn digest(&self) -> [u8; 32] {
         let mut hasher = Sha256Hasher(Sha256::new());
         self.peers.hash(&mut hasher);

@@ -43,8 +43,9 @@ pub enum Delivery {
 }
 
 impl Receipts {
-    /// Sends a message, by default with up to three attempts until a receipt arrives. Openings, and devices
-    /// that cannot receive receipts, do not wait. Dropping the future cancels the send.
+    /// Sends a message, by default with up to three attempts until a receipt arrives. `jitter` adds a random
+    /// delay to each retry. Openings, and devices that cannot receive receipts, do not wait. Dropping the
+    /// future cancels the send.
     ///
     /// # Errors
     /// See [`SendError`].
@@ -120,7 +121,8 @@ impl Inner {
         Ok(Received::Acknowledged)
     }
 
-    /// Writes a message once, without waiting for a receipt, so its arrival stays unproven.
+    /// Writes a message once, without waiting for a receipt, so its arrival stays unproven. The receiver
+    /// still answers it, unless `attempt` is `NO_RECEIPT`.
     async fn send_unproven(&self, to: Did, message: Message, attempt: u32) -> Result<Delivery, SendError> {
         let id = message.id;
         let window = self.config.window(message.kind);

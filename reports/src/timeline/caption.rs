@@ -22,8 +22,8 @@ pub struct Caption {
     /// Where it is drawn: in one node's column, as an arrow, or across all columns.
     pub(super) place: Place,
     pub(super) text: String,
-    /// How important the row is, from a landmark such as a crash to an internal detail. If this is `None`,
-    /// the role follows from the place.
+    /// How important the event is, from a landmark such as a crash to an internal detail. If this is `None`,
+    /// the diagram derives it from `place`.
     pub(super) role: Option<Role>,
     /// A record of a node's store that the text mentions, and a description of its content.
     pub(super) record: Option<(RecordName, String)>,

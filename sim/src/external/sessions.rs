@@ -27,7 +27,8 @@ pub struct Session {
     pub process: Option<Process>,
     /// The node's real directory. It is the same at every boot, in case the program stores absolute paths.
     home: Option<NodeDirectory>,
-    /// Whether the initial files have been put on its disk.
+    /// Whether the initial files of `--image` have been put on its disk, which happens at the first boot
+    /// only.
     pub has_image: bool,
     /// The numbers of the packets that it has sent.
     pub numbering: Numbering,

@@ -1,8 +1,9 @@
 //! The trait for writing a program's invariants.
 //!
 //! A [`Judge`] reads the events of a run and reports through a [`Found`]: violations, and the *cases* that it
-//! checked or had to skip. [`judged`] wraps it as an [`Invariant`], which keeps the counts on its behalf.
-//! The wrapper also stores what the nodes have declared: their abilities, and their names for messages.
+//! checked or had to skip. [`judged`] wraps it as an [`Invariant`], which keeps the counts on its behalf. The
+//! wrapper also stores what the nodes have declared: their names for messages, and their `Abilities`, which
+//! list the reasons for which they may rightly refuse a new message.
 
 use super::Abilities;
 use super::prelude::*;

@@ -12,6 +12,8 @@
 //! 8. Charge the quota.
 //! 9. Stage the record.
 //!
+//! A record is *bad* if it is damaged or missing.
+//!
 //! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
 //! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
 //! `stage_unwritten` does that for a change to memory alone. A refusal calls `depend_on`, so that it is not
@@ -293,7 +295,8 @@ impl Tables {
     }
 
     /// Checks that the introducer's share has room. This is [`Charges::room_for`], unless an injected bug
-    /// overrides its result.
+    /// overrides its result. Above its floor, a slot meets two limits: `Pool` is the size of the whole pool,
+    /// and `Claim` is the even share of it that one slot may use.
     fn check_share(&self, introducer: Introducer, charges: &Charges) -> Result<(), CapacityLimit> {
         let limits = self.config.slots;
         let correct_result = charges.room_for(introducer);

@@ -73,9 +73,11 @@ fn derive_list(arguments: &Arguments, now_s: u64) -> Result<List> {
         bugs: arguments.bug.iter().map(|bug| bug.id().to_owned()).collect(),
         commit: arguments.commit.clone().or_else(current_commit),
         backlog,
+        // Only one seed in this many uses Ed25519 signatures. The others use a faster keyed hash.
         ed25519_one_in: Some(seed_list::ED25519_ONE_IN),
     };
-    let time = time_limit(arguments, None);
+    let existing_list = None;
+    let time = time_limit(arguments, existing_list);
     let rounded_up_s = time.as_secs() + u64::from(time.subsec_nanos() > 0);
     Ok(List { spec, time_limit_s: Some(rounded_up_s) })
 }

@@ -50,7 +50,8 @@ impl Results<'_> {
     fn print_closing_notes(&self, report: &Report<'_>, report_path: Option<&Path>) {
         // A single run has printed its own fingerprint. A nightly run has no stable one, because its
         // seeds depend on timing.
-        if report.run.is_none() && !self.is_nightly() {
+        let is_single_run = report.run.is_some();
+        if !is_single_run && !self.is_nightly() {
             text::out(&self.fingerprints());
         }
         if let Some(path) = report_path

@@ -1,7 +1,9 @@
 //! Records `fsync`, `msync` and the other flushes.
 //!
-//! These handlers of the [`Recorder`] turn each call into [`Operation`]s of the current batch. A call that
-//! makes nothing durable becomes an [`Operation::FalseFlush`], so that a failure report can point it out.
+//! The [`Recorder`] follows the system calls of an external program. It collects the file operations between
+//! two answers of the program in a *batch*, for the simulated disk. These handlers turn each flush into
+//! [`Operation`]s of that batch. A call that makes nothing durable becomes an [`Operation::FalseFlush`], so
+//! that a failure report can point it out.
 //!
 //! A `Task` is a traced thread. `self.directory` tracks the files on the node's disk, and its `id` method
 //! returns the file at a path, or `None` for a missing path or a directory.
@@ -58,7 +60,8 @@ impl Recorder {
     }
 
     /// Corrects the stored indices into the batch after an operation was inserted at `index`. They mark where
-    /// other flushes began, where the request was read and where replies were sent.
+    /// other flushes began, where the program read the simulator's request, and where a shared server replied
+    /// to its clients.
     fn shift_positions_after(&mut self, index: usize) {
         let positions = self
             .flush_starts

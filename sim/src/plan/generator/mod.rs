@@ -3,9 +3,12 @@
 //! [`generate`] creates a [`Draft`], lets the protection add its configuration, workload and faults, and then
 //! adds the clocks and machines. It uses only integers, and each part has its own random stream (a [`Dice`]).
 //!
+//! A run has a period with faults, followed by one without. The draft calls the end of the first `chaos_us`,
+//! and the plan calls it `quiesce_us`.
+//!
 //! The same scenario and seed give the same plan in any process. Everything that a plan refers to exists,
-//! every fault ends by `quiesce_us`, and no two clocks differ by more than a declared tolerance. If a
-//! setting cannot be applied as the scenario requests, the plan records the adjustment.
+//! every fault ends by `quiesce_us`, and no two clocks differ by more than a declared tolerance. If a setting
+//! cannot be applied as the scenario requests, the plan records the adjustment.
 
 pub(crate) mod adjust;
 pub mod clocks;
@@ -81,6 +84,7 @@ pub(crate) fn generate_with_levels(
     let adapted = protection.scenario(scenario, seed);
     let mut draft = empty_draft(adapted, seed, levels);
     draft.report_replaced_keys(scenario);
+    // If `time.fit_faults` is set, lengthen the run for faults that would otherwise be cut short.
     draft.apply_fit_faults_key();
     // The protection adds its configuration, links, actions and faults.
     protection.draw(&mut draft);
@@ -122,6 +126,9 @@ fn finish(mut draft: Draft) -> Plan {
     // The released `Plan` cannot gain fields, so the disk model, the crash rules and the adjustments are
     // stored in `own`.
     draft.own.disk_model = disk_model::sample(&draft).map(Into::into);
+    // A *trigger* makes a crash wait until its node reaches some point, such as a step of a commit. Choose
+    // when each such wait starts and ends. The crash rules hold the triggers, and the number of recently
+    // accepted packets that are replayed to a node after its crash.
     crash_times::sample(&mut draft);
     let triggers = std::mem::take(&mut draft.triggers);
     draft.own.crash_model = Some(CrashModel::current(crashes::recent_replays(&draft), triggers).into());

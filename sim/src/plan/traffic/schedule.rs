@@ -76,7 +76,8 @@ impl Iterator for SendTimes {
         // Each `Purpose` selects an independent random value. Its name has no other meaning here.
         let gap_ns = match arrivals {
             Arrivals::Poisson => exponential(interval_ns, random.draw(Purpose::Generate).bits()),
-            // The first message is due at `phase_ns` itself.
+            // The first message is due at `phase_ns` itself. A closed loop has no send times, and is listed
+            // only to complete the match.
             Arrivals::Constant | Arrivals::ClosedLoop if self.next_index == 0 => 0,
             Arrivals::Constant | Arrivals::ClosedLoop => interval_ns,
         };

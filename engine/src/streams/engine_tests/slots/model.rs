@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 
 const CLOCK_TOLERANCE_MS: u64 = 3_000;
 
-/// The arguments of one admission. Its transaction is issued at [`NOW`].
+/// The arguments of one admission. Its transaction is issued at [`NOW`]. It has the class `control` even if
+/// it comes from the inbox, so its spent time lacks the 7 days that are added for the `application` class.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Admission {
     pub(super) origin: u8,
@@ -74,11 +75,12 @@ impl Model {
         let pool_users = (0..SMALL_LIMITS.slots).map(slot).chain([Introducer::Slotless]);
         // The pool is divided among those that would be above their floor with the new stream.
         let charged_afterwards = |user| self.charged(user) + u32::from(user == introducer);
-        let claimants = pool_users.clone().filter(|user| charged_afterwards(*user) > floor_of(*user)).count();
-        let claim = SMALL_LIMITS.pool.div_ceil(claimants.max(1) as u32);
+        let sharing_users =
+            pool_users.clone().filter(|user| charged_afterwards(*user) > floor_of(*user)).count();
+        let pool_share = SMALL_LIMITS.pool.div_ceil(sharing_users.max(1) as u32);
         let above_floor = |user| self.charged(user).saturating_sub(floor_of(user));
         let pooled: u32 = pool_users.map(above_floor).sum();
-        above_floor(introducer) < claim && pooled < SMALL_LIMITS.pool
+        above_floor(introducer) < pool_share && pooled < SMALL_LIMITS.pool
     }
 
     /// Applies an admission at `now_ms`, and returns the expected outcome id.

@@ -77,6 +77,8 @@ struct NodeAndModel {
 
 impl NodeAndModel {
     async fn start() -> Self {
+        // The shares of `small_config` add up to 12 streams (3 slots with a floor of 2, a pool of 3, 2 for
+        // the inbox and 1 for the node). A capacity of 9 lets the table fill before they all do.
         let node = TestNode::start_with(StreamsConfig { capacity: 9, ..small_config() }).await;
         node.set_wall_clock(NOW);
         Self { node, model: Model::default(), connections: Vec::new(), now_ms: NOW.0 }

@@ -68,15 +68,17 @@ impl RampOptions {
             let limit = format!("the chart supports at most {MAX_CURVES}");
             return Err(format!("{option}: got {} different values, but {limit}", curves.len()).into());
         }
-        let folder =
-            self.out.as_ref().map(|folder| claim_folder(folder, /* kept file */ None)).transpose()?;
+        // A ramp cannot be resumed, so the folder's earlier contents are always archived.
+        let resume_file = None;
+        let folder = self.out.as_ref().map(|folder| claim_folder(folder, resume_file)).transpose()?;
         let progress = Progress::new(Some((curves.len() * loads.len()) as u64), "runs");
         let run_series = || -> Result<Vec<Point>> {
             let mut points = Vec::new();
             for &curve in &curves {
                 for &load in &loads {
                     points.push(run(*curve, *load)?);
-                    progress.step(/* failed */ || 0);
+                    let no_failures = || 0;
+                    progress.step(no_failures);
                 }
             }
             Ok(points)

@@ -1,21 +1,22 @@
 //! `streams/old-or-new`: after a crash, each record is complete and no older than what its node had
 //! acknowledged.
 //!
-//! A receiver has acknowledged every transaction that it dispatched or refused as a replay, and a sender
-//! every sequence that it exposed. Records are checked at each restart, before the new incarnation touches
-//! the disk.
+//! A sender *acknowledges* a sequence by *exposing* it: the signed transaction leaves the node. At a
+//! receiver, a transaction *arrives* when it is submitted for admission, and is *answered* when the result is
+//! returned. It is acknowledged if the answer dispatches it or refuses it as a replay.
 //!
-//! A window may also hold transactions that arrived but were never acknowledged, and nothing else. If their
-//! batch was reported as failed, that counts as the tolerated deviation `failed-batch-landed`. Once the clock
-//! at an admission has passed a stream's spent time, its record may be gone or may have started again.
+//! At each restart, before the new boot touches the disk, the monitor compares each record's *image* (the
+//! content of its file) with what was acknowledged. Besides that, a receiver's record may hold only
+//! transactions that have arrived. If their batch was reported as failed, that counts as the tolerated
+//! deviation `failed-batch-landed`.
 //!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! It is *exposed* once it is signed and leaves its sender. An *image* is one version of a record's file.
+//! A node may retire a stream once the highest wall clock reading at any of its admissions
+//! (`now.lifespans.latest`) has passed the stream's spent time. The record may then be gone, or may have
+//! started again.
 //!
-//! `now.numbers.stream()` and `now.record()` identify the current event's stream and record.
-//!
-//! `now.lifespans.latest(node)` is the node's highest wall clock reading at any admission. A `Subject` names
-//! the record that a violation is about, and the first boot whose faults may excuse it.
+//! `now` is the shared model of the run, in which `now.numbers.stream()` and `now.record()` identify the
+//! current event's stream and record. A `Subject` names the record that a violation is about, and the first
+//! boot whose faults may excuse it.
 
 use super::excuses;
 use super::prelude::*;
@@ -100,8 +101,8 @@ fn first_forgotten(stored: &ReferenceWindow, acknowledged: &ReferenceWindow) -> 
     acknowledged.taken().find(would_dispatch).map(|(sequence, _)| sequence)
 }
 
-/// Whether a fault that no engine can avoid has put an earlier version of the record in its place, in boot
-/// `since` or later.
+/// Whether a fault that no engine can avoid, such as a restored backup, has put an earlier version of the
+/// record in its place, in boot `since` or later.
 fn was_rolled_back(node: NodeId, record: RecordName, since: Life, now: &Now<'_>) -> bool {
     now.view.effects_on(node, FileId::Record(record), since).iter().any(|effect| {
         let is_rollback = matches!(effect.kind, EffectKind::RolledBack | EffectKind::Undone(_));

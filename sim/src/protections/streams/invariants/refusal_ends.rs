@@ -1,8 +1,9 @@
 //! `streams/refusal-ends`: refusals for lack of room end as soon as the introducer has fewer unspent streams
 //! than its floor or share.
 //!
-//! The shared slot model supplies an upper bound on the introducer's unspent streams at each refusal. If even
-//! that bound is below the guaranteed share, the refusal is a violation.
+//! At each refusal, the slot model that the invariants share supplies an upper bound on the introducer's
+//! unspent streams. It has no exact number, because an admission that is not yet answered may have started or
+//! extended a stream. If even that bound is below the guaranteed share, the refusal is a violation.
 
 use super::prelude::*;
 use crate::protections::streams::model::fair_claim::sum_of_shares;

@@ -20,7 +20,8 @@ use crate::plan::traffic::TRAFFIC;
 use crate::protections::streams::{Flood, Forgery};
 use crate::sorted::SortedSet;
 
-/// The first party number for the accounts that send out-of-band signals.
+/// Added to a party's number to select the accounts of its signals, so that they differ from those of its
+/// floods.
 const FIRST_SIGNALLING_PARTY: u32 = 1_000;
 
 /// How long before its flood a node on a ring opens its connection.
@@ -131,7 +132,7 @@ fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     // `count_per_run` converts a rate to a number for the whole run.
     let waves = draft.count_per_run(key, draft.roll(key, dice));
     let interval_us = draft.roll::<u64>(&ADVERSARIES.flood_wave_ms, dice) * 1_000;
-    // Start between 1/16 and 1/8 of the fault period, after any connection rotation in its first sixteenth.
+    // Start at a random time between 1/16 and 1/8 of the fault period.
     let mut first_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
     let scenario_sets = |key: &Key| draft.scenario.draws.contains_key(key.path);
     // A scenario can delay its steady traffic until after the first wave, to measure how much room a flood
@@ -262,7 +263,9 @@ fn saturating_u32(value: u64) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
 }
 
-/// Adds out-of-band signals from new accounts to the party's victim, in the first half of the fault period.
+/// Adds out-of-band signals from new accounts to the party's victim, starting in the first half of the fault
+/// period. A *signal* is a control message that uses no connection, so its stream is charged to the victim's
+/// own share instead of a slot.
 fn add_signals(draft: &mut Draft<'_>, party: &Party) {
     let mut dice = draft.dice("signals", party.number.into());
     let sampled = draft.count_per_run(&ADVERSARIES.signals, draft.roll(&ADVERSARIES.signals, &mut dice));

@@ -112,7 +112,8 @@ impl StreamsWorld<'_> {
     pub(super) fn retire_connection(&mut self, node: NodeId, peer: NodeId) {
         match self.connection(node, peer) {
             Some(connection) => self.close(node, connection),
-            // There is nothing to close, so only record that the two members are not connected.
+            // There is nothing to close. Only remove each node from the set of connected peers that the other
+            // keeps as a member of the ring.
             None => self.members_disconnected(node, peer),
         }
     }
@@ -196,6 +197,7 @@ impl StreamsWorld<'_> {
             self.mark_exposed(message);
         }
         let sent = outgoing.clone();
+        // If the frame is lost immediately, `send` returns the time at which the sender gives up on it.
         if let Some(given_up_at) = self.send(outgoing) {
             self.frame_lost(&sent, given_up_at);
         }

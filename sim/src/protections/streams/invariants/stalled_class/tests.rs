@@ -1,4 +1,5 @@
-//! Tests of `streams/stalled-class`.
+//! Tests of `streams/stalled-class`: while one class is stalled, a message on another channel must still be
+//! dispatched within a time *bound*, which the invariant derives from the plan.
 //!
 //! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
 
@@ -90,7 +91,7 @@ fn violations_after(class: Class, wait_us: u64, other: Option<OtherFault>, fate:
     ledger.finish()
 }
 
-/// The bound of the plan is between these two waits.
+/// The invariant's time bound for the test plan is between these two waits.
 const SHORT_WAIT_US: u64 = 5_000;
 const LONG_WAIT_US: u64 = 500_000;
 

@@ -47,7 +47,8 @@ pub struct Contents {
     pub custody: SortedSet<HeldMail>,
     /// The number of receiver streams per introducer.
     pub charged: SortedMap<Introducer, u32>,
-    /// Counts the changes to `custody` and `charged`.
+    /// Rises when a receiver stream is added or removed, or `custody` is written. The invariant recomputes
+    /// how full the tables should be only after this has changed.
     pub usage_version: u64,
     /// The keys of `receivers`, ordered by spent time.
     by_expiry: SortedSet<(WallMs, RecordName)>,

@@ -1,11 +1,15 @@
 //! Property tests that apply random operations and then try every outcome of a power failure.
 //!
-//! An *image* is a state of the disk that a power failure can leave. The tests find all images by brute
-//! force, failing the power on one copy of the disk for each subset of its pending changes. They compare the
-//! result with the reference model, and with the disk's own faster ways to enumerate images.
+//! A `Choice` is one unflushed change that a power failure can keep or lose, and an *image* is a state of the
+//! disk that it can leave. The tests find all images by brute force, failing the power on one copy of the
+//! disk for each subset of its choices. They compare the result with a reference model, and with the disk's
+//! own faster ways to enumerate images. Each choice doubles the work, so they stop adding actions once more
+//! than `CHOICES_MAX` are pending. Tests that need only one outcome let `coin(bits, choice)` decide
+//! pseudo-randomly whether each choice is kept.
 //!
-//! A `Choice` is one unflushed change that can survive or be lost. A *record* is file content that reveals
-//! its version, or *generation*, and whether it is complete.
+//! A `DiskPair` holds a disk and its reference model. All files are below the directory `d`, which always
+//! exists. A *record*, built by `record(generation, length)`, is file content that reveals its version, or
+//! *generation*, and whether it is complete.
 //!
 //! `Disk::state` is a digest of what the next boot would find. Unlike an image, it can ignore the content of
 //! temporary files.

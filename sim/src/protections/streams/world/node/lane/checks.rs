@@ -1,7 +1,11 @@
 //! Checks how the engine's receive pipeline treats each frame of a lane.
 //!
-//! `auditor.compare(subject, actual, expected)` reports a violation if the two values differ. The *oracle* is
-//! an independent implementation of decoding and verification, which has predicted the fate of the frame.
+//! The engine takes a frame from the lane, reports each *step* that it performs on it, and finally *releases*
+//! it, which returns the frame's flow-control credit to the sender.
+//!
+//! The *oracle* is an independent implementation of decoding and verification, which has predicted the fate
+//! of the frame. An *auditor* reports violations: `compare(subject, actual, expected)` reports one if the two
+//! values differ.
 
 use super::{SimLane, TrackedFrame};
 use crate::protections::streams::conformance::verification::frames::Expected;
@@ -43,6 +47,7 @@ impl SimLane<'_> {
                 self.must_receive_before_verdict.store(true, Ordering::Relaxed);
                 // The introducer, and whether the frame's connection is still open.
                 let expected = match inbound.path {
+                    // Mail that is handed to its holder uses no connection, so it has no slot.
                     None if inbound.is_mail => (Introducer::Slotless, false),
                     Some(path) if !inbound.tag.out_of_band => {
                         let (slot, is_open) = self.process.connection_state(self.peer, path.generation);
@@ -53,6 +58,7 @@ impl SimLane<'_> {
                 auditor.compare("the source of a frame", (introducer, connected), expected);
             }
             Step::Answered { .. } => {
+                // `SimLane::receive` clears this flag when the engine asks for the next frame.
                 let has_waited = self.must_receive_before_verdict.load(Ordering::Relaxed);
                 auditor.compare("waiting for a verdict before taking the next frame", has_waited, false);
             }
@@ -60,8 +66,9 @@ impl SimLane<'_> {
         }
     }
 
-    /// Checks that the previous rejected frame was released, and that a frame is rejected as misaddressed
-    /// only if it was routed to this node.
+    /// Checks that the previous rejected frame was released. Also checks that a frame is rejected as
+    /// *misaddressed* (signed for another node) only if its routing header names this node. A frame that is
+    /// routed elsewhere must be relayed instead.
     pub(super) fn check_rejection(&self, inbound: &Inbound, error: &ReceiveError) {
         let framing = &self.process.framing_auditor;
         let owed_release = self.has_unreleased_rejection.swap(true, Ordering::Relaxed);
