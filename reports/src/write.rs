@@ -99,6 +99,7 @@ impl SearchReport {
 }
 
 /// Writes the [`sizing_page`](crate::sizing_page) as `report.html`, with its chart, and returns its path.
+/// `repeat` is the command line that repeats the experiment.
 ///
 /// # Errors
 /// [`ReportError`] if a file cannot be written.

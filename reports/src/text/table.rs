@@ -4,6 +4,7 @@ use crate::text::wrapped;
 use comfy_table::{CellAlignment, ColumnConstraint, Table, Width, presets};
 use unicode_width::UnicodeWidthStr;
 
+/// The indent of the whole table, and the further indent of the wrapped lines of a cell.
 const INDENT: usize = 2;
 /// The range of the distance between two columns, which grows with the spare width.
 const MIN_GAP: usize = 1;
@@ -31,6 +32,7 @@ pub fn table(headings: &[&str], rows: &[Vec<String>], width: usize) -> String {
     // The labels get the width that the values leave over.
     let min_label_width = MIN_LABEL_WIDTH.min(available_width / 2);
     labels.wrap(available_width.saturating_sub(values_width).max(min_label_width));
+    // Each value column must fit beside the labels, even if it is alone in its block.
     for column in &mut values {
         column.wrap(available_width - labels.width - MIN_GAP);
     }

@@ -5,7 +5,8 @@ use crate::support::print::text;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
-/// The number of threads that remove files. On some file systems, each removal of a flushed file blocks.
+/// The number of threads that remove files. On some file systems each removal of a flushed file waits for the
+/// disk, so removing the files of a measurement one at a time would be slow.
 const REMOVERS: usize = 16;
 
 /// Creates a directory inside `parent`, or else inside the system's temporary directory.

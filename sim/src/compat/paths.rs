@@ -1,11 +1,12 @@
 //! Keeps the released paths of moved items compiling.
 //!
-//! Each module here is named after a real module, which re-exports its contents; `root` is the crate root.
-//! For example, `crate::plan` re-exports `plan` below, so the old path `plan::Burst` still resolves. In every
-//! `x as y`, `x` is the current name and `y` is the released one.
+//! Each top-level module here is named after a real module, which re-exports its contents; `root` is the
+//! crate root. For example, `crate::plan` re-exports `plan` below, so the old path `plan::Burst` still
+//! resolves. In every `x as y`, `x` is the current name and `y` is the released one.
 //!
 //! An item that kept its name is re-exported, not aliased. A type alias would be ambiguous for a client that
-//! glob-imports both paths, and does not allow importing an enum's variants.
+//! glob-imports both paths, and does not allow importing an enum's variants. `#[deprecated]` has no effect on
+//! a re-export, so only modules, aliases and constants carry it.
 
 pub mod root {
     #[deprecated(note = "use `invariants` and `streams::invariants`")]

@@ -23,7 +23,7 @@ pub enum Level {
     Off,
     /// The amount that the scenario specifies.
     Light,
-    /// Several times as much, and never none.
+    /// Several times as much. A sampled count of 0 still gives some faults.
     Heavy,
 }
 
@@ -39,13 +39,14 @@ const WEIGHTS: [(Level, u32); 3] = [(Level::Off, 1), (Level::Light, 1), (Level::
 /// A heavy level does not raise a count beyond this, because the size of a plan is limited.
 const MAX_HEAVY_COUNT: u64 = 10_000;
 
-/// A heavy level does not raise a [thin share](Intensity::thin_share) beyond this.
+/// A heavy level does not raise a [thin share](Intensity::thin_share), which must leave some cases
+/// unaffected, beyond this.
 const MAX_HEAVY_THIN_PER_MILLE: u64 = 500;
 
 /// A heavy level does not raise a number of copies beyond this.
 const MAX_HEAVY_COPIES: u32 = 100;
 
-/// A heavy level makes a fault affect every Nth case with this N, if the sampled value is 0 (never).
+/// Some faults affect every Nth case, where an N of 0 means never. A heavy level replaces that 0 with this N.
 const HEAVY_DEFAULT_INTERVAL: u32 = 4;
 
 /// The levels that one seed of a scenario has under swarm.
@@ -154,8 +155,9 @@ impl Intensity {
     }
 }
 
-/// Scales the ceiling of a tolerated deviation by the largest factor among the heavy kinds, which may cause
-/// it that much more often. A ceiling of 0 stays 0.
+/// Scales the *ceiling* of a tolerated deviation, which limits how often a run may have it. Heavy faults may
+/// cause it more often, so the ceiling grows by the largest factor among the heavy kinds. A ceiling of 0
+/// stays 0.
 pub(super) fn scale_ceiling(scenario: &Scenario, levels: &Levels, ceiling: u64) -> u64 {
     let kinds = scenario.protection.vocabulary().keys().filter_map(|key| key.kind.as_ref());
     let heavy_kinds = kinds.filter(|kind| levels.get(kind.id) == Some(&Level::Heavy));

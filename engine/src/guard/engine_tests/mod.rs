@@ -34,7 +34,8 @@ const START_MS: u64 = 10_000_000;
 const MAX_AGE_MS: u64 = 300_000;
 const MAX_SKEW_MS: u64 = 300_000;
 const MAX_PEER_AGE_MS: u64 = 3_600_000;
-/// How long an accepted message can stay fresh. A quarantine lasts 1 ms longer.
+/// How long an accepted message can stay fresh, if its timestamp is as far ahead as is allowed. A quarantine
+/// lasts 1 ms longer, so that all earlier messages are stale when it ends.
 const HORIZON_MS: u64 = MAX_AGE_MS + MAX_SKEW_MS;
 /// The record version (`GuardConfig::semantics`) of releases from before versions were introduced.
 const LEGACY_VERSION: u32 = 0;
@@ -48,6 +49,8 @@ const PAYLOAD_KIND: u8 = 1;
 const ANY_PATH: &str = "";
 /// A path filter that matches the store's directory and its files.
 const STORE_DIRECTORY: &str = "guard";
+/// The tests do not detect when other tasks are idle, so they yield this generous number of times.
+const YIELDS_UNTIL_IDLE: usize = 400;
 
 /// A node that can be restarted on the same disk.
 struct Node {
@@ -185,7 +188,7 @@ fn verdict(result: &Result<Place, Refused>) -> &'static str {
 /// completed.
 async fn completes(work: impl Future) -> bool {
     let mut work = Box::pin(work);
-    for _ in 0..400 {
+    for _ in 0..YIELDS_UNTIL_IDLE {
         if (&mut work).now_or_never().is_some() {
             return true;
         }
@@ -196,7 +199,7 @@ async fn completes(work: impl Future) -> bool {
 
 /// Yields often enough for every task to finish or block.
 async fn run_until_idle() {
-    for _ in 0..400 {
+    for _ in 0..YIELDS_UNTIL_IDLE {
         tokio::task::yield_now().await;
     }
 }

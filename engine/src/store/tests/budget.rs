@@ -20,7 +20,8 @@ async fn a_batch_beyond_the_budget_changes_nothing() {
     let capacity = 3 * file_bytes(100);
     let (mut store, _) = disk.try_open(capacity).await.expect("it fits");
 
-    // The empty record "d" exceeds the budget, because "b" counts until the batch that removes it is durable.
+    // The new "a" and "c" would fill the budget exactly. The empty record "d" exceeds it although the batch
+    // removes "b", because "b" counts until that removal is durable.
     let puts = [put("a", &[3; 100]), put("c", &[3; 100]), put("d", &[])];
     let refused = store.write_batch(BatchNumber(2), &puts, &[removal("b")]).await.expect_err("too much");
     let used = 2 * file_bytes(100);

@@ -26,7 +26,8 @@ async fn a_failed_batch_undoes_its_calls_and_those_of_the_gathering_batch() {
     // The first call's batch starts during the yield, so the others gather behind it.
     let mut waiting = vec![node.admit(transaction_from(ALICE, 2))];
     tokio::task::yield_now().await;
-    // The gathering batch gets a jump beyond the window, a sequence that is then stale, and a new stream.
+    // The gathering batch gets a jump to 40, which moves the window of 32 past sequence 1. It also gets
+    // sequence 1, which is then stale, and a new stream.
     waiting.push(node.admit(transaction_from(ALICE, 40)));
     waiting.push(node.admit(transaction_from(ALICE, 1)));
     waiting.push(node.admit(transaction_from(BOB, 1)));
@@ -55,9 +56,9 @@ async fn a_reservation_within_its_lease_is_undone_with_the_batch_it_waited_for()
     // Bob's admission starts a batch that will fail. The reservation writes nothing, but waits for it.
     let admitting = node.admit(transaction_from(BOB, 1));
     tokio::task::yield_now().await;
-    let in_flight = node.reserve(1);
+    let reserving = node.reserve(1);
     node.unblock_commits();
-    assert_eq!(in_flight.await.unwrap_err().id(), "persistence");
+    assert_eq!(reserving.await.unwrap_err().id(), "persistence");
     assert_eq!(outcome_id(admitting.await), "persistence");
     assert_eq!(
         node.reserve_range(1).await,

@@ -1,10 +1,10 @@
 //! Presents the results of `size` on the terminal and as CSV, and writes the files of `--out`.
 //!
-//! There is one search for each combination of the `--by` values. Each has an [`Answer`] and a table of
-//! trials, with one row for each tested value and one [`Column`] for each reported metric.
+//! The *varied key* is the scenario key that `--vary` names, and a *trial* tests one value of it. A *search*
+//! runs trials to find where the requirements stop holding, and longer trials then *confirm* that result.
 //!
-//! The *varied key* is the scenario key that `--vary` names. A *trial* tests one value of it. Once a search
-//! has found where the requirements stop holding, longer trials *confirm* that result.
+//! There is one search for each combination of the `--by` values. Each has an [`Answer`] and a table of
+//! trials, with one row for each trial and one [`Column`] for each reported metric.
 
 use super::answer::{Answer, Status};
 use super::experiment::{Experiment, assignments};
@@ -70,7 +70,8 @@ impl<'a> Results<'a> {
             .all(|(_, answer)| answer.status == Status::Measured && answer.details().is_empty())
     }
 
-    /// Each answer with its details, as paragraphs.
+    /// Formats one paragraph per answer: its sentence, followed by details such as its assumptions and the
+    /// binding limit.
     pub fn answers_text(&self) -> String {
         let width = text::width();
         if self.is_table_only() {

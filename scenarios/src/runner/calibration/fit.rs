@@ -4,8 +4,10 @@
 //! fitted: the probe runs again on a simulated disk, and the key is adjusted until the simulated time matches
 //! the real one.
 //!
-//! A *commit* writes, flushes and renames one file, and then flushes the directory. A *batch* does that for
-//! many files with one directory flush. A *name* is a directory entry that such a flush makes durable.
+//! A *durable write* creates, writes and flushes one file. The probe times these one at a time, in *bursts*
+//! of a few on an idle disk, and *sustained*, on a disk that it keeps busy. A *commit* also renames the file,
+//! and then flushes the directory. A *batch* does that for many files with one directory flush. A *name* is a
+//! directory entry that such a flush makes durable.
 
 use super::probe::{BatchTimes, DiskProbe, DiskSamples, NAMES_PER_BATCH, NAMES_PER_COMMIT};
 use super::{MachineProfile, Result, SimulatedMachine, percentile_of};
@@ -122,7 +124,8 @@ fn with_flush_queue(
 /// `flush_depth` is `depth`. The value is found by bisection, to within 1 %.
 fn fit_merged_flush_us(profile: &mut MachineProfile, depth: u64, measured_ns: u64) -> Result<()> {
     let mut low_us = 0;
-    // The upper bound is twice the measured time of `depth` writes.
+    // A busy disk serves `depth` merged flushes at once, so the key adds about `merged_flush_us / depth` to
+    // each write. At this upper bound, that alone is twice the measured time.
     let mut high_us = (2 * depth * measured_ns / 1_000).min(MAX_MERGED_FLUSH_US);
     while high_us - low_us > high_us / 100 {
         let middle_us = low_us.midpoint(high_us);

@@ -1,12 +1,13 @@
-//! Recognises the format of a log line: JSON, possibly behind a prefix, logfmt, either inside Docker's
-//! wrapper, or a row of a table.
+//! Recognises the format of each line of a node's log for `groundhog judge`.
+//!
+//! A record is a JSON object, a logfmt line (`key=value` pairs) or a row of a table such as CSV. JSON and
+//! logfmt can follow a prefix such as a timestamp, and can be inside Docker's JSON wrapper. Every record
+//! needs two fields: `do`, its action, and `at_ms`, its time. A [`Mapping`] is a `--field` option, with which
+//! a log can use another name for a field.
 //!
 //! [`LineFormats`] classifies the lines of one log in order. Until the first record, a line in none of these
 //! formats is a table's header if it names the column `do` or `at_ms`, and otherwise a *title*, which is
 //! skipped. After the first record, such a line is a malformed record.
-//!
-//! Every record needs two fields: `do`, its action, and `at_ms`, its time. A [`Mapping`] is a `--field`
-//! option, with which a log can use another name for a field.
 
 use super::diagnostics::missing_field_hint;
 use super::keywords;
@@ -81,9 +82,10 @@ pub struct LineFormats<'a> {
     /// quote it, because such a title may be a record with unexpected names.
     names_in_titles: Vec<String>,
     has_records: bool,
-    /// Whether colour codes were removed from a line.
+    /// Whether colour codes were removed from a line. If so, the user gets a note.
     pub has_colours: bool,
-    /// Whether a record followed `tracing` spans that have fields.
+    /// Whether a record followed `tracing` spans that have fields, as in `outer{id=3}: do=restart`. Those
+    /// fields are ignored, and the user gets a note.
     pub has_spans: bool,
 }
 
@@ -100,12 +102,13 @@ impl<'a> LineFormats<'a> {
         }
     }
 
-    /// Whether the log is known to have one record per line.
+    /// Whether a record or a table header has been read. Either settles that the log is read line by line.
+    /// Titles and blank lines leave its layout open.
     pub const fn is_line_based(&self) -> bool {
         self.has_records || self.table.is_some()
     }
 
-    /// Whether `line` is a row that ends inside a quoted cell.
+    /// Whether `line` is a row that ends inside a quoted cell. The caller must then append the next line.
     pub fn is_open_row(&mut self, line: &[u8]) -> bool {
         // `cells` returns `None` if a quoted cell has no end.
         line.contains(&b'"') && self.table.as_mut().is_some_and(|table| table.cells(line).is_none())
@@ -243,6 +246,7 @@ impl<'a> LineFormats<'a> {
     fn logfmt_record(&self, text: &str) -> Option<Item> {
         let (prefix, _) = text.split_once('=')?;
         let text = after_spans(text);
+        // Before the first record, a line with `=` may be just a title, so it needs a required field.
         if !self.has_records && !self.has_required_key(text) {
             return None;
         }

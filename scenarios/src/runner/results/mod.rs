@@ -1,13 +1,14 @@
 //! Collects the results of a command and writes them to the terminal and to files.
 //!
-//! Every output agrees with the exit code. Findings are written as they occur, so a killed command leaves its
-//! failures and an INCOMPLETE summary.
+//! Every output agrees with the exit code. *Interim writes* save findings while the command runs, so a killed
+//! command leaves its failures and an INCOMPLETE summary.
 //!
 //! The submodules add methods to [`Results`], and share these terms:
 //!
 //! - A *target* is a scenario or plan, identified by its index in [`Results::targets`].
 //! - A *cause* is a group of failing runs that probably show the same bug. Each is shrunk and reported once.
 //! - A [`Part`] is the result of a phase other than the seeds, such as the regression cases.
+//! - A *shard* is one machine's share of a nightly run.
 
 pub mod causes;
 pub mod failures;
@@ -98,7 +99,7 @@ pub struct Results<'a> {
     pub tally: Mutex<Tally>,
     /// All other results.
     pub other_results: Mutex<OtherResults>,
-    /// Serialises writes. True once the final report has been written.
+    /// Held during each write, so that writes do not overlap. True once the final report has been written.
     pub is_final_written: Mutex<bool>,
 }
 
@@ -127,7 +128,7 @@ pub struct OtherResults {
     run_time_before_resume: Duration,
     /// The locked output folders of failing seeds.
     locked_folders: BTreeMap<PathBuf, RunFolder>,
-    /// The trace of the only run, unless it has too many events.
+    /// The content of `trace.json`, which lists the events of a single run. `None` if there are too many.
     trace: Option<String>,
     /// The HTML report of each failing run, by target and seed.
     report_paths: BTreeMap<(usize, u64), PathBuf>,

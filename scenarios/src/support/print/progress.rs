@@ -45,6 +45,7 @@ impl Progress {
             let _ =
                 write!(text, "{} of {}", format_us(reached_us.load(Ordering::Relaxed)), format_us(end_us));
         };
+        // The style below replaces the counter of steps, so the unit is not shown.
         let progress = Self::new(None, "runs");
         if let Ok(style) = ProgressStyle::with_template("{elapsed_precise} {reached} simulated") {
             progress.bar.set_style(style.with_key("reached", reached));
@@ -53,7 +54,8 @@ impl Progress {
         progress
     }
 
-    /// Advances by one. `failed` returns the number of failures for the log line.
+    /// Counts one completed step. `failed` returns the number of failures so far, and is called only when a
+    /// log line is printed.
     pub fn step(&self, failed: impl FnOnce() -> u64) {
         self.bar.inc(1);
         // The bar is hidden if standard error is not a terminal.

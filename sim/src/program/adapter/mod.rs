@@ -1,7 +1,11 @@
 //! Adapts a [`Program`] to the [`Protection`] trait, through which the simulator calls it.
 //!
-//! [`protected`] collects the program's keys, invariants and bugs. The callbacks then generate and validate
-//! plans, set up each run, and forward what happens in the run to the `transport` module.
+//! [`protected`] collects the program's keys, invariants and bugs in a `Vocabulary`. The callbacks then
+//! generate and validate plans, set up each run, and forward what happens in the run to the `transport`
+//! module.
+//!
+//! A `Guarantee` holds the keys of `[guarantee]`, which state what the program promises. Its `Abilities`
+//! declare what it supports, such as a way to forge its packets.
 
 mod own_keys;
 mod sections;
@@ -115,11 +119,12 @@ fn detected_by<P: Program>(bug: Bug) -> Detectors {
 /// `live` runs one boot. The state of a run is a [`Transport`].
 struct ProgramProtection<P> {
     program: Arc<P>,
+    /// The keys of `[guarantee]` that the program's invariants read. There may be none.
     guarantee_keys: Section,
     /// Whether its scenarios have the common `[attacks]` section.
     has_attacks: bool,
-    /// Whether runs count the attacks and faults that reached the program (see `tested_topics`). The advice
-    /// on what was not tested needs the keys of `[attacks]` and `[guarantee]`.
+    /// Whether runs count the *topics*, or kinds of attack and fault, that reached the program. A pass lists
+    /// the others as `not tested`, with advice that needs the keys of `[attacks]` and `[guarantee]`.
     counts_topics: bool,
     vocabulary: Vocabulary,
 }
@@ -137,8 +142,10 @@ impl<P: Program> Protection for ProgramProtection<P> {
         let traffic = Traffic::sample(draft);
         draft.draw_links();
         let senders = traffic.map(|traffic| traffic.add_senders(draft)).unwrap_or_default();
+        // Link each sender of the steady traffic to its receiver.
         senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
         draft.links.iter_mut().for_each(|link| link.channels = 1);
+        // Sample each of the program's own keys from its own random stream.
         draft.config = build_config::<P>(|key| draft.roll(key, &mut draft.dice(key.path, 0)));
         for (key, remedy) in self.program.unused_keys(&draft.scenario) {
             draft.report_unused(&[key], remedy);

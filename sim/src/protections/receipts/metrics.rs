@@ -62,6 +62,7 @@ impl ReceiptsInstrument {
         let config = &self.config;
         let device = self.devices.entry(node).or_default();
         match *report {
+            // A wait ends with a receipt, with the last timeout, or when the caller cancels (`Abandoned`).
             ReceiptEvent::AttemptBegan { waits, .. } => metrics.set(WAITS, node, waits.into()),
             ReceiptEvent::Acknowledged { .. }
             | ReceiptEvent::TimedOut { is_last: true, .. }
@@ -90,6 +91,7 @@ impl ReceiptsInstrument {
                 }
                 metrics.set(DEFERRED, node, device.deferred.len() as u64);
             }
+            // The receiver has abandoned a message that it had acknowledged.
             ReceiptEvent::GaveUp { attempt, .. } => {
                 device.deferred.remove(&attempt);
                 metrics.set(DEFERRED, node, device.deferred.len() as u64);

@@ -1,10 +1,12 @@
 //! Describes the operations that a power failure undid.
 //!
-//! A power failure decides single sectors, sizes and name changes. This module maps the lost ones back to the
-//! operations that the program issued, for [`Disk::lost_operations`].
+//! The disk model splits each unflushed write or resize into [`Part`]s: its sectors, and the file's new size.
+//! A power failure keeps or drops each part and each name change separately, and a [`Choice`] identifies one
+//! such decision. This module maps the dropped ones back to the operations that the program issued, for
+//! [`Disk::lost_operations`].
 //!
-//! An *entry* is a name in a directory. It has a `visible` inode, which readers find, and a `durable` one. A
-//! [`Part`] is one sector or the new size of a change, and its [`Choice`] identifies the decision about it.
+//! An *entry* is a name in a directory. It has a `visible` inode, which readers find, and a `durable` one,
+//! which it has after a power failure.
 
 use super::change::{ContentChange, Part};
 use super::names::NameChange;
@@ -98,8 +100,9 @@ impl Disk {
         self.lost_operations.push(LostOperation { number, path, kind });
     }
 
-    /// Records the unflushed changes of files that lose their only name. Call this once `changes` are
-    /// decided, while the names from before the power failure are still visible.
+    /// Records the unflushed writes and resizes of files that lose their only name. Call this after the
+    /// surviving name `changes` have become durable, but while the names from before the power failure are
+    /// still visible.
     pub(super) fn record_lost_files<'c>(&mut self, changes: impl Iterator<Item = &'c NameChange>) {
         let changed_entries: SortedSet<EntryId> =
             changes.flat_map(NameChange::entry_updates).map(|(entry, _)| entry).collect();
@@ -142,8 +145,8 @@ impl Disk {
         for changes in content.changes.chunk_by(|a, b| a.operation == b.operation) {
             let number = changes[0].operation;
             let is_dropped = |part: Part| dropped.contains(&part.choice(content.inode_number, number));
-            // Data that the program itself truncated later was not lost, so the file's size does not limit
-            // it.
+            // Data beyond the file's final size normally counts as lost. If a later truncation survived, the
+            // program itself may have cut that data off, so only dropped sectors count.
             let size = if number < last_truncation { usize::MAX } else { size };
             if let Some(kind) = classify_loss(changes, is_dropped, size) {
                 self.lost_operations.push(LostOperation { number, path: path.clone(), kind });

@@ -26,7 +26,7 @@ const CLOCK_TOLERANCE_MS: u64 = 3_000;
 /// The spent time of a [`short_lived`] transaction: the last instant at which a copy of it can be valid.
 const SPENT: WallMs = WallMs(NOW.0 + SHORT_MS + CLOCK_TOLERANCE_MS);
 
-// Further origins besides `ALICE`, which is 1.
+// A test names an origin account by the number that `signer_of` turns into its signer. `ALICE` is 1.
 const DAVE: u8 = 2;
 const ERIN: u8 = 9;
 const FRANK: u8 = 90;
@@ -88,7 +88,8 @@ impl TestNode {
         }
     }
 
-    /// Triggers retirement by admitting a transaction of another stream, which stays in the table.
+    /// Triggers retirement by admitting a transaction of another stream, which stays in the table. Every call
+    /// submits the same transaction, so later calls get `replay`.
     async fn retire_spent_streams(&self) {
         assert!(["first", "replay"].contains(&self.verdict(retirement_trigger()).await));
         run_until_idle().await;

@@ -1,7 +1,8 @@
-//! Passing and violating histories for the invariants that read the engine's reports.
+//! Tests three invariants that read the guard's own reports: `guard/verdict` (`Verdicts`), `guard/standing`
+//! (`Standings`) and `guard/commit-cost` (`CommitCost`). Each test has a passing and a violating history.
 //!
 //! A history is a list of [`Step`]s at one receiver with one peer. A *transition* is one numbered step of the
-//! guard's state; here, each verdict is the transition whose number is its index in the history.
+//! guard's state. Here, each verdict is the transition whose number is its index in the history.
 
 use super::tests::plan;
 use super::{CommitCost, Standings, Verdicts};
@@ -35,7 +36,8 @@ const FAIL: Step = Fail { digest: 1 };
 
 /// A node with an empty disk.
 struct FakeNode {
-    /// The call that the guard is judging. The invariants read it through `View::published_state`.
+    /// The call that the guard is judging. The invariants read it through `View::published_state`, which
+    /// calls `asked` below.
     current_call: Option<Call>,
 }
 
@@ -85,7 +87,7 @@ enum Step {
     Penalty(Standing),
     /// The disk completes this flush of a file or a directory.
     Flush(DiskOperation),
-    /// A call ends as `not-durable`.
+    /// A call ends as `not-durable`, which means that its batch failed.
     NotDurable,
 }
 use Step::{CloseBatch, Durable, Fail, Flush, NotDurable, Penalty, Release, Verdict, WaitNs};

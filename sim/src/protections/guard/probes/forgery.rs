@@ -1,4 +1,8 @@
-//! Changes to a signed envelope that a guard must refuse as an invalid signature.
+//! Forges envelopes for the probes of the guard, which must refuse each one as an invalid signature.
+//!
+//! An *envelope* is a signed message. Besides its sequence, timestamp (`stamped`), kind and payload, it
+//! carries the public key of its sender, and the name that is derived from that key (`from`, the text of a
+//! DID).
 
 use crate::accounts::derive_key;
 use crate::plan::Dice;
@@ -26,7 +30,7 @@ enum Forgery {
     NameBit,
     /// The sender's name lacks its prefix, is too short or too long, or is empty.
     MalformedName,
-    /// Correctly signed with another key, under the victim's name.
+    /// Correctly signed with another key, but still under the original sender's name.
     Impersonation,
     /// A key of small order, for which a lenient Ed25519 check accepts one signature on every message.
     WeakKey,

@@ -1,5 +1,7 @@
-//! Checks `registry/limit`. If a registry was ever full, it also reports how its room was shared between the
-//! busiest client and the others.
+//! Checks `registry/limit`: a registry never holds more ids than its limit, and never evicts a valid one.
+//!
+//! Clients have no separate shares, so one can fill a registry and exclude the others. If a registry was ever
+//! full, a table in the report therefore compares its busiest client with the rest.
 
 use super::history::{Decision, SharedHistory};
 use crate::program::prelude::*;
@@ -19,8 +21,8 @@ struct Totals {
 /// Checks that a registry never exceeds its limit.
 #[derive(Debug, Default)]
 pub(super) struct Limit {
-    /// Turns events into decisions, and tracks the ids that each registry must hold. The registry's
-    /// invariants share it.
+    /// Derives a `Decision` from each event in which a server handles or refuses a message, and tracks the
+    /// ids that each registry must hold. The registry's invariants share it.
     history: SharedHistory,
     /// The configured limit, which labels the row of the report.
     limit: u64,

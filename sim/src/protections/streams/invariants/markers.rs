@@ -1,15 +1,15 @@
-//! `store/markers`: after a power failure, every marker has its record, and every record that was followed by
-//! a later durable batch has its marker.
+//! Checks `store/markers`. A *marker* is an empty file beside a record, which reveals if the record is lost.
 //!
-//! A marker is created after its record is durable, so only the next batch's directory flush makes it
-//! durable. The monitor does not see batches, so it infers them from admissions: a transaction that arrives
-//! after an earlier result was returned, and is itself admitted, must have been written by a later batch. A
-//! node's *epoch* counts the successive batches that are proved in this way.
+//! - After an *open*, which reads the store at boot, every record has its marker.
+//! - After a power failure, every marker has its record.
+//! - After a power failure, every record that was followed by a later durable batch has its marker. A marker
+//!   is created after its record is durable, so only the next batch's directory flush makes it durable. A
+//!   record that may have been retired is exempt, because its marker is removed first.
 //!
-//! A record that may have been retired may lack its marker, because the marker is removed first.
-//!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! An *open* is the reading of the store at boot.
+//! The monitor does not see batches, so it infers them from admissions. A transaction *arrives* when it is
+//! submitted for admission, and is *answered* when the result is returned. If it arrives after an earlier one
+//! was answered, and is itself admitted, a later batch must have written it. A node's *epoch* counts the
+//! successive batches that are proved in this way.
 //!
 //! `now.record()` and `now.transaction()` identify the current event's record and transaction.
 
@@ -32,7 +32,8 @@ pub struct Node {
     epoch: u64,
     /// Arrivals without an answer, with the epoch that they arrived in.
     pending: FxHashMap<TransactionNumber, u64>,
-    /// For each record, the first epoch at whose start it was durable.
+    /// For each record, an epoch at whose start it is known to be durable. Its marker is due `EPOCHS_TO_MARK`
+    /// epochs later.
     durable_by: FxHashMap<RecordName, u64>,
     /// The epoch of the latest disk error.
     last_error_epoch: Option<u64>,
@@ -68,7 +69,8 @@ impl Node {
         }
     }
 
-    /// Reports a violation once per record. Only faults in boot `excusable_from` or later can excuse it.
+    /// Reports a violation once per record. A fault excuses it if it created or removed the record or its
+    /// marker in boot `excusable_from` or later.
     fn report(
         &mut self,
         subject: Subject,
@@ -102,6 +104,7 @@ impl Node {
                     now.record_title(node, record)
                 );
                 let subject = Subject::in_current_boot(node, record, now);
+                // The open must repair what was lost earlier, so only a fault in this boot excuses it.
                 self.report(subject, now.life(node), description, now, findings);
             }
         }

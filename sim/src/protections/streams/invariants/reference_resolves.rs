@@ -42,8 +42,9 @@ fn min_transit_for_miss_ns(frame: &Frame, now: &Now<'_>) -> u64 {
     let since = SimTime(frame.sent_at.0.saturating_sub(RETENTION_NS));
     let sender = now.view.clock_span(frame.from, since, now.at);
     let receiver = now.view.clock_span(frame.to, since, now.at);
-    // A fast receiver shortens the retention in true time. A slow or paused sender lengthens the lease.
-    // The larger drift is doubled and applied to both clocks, so the result is a lower bound.
+    // A fast receiver shortens the retention in true time. A slow or paused sender lengthens the lease. The
+    // result must be a lower bound, so the larger drift is applied to both clocks. It is also doubled: a
+    // clock that is slow by p stretches a duration by 1 / (1 - p), which is slightly more than 1 + p.
     let worst_ppm = 2 * u128::from(sender.slow_ppm.max(receiver.fast_ppm));
     let shortest_retention_ns = u128::from(RETENTION_NS) * MILLION / (MILLION + worst_ppm);
     let longest_lease_ns =

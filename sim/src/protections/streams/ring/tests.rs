@@ -2,7 +2,8 @@
 //!
 //! As in Chord, each node has a 160-bit *position* on a ring. An `Order` lists all nodes by position. A
 //! `View` is what one member knows of the ring: its predecessor, its next few successors, and its *fingers*.
-//! A finger is the first member at or after a half of the ring away, a quarter, an eighth and so on.
+//! To find its fingers, a member goes half way around the ring, then a quarter, an eighth and so on, and
+//! takes the first member at or after each point.
 
 use super::*;
 use crate::units::NodeId;
@@ -67,6 +68,7 @@ fn a_member_owns_the_positions_after_its_predecessor_up_to_its_own() {
         (10, 10, 10, true),
         (10, 10, 99, true),
     ] {
+        // `is_answered_by` tests whether the member at `own` is responsible for the position.
         let is_owned = position(0, queried).is_answered_by(position(0, predecessor), position(0, own));
         assert_eq!(is_owned, expected, "{queried} in ({predecessor}, {own}]");
     }

@@ -108,7 +108,8 @@ fn the_number_of_unflushed_changes_is_bounded() {
                 bytes: record(FIRST_GEN, SECTOR_BYTES),
             });
         }
-        // This is a loose bound on the choices that the pending writes add.
+        // A choice is one thing that a power failure can keep or lose. 1,024 pending writes have 2,048 of
+        // them, and the bound allows three times as many.
         let allowance_for_writes = 3 * 2_048;
         assert!(disk.pending_choices().len() < PENDING_NAMES_MAX + allowance_for_writes);
     }

@@ -33,7 +33,8 @@ const LEGEND: &str = "Simulated and measured values are medians over the runs; m
 /// comparison has no verdict.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     warn_of_debug_build();
-    // Without `--profile`, measure this machine to get one.
+    // `settings` configure the simulated machine. Without `--profile` they come from calibrating this
+    // machine, and `calibrated` keeps that profile for the JSON output.
     let (settings, calibrated) = match &arguments.profile {
         Some(name) => (vec![profile::setting(name)], None),
         None => {
@@ -87,7 +88,8 @@ fn compare(
         stop: Arc::clone(&monitor.stop),
     };
 
-    // Repeats are the outer loop, so that the spread of each row covers the whole measurement.
+    // `measured` has one row for each value of `--in-flight`. Repeats are the outer loop, so that each row's
+    // runs are spread over the whole measurement, and show how the disk's speed varies over time.
     let mut measured: Vec<Vec<Timings>> = arguments.in_flight.iter().map(|_| Vec::new()).collect();
     for repeat in 0..arguments.repeats {
         if monitor.is_stopped() {

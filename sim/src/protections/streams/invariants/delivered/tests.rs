@@ -1,5 +1,9 @@
-//! Tests of `streams/delivered`. The fake `Ledger` passes scripted events to the invariant, and its `finish`
-//! returns the violations. `SENDER` is node 1 and `RECEIVER` is node 3.
+//! Tests of `streams/delivered`, which requires that each *due* message is dispatched. A message is due if it
+//! is sent at least `SETTLING_NS` (10 ms) after all faults have ended, which the event `Quiesced` marks. That
+//! time lets a batch that has just failed roll back.
+//!
+//! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
+//! `SENDER` is node 1 and `RECEIVER` is node 3.
 
 use super::{Delivered, SETTLING_NS};
 use crate::plan::{DiskOperation, Plan as RunPlan};
@@ -109,6 +113,7 @@ fn a_disk_error_explains_the_first_failure_after_it() {
 #[test]
 fn a_disk_error_does_not_explain_a_failure_after_the_rollback() {
     let mut ledger = ledger_after_disk_error();
+    // The loss of message 0 shows that the batch which met the error has been rolled back.
     lose_at_sender(&mut ledger, 0, LossCause::FAILED_BATCH);
     lose_due_message_with_its_batch(&mut ledger);
     assert_eq!(ledger.finish().len(), 1);
@@ -116,7 +121,8 @@ fn a_disk_error_does_not_explain_a_failure_after_the_rollback() {
 
 #[test]
 fn a_delegation_may_expire_while_its_message_is_in_flight() {
-    // The message is rejected about 10 ms into the run. The delegation expires after 5 ms or 900 ms.
+    // The message is sent after the settling time, and so is rejected about 10 ms into the run. The first
+    // delegation is issued `SET_UP_BEFORE_MS` before the run, so it expires 5 ms or 900 ms into it.
     for (lifetime_ms, reason, expected_violations) in [
         (SET_UP_BEFORE_MS + 5, "delegation-expired", 0),
         (SET_UP_BEFORE_MS + 900, "delegation-expired", 1),
@@ -124,7 +130,6 @@ fn a_delegation_may_expire_while_its_message_is_in_flight() {
         (SET_UP_BEFORE_MS + 5, "expired", 1),
         (SET_UP_BEFORE_MS + 5, "bad-signature", 1),
     ] {
-        // The first delegation is issued `SET_UP_BEFORE_MS` before the run begins.
         let mut plan = plan();
         plan.config.change(|config: &mut Config| config.delegation_lifetime_ms = lifetime_ms);
         let mut ledger = ledger_with_due_message(plan);

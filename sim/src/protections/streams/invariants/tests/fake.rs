@@ -46,7 +46,7 @@ pub struct Ledger {
     /// How far each event advances `now`.
     ns_per_event: u64,
     /// The current boot of each node that has restarted.
-    incarnations: BTreeMap<u16, u32>,
+    boots: BTreeMap<u16, u32>,
     violations: Vec<Violation>,
     /// The disks.
     pub view: FakeView,
@@ -109,7 +109,8 @@ impl Ledger {
         }
     }
 
-    /// Creates a ledger with eight named nodes that runs only the invariant `id`.
+    /// Creates a ledger that runs only the invariant `id`. It knows the accounts of nodes 0 to 7, whichever
+    /// nodes the plan has, so that violations can name them.
     pub fn checking(id: &str, plan: Plan) -> Self {
         let plan = Arc::new(streams::Plan::of(&Arc::new(plan)).expect("a valid streams plan"));
         let names = Names::new((0..8).map(|node| (NodeId(node), did(node))));
@@ -119,15 +120,15 @@ impl Ledger {
             monitor: StreamsMonitor::new(&plan, &names, invariants, &selection),
             now: SimTime(0),
             ns_per_event: 1_000,
-            incarnations: BTreeMap::new(),
+            boots: BTreeMap::new(),
             violations: Vec::new(),
             view: FakeView::default(),
         }
     }
 
-    /// The node's current incarnation.
+    /// The node's current boot, counted from 0.
     pub fn life(&self, node: u16) -> Life {
-        Life(self.incarnations.get(&node).copied().unwrap_or(0))
+        Life(self.boots.get(&node).copied().unwrap_or(0))
     }
 
     /// Advances the simulated time.
@@ -170,7 +171,7 @@ impl Ledger {
         self.crashed_without_restart(node, death);
         let node_id = NodeId(node);
         let life = Life(self.life(node).0 + 1);
-        self.incarnations.insert(node, life.0);
+        self.boots.insert(node, life.0);
         self.event(&Event::World(World::Booted { node: node_id, life, wall: WallMs(0) }));
         // The new boot reads its store.
         self.view.open(node_id);

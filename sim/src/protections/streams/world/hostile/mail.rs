@@ -1,5 +1,8 @@
-//! Invalid mail from a hostile carrier. Each mail has one defect, and comes with the verdict that the victim
-//! must reach.
+//! Builds the invalid mail that a hostile carrier gives to its victim, the destination. Each mail has one
+//! defect, and comes with the verdict that the victim must reach.
+//!
+//! A mail is a signed message inside the proof of its *holder*, the node that accepted it for the offline
+//! destination. Here the hostile peer signs both.
 
 use super::HostilePeer;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
@@ -18,7 +21,8 @@ pub enum MailVerdict {
     Deferred,
     /// It rejects the mail for the reason with this id.
     Rejected(&'static str),
-    /// It accepts the mail's signatures and goes on to admit it.
+    /// It accepts the mail's signatures and goes on to admit it. No mail from this module may get this
+    /// verdict.
     Verified,
 }
 
@@ -48,6 +52,7 @@ impl HostilePeer {
         // Start from the parts of a valid mail, then spoil one.
         // `held_at` is when the holder claims to have accepted the mail. It may be ahead by the tolerance.
         let mut held_at = self.pick(&[now, now.plus_ms(CLOCK_TOLERANCE_MS)]);
+        // `draft` is the transaction before it is signed.
         let mut draft = self.next_draft(held_at);
         let mut kind = MessageKind::Custom;
         let mut holder_network = self.network_id;
