@@ -33,6 +33,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
+//! The example's plan has 9 nodes and 1 message per stream. The `false` for `Totals::of_run` means that no
+//! determinism check failed, and the one for `write` selects a final report instead of an interim one.
+//!
 //! | Task | Use |
 //! |---|---|
 //! | Print a summary | [`terminal()`], then [`block`] for the failures |
@@ -41,7 +44,8 @@
 //! | Export events for Perfetto | [`Trace`] |
 //! | Compare two versions | [`measured`] and [`compare()`] |
 //!
-//! Equal outcomes produce identical bytes, apart from [`Report::real`]. Each file is written atomically.
+//! Equal outcomes produce identical bytes, apart from the elapsed real time in [`Report::real`]. Each file
+//! is written atomically.
 
 mod compare;
 mod compat;

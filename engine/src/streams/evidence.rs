@@ -5,7 +5,8 @@
 //! include the accepted transaction. Anyone who has that transaction can complete the evidence, which then no
 //! longer relies on trusting the destination.
 //!
-//! A digest covers the delegation. The same content under another valid delegation is a fork too.
+//! A transaction's digest includes the delegation that it was signed under. If an origin signs the same
+//! content at the same sequence under two valid delegations, the digests differ, so that is a fork too.
 //!
 //! The *witness* is the destination, in its role as the signer of the evidence. A `Seal` is a signature
 //! together with the delegation of the key that made it.
@@ -128,6 +129,7 @@ impl ForkEvidence {
 
     /// Like [`ForkEvidence::verify`], and also checks that `accepted` is the accepted transaction, signed by
     /// the same origin for the same stream and sequence. The origin's own two signatures then prove the fork.
+    /// The evidence does not record when `accepted` arrived, so its lifetime is not checked.
     ///
     /// # Errors
     /// [`EvidenceError`].

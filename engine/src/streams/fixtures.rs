@@ -85,7 +85,8 @@ pub(super) fn sign(
     Transaction::sign(&draft, origin, NETWORK, CRYPTO).unwrap()
 }
 
-/// Wraps a transaction in a payload and verifies it at [`NOW`].
+/// Wraps a transaction in a payload and verifies it at [`NOW`]. A payload is signed by the node that sent it
+/// last. Here that is always `origin_signer`, whoever signed the transaction.
 pub(super) fn verified(transaction: Transaction, bugs: Bugs) -> Verified {
     let payload = Payload::sign(transaction, &origin_signer(), NETWORK, CRYPTO);
     Verifier::new(NETWORK, CRYPTO, bugs).verify(payload, NOW).unwrap()

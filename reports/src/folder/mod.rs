@@ -1,7 +1,7 @@
 //! Creates and locks an output folder.
 //!
-//! A folder holds the latest results. Older ones are archived in `earlier/` and never deleted. A folder with
-//! files that Groundhog did not write is rejected.
+//! A folder holds the latest results. Older ones are moved to its subfolder `earlier/` and never deleted.
+//! A folder with files that Groundhog did not write is rejected.
 
 mod archive;
 mod atomic_write;
@@ -92,8 +92,8 @@ impl RunFolder {
         &self.path
     }
 
-    /// Appends `.stale` to the names of the reports, if their verdict is outdated and they cannot be
-    /// rewritten.
+    /// Appends `.stale` to the names of the reports, so that nothing reads their verdict. Call it if that
+    /// verdict is outdated and the reports cannot be rewritten.
     pub fn mark_stale(&self) {
         mark_stale(&self.path);
     }

@@ -1,7 +1,8 @@
 //! A sequence diagram together with the events that it hides.
 //!
-//! A [`Timeline`] is a list of parts, each either a shown event or a fold of hidden ones. The plain diagram
-//! keeps only the number of hidden events, in the `passed` field of the next step.
+//! A [`Timeline`] is a list of parts, each either a shown event or a fold of hidden ones. A
+//! `SequenceDiagram` alone, called a *plain* diagram, keeps only the number of hidden events, in the `passed`
+//! field of the next step.
 
 use crate::format::counted;
 use crate::sequence_diagram::{Place, SequenceDiagram, Step};
@@ -12,7 +13,7 @@ use groundhog_sim::units::SimTime;
 pub struct Timeline {
     pub(crate) diagram: SequenceDiagram,
     pub(crate) parts: Vec<Part>,
-    /// The names of the messages, most relevant first.
+    /// The names of the messages that the events concern, most relevant first.
     pub(crate) messages: Vec<String>,
 }
 
@@ -26,7 +27,7 @@ pub(crate) enum Part {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub step: Step,
-    /// Indexes into [`Timeline::messages`].
+    /// The messages that it concerns, as indices into [`Timeline::messages`].
     pub messages: Vec<usize>,
     /// Whether it is an internal step that a diagram neither shows nor counts.
     pub is_detail: bool,
@@ -75,6 +76,7 @@ impl Timeline {
                     // The summary spans the columns of all nodes.
                     place: Place::Across,
                     words: format!("... {}", fold.summary()),
+                    // It marks no node as down.
                     down: Default::default(),
                     passed: 0,
                 },

@@ -43,7 +43,7 @@ pub struct RunSettings {
     pub max_polls: u64,
     /// Set to interrupt every run.
     pub stop: Arc<AtomicBool>,
-    /// Receives the simulated time of the run that advanced most recently.
+    /// Each run stores its simulated time here as it advances, for the progress display.
     pub reached_us: Arc<AtomicU64>,
     /// Nondeterminism or a hang to inject, to test Groundhog's own checks.
     pub plant: Option<Nondeterminism>,

@@ -1,4 +1,5 @@
-//! A map that keeps its entries in key order, in a list of short vectors (chunks).
+//! An ordered map that compiles much faster than `BTreeMap`. It keeps its entries in key order, in a list of
+//! short vectors (chunks).
 //!
 //! A lookup is a binary search for the chunk and then one inside it. An insertion or removal moves only the
 //! entries of one chunk, so large maps stay fast. Each method does the same as its namesake in `BTreeMap`.
@@ -17,6 +18,7 @@ const MAX_CAPACITY_RATIO: usize = 8;
 
 #[derive(Clone)]
 pub(crate) struct SortedMap<K, V> {
+    /// No chunk is empty, so a search can compare with the last key of each.
     chunks: Vec<Chunk<K, V>>,
     len: usize,
 }
@@ -84,6 +86,7 @@ impl<K, V> SortedMap<K, V> {
         });
     }
 
+    /// The position after the last entry. It is the start of a chunk that does not exist.
     const fn end(&self) -> Position {
         Position { chunk: self.chunks.len(), offset: 0 }
     }

@@ -20,6 +20,8 @@ const NO_DOWNTIME_US: u64 = 0;
 impl World {
     /// Ends all faults and prevents new ones.
     pub(super) fn quiesce(&mut self) {
+        // Cancel the faults and crashes that still wait for a trigger, such as a certain disk operation, and
+        // those that are already attached to a disk operation in flight.
         self.faults.waiting.cancel_all();
         self.faults.crashes = WaitingCrashes::default();
         self.clear_disk_call_faults();
@@ -36,6 +38,7 @@ impl World {
         for node in (0..).map(NodeId).take(self.nodes.len()) {
             self.heal_node(node);
         }
+        // Tell the protection that all nodes can reach each other again.
         self.protection().reachability_changed(self);
         self.quiesced = true;
         self.record(&Event::Quiesced);
@@ -55,11 +58,11 @@ impl World {
     /// they would fail to open after all faults have ended.
     fn nodes_about_to_fail_opening(&self) -> Vec<NodeId> {
         let faults = &self.plan.faults;
-        let fails = |index: usize| {
+        let is_stuck_then_fails = |index: usize| {
             matches!(faults[index].kind, FaultKind::Disk { fault: DiskFault::Stuck { fails: true }, .. })
         };
         let calls = self.disk_calls.open_slots().map(|(_, call)| call);
-        let failing_calls = calls.filter(|call| call.effect.held_by_fault.is_some_and(fails));
+        let failing_calls = calls.filter(|call| call.effect.held_by_fault.is_some_and(is_stuck_then_fails));
         let nodes: SortedSet<NodeId> = failing_calls.map(|call| call.node).collect();
         nodes.into_iter().filter(|node| self.nodes[node.index()].status == Status::Opening).collect()
     }

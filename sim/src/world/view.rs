@@ -42,7 +42,8 @@ impl<'a> DiskView<'a> {
         Self { disks, nodes, root, link_delays: None, explanations: None }
     }
 
-    /// Adds the parts of the fault record that belong to no single node.
+    /// Adds the state that belongs to no single node: the delays that faults caused on links, and the list
+    /// that collects the invariants' explanations.
     pub(super) const fn with_fault_record(
         self,
         link_delays: &'a LinkDelays,
@@ -91,7 +92,8 @@ fn parse_record(content: Option<Option<Bytes>>) -> RecordImage {
 }
 
 impl View for DiskView<'_> {
-    /// Appends the record's version number in each state that a power failure could leave.
+    /// Appends the record's generation, which is the number of the batch that wrote it, in each state that a
+    /// power failure could leave.
     fn surviving_generations(&self, node: NodeId, record: RecordName, into: &mut Vec<Option<u64>>) {
         // This is a hot path, so `with_record_path` is used to save allocations.
         let contents = with_record_path(self.root, record, |path| self.disk(node).possible_contents(path));
@@ -137,6 +139,7 @@ impl View for DiskView<'_> {
         Some(self.nodes.get(node.index())?.clock.monotonic_now(now))
     }
 
+    /// Whether the node's current boot is the first since its disk was replaced with a backup.
     fn has_restored_disk(&self, node: NodeId) -> bool {
         self.nodes.get(node.index()).is_some_and(|state| state.first_boot_after_restore == Some(state.life))
     }

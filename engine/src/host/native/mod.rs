@@ -1,7 +1,10 @@
 //! A host for production, using tokio, real files and real clocks.
 //!
-//! Disk operations run on tokio's blocking pool. It requires Unix, because durable renames need a directory
-//! fsync. Bad records, quarantines, forks, failed batches and full tables are logged through `tracing`.
+//! An engine reaches clocks, tasks and files through a `Host`, which is a handle to a `Machine`. This module
+//! implements the real machine. It requires Unix, because durable renames need a directory fsync.
+//!
+//! Disk operations run on tokio's blocking pool. Bad records, quarantines, forks, failed batches and full
+//! tables are logged through `tracing`.
 
 mod disk;
 mod lock;
@@ -90,7 +93,7 @@ impl NativeMachine {
         Host::new(Arc::clone(self) as Arc<dyn Machine>)
     }
 
-    /// Refuses new work. Work that has started continues.
+    /// Refuses to spawn further tasks. Running tasks continue, and can still use the disk and timers.
     pub fn shutdown(&self) {
         self.is_shutting_down.store(true, Ordering::SeqCst);
     }

@@ -23,17 +23,20 @@ async fn reopen_expecting_bad(disk: &RealDisk, damaged: &str) -> Scan {
     assert_eq!(scan.bad.len(), 1);
     assert_eq!(scan.bad[0].name, record_name(damaged));
 
+    let no_removals = &[];
     // The batch numbers are arbitrary, but above those of the existing records.
-    let refused = store.write_batch(BatchNumber(9), &[put(damaged, b"new"), put("d", b"new")], &[]).await;
+    let refused =
+        store.write_batch(BatchNumber(9), &[put(damaged, b"new"), put("d", b"new")], no_removals).await;
     let record = record_name(damaged);
     let refused = refused.expect_err("a bad record is not overwritten");
     assert_eq!(refused.source, StoreError::RecordUnavailable { record });
     assert!(!refused.landed, "no file was changed");
     // The callers damage "b". These values are unchanged, so that a later open still finds `RECORDS`.
     store
-        .write_batch(BatchNumber(10), &[put("a", b"one"), put("c", b"three")], &[])
+        .write_batch(BatchNumber(10), &[put("a", b"one"), put("c", b"three")], no_removals)
         .await
         .expect("other records can be written");
+    // Every durable batch ends with this call, which updates the markers.
     store.finish_batch().await;
     store.close();
     scan
@@ -94,7 +97,7 @@ async fn two_swapped_records_are_both_misfiled() {
     let both = [(record_name("a"), BadReason::Misfiled), (record_name("b"), BadReason::Misfiled)];
     assert_eq!(bad_reasons(&scan), BTreeMap::from(both));
     let keys: Vec<_> = scan.bad.iter().map(|bad| bad.storage_key.as_deref()).collect();
-    assert!(keys.contains(&Some("a")) && keys.contains(&Some("b")));
+    assert!(keys.contains(&Some("a")) && keys.contains(&Some("b")), "both keys are recovered");
 }
 
 #[tokio::test]

@@ -1,8 +1,8 @@
 //! Lays out and draws what is above the plotting area of a chart: the title, the legend and the fault labels.
 //! The built-in legend of plotters is not used, because it would cover data.
 //!
-//! A [`Line`] is one data series, and a [`Band`] is a filled rectangle behind the series. All sizes are in
-//! pixels unless stated otherwise.
+//! A [`Line`] is one data series: its `points` are connected, and its `dots` are drawn as separate markers.
+//! A [`Band`] is a filled rectangle behind the series. All sizes are in pixels unless stated otherwise.
 
 use super::{
     CHARACTER_WIDTH, Canvas, DrawResult, FAULT_LABEL_HEIGHT, HorizontalLayout, Layout, MARGIN, MARKER_RADIUS,
@@ -18,6 +18,8 @@ use std::collections::BTreeSet;
 const LINE_HEIGHT: i32 = 22;
 const SWATCH_WIDTH: i32 = 28;
 const SWATCH_HEIGHT: i32 = 12;
+/// The space between two legend entries on one line.
+const ENTRY_GAP: i32 = 3 * MARGIN;
 
 /// The sample of a line or band that precedes its name in the legend.
 enum Swatch<'a> {
@@ -38,6 +40,7 @@ impl<'a> Header<'a> {
         let mut header =
             Self { texts: Vec::new(), swatches: Vec::new(), fault_labels: Vec::new(), height: MARGIN };
         let right = layout.width() - MARGIN;
+        // Only a chart in a file of its own includes its title.
         if layout == Layout::File {
             header.add_text(&plot.title, (MARGIN, MARGIN), right);
         }
@@ -67,16 +70,18 @@ impl<'a> Header<'a> {
             }
             self.swatches.push(((entry_left, entry_top), swatch));
             self.add_text(name, (entry_left + SWATCH_WIDTH + MARGIN, entry_top), right);
-            entry_left += entry_width + 3 * MARGIN;
+            entry_left += entry_width + ENTRY_GAP;
         }
     }
 
     /// Places the fault labels, and grows the header to hold them. Their layout works in character columns.
     fn add_fault_labels(&mut self, plot: &Plot, layout: Layout) {
-        let HorizontalLayout { left, right, x_axis } = HorizontalLayout::new(plot, layout);
+        let HorizontalLayout { left: left_margin, right: right_margin, x_axis } =
+            HorizontalLayout::new(plot, layout);
+        let axis_width = layout.width() - left_margin - right_margin;
         let characters = |pixels: i32| f64::from(pixels) / f64::from(CHARACTER_WIDTH);
-        let column_of = |time_ns: f64| characters(x_axis.map(&time_ns, (0, layout.width() - left - right)));
-        let width = characters(layout.width() - left - MARGIN);
+        let column_of = |time_ns: f64| characters(x_axis.map(&time_ns, (0, axis_width)));
+        let width = characters(layout.width() - left_margin - MARGIN);
         self.fault_labels = fault_labels::layout(&plot.fault_labels, column_of, width);
         let rows = self.fault_labels.iter().map(|label| label.row as i32 + 1).max().unwrap_or(0);
         self.height += rows * FAULT_LABEL_HEIGHT;

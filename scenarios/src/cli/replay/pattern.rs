@@ -1,14 +1,13 @@
 //! Parses and matches the values of `--stream` and `--node`.
 //!
-//! A stream is the traffic of one class (or *lane*) from one node to another, and is identified by a
-//! `Subject`.
+//! A stream is the traffic of one class from one node to another, and is identified by a `Subject`. The
+//! simulator calls a class a *lane*. A `Subject` has only the lane's number, and the protection names it.
 
 use groundhog_sim::ledger::observer::Subject;
 use groundhog_sim::units::NodeId;
 use std::fmt;
 
-/// A pattern that matches streams by any of origin, destination and class. A class is a lane of the plan's
-/// protection.
+/// A pattern that matches streams by any of origin, destination and class. `None` matches anything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamPattern {
     origin: Option<NodeId>,
@@ -17,14 +16,15 @@ pub struct StreamPattern {
 }
 
 impl StreamPattern {
-    /// Whether a stream matches the pattern.
+    /// Whether a stream matches the pattern. `lane` is the name of the stream's class.
     pub(super) fn matches(&self, stream: &Subject, lane: &str) -> bool {
         self.origin.is_none_or(|origin| stream.origin == origin)
             && self.destination.is_none_or(|destination| stream.destination == destination)
             && self.class.as_ref().is_none_or(|class| class == lane)
     }
 
-    /// Expands an unambiguous class prefix.
+    /// Replaces the class with the only name in `lanes` that starts with it. If there are several or none,
+    /// the class stays as it is, and so matches only a lane with exactly that name.
     pub(super) fn expanded(&self, lanes: &[&str]) -> Self {
         let expand = |prefix: &String| {
             let mut candidates = lanes.iter().filter(|lane| lane.starts_with(prefix.as_str()));

@@ -56,10 +56,10 @@ impl Options {
 
 /// Adapts a protection's engine to log records.
 ///
-/// The caller handles `config`, `restart` and `power-loss`. After a crash it reopens the engine on the same
-/// disk.
+/// A record's `do` field names its action. The `node` module handles the actions `config`, `restart` and
+/// `power-loss` for every protection, and reopens the engine on the same disk after a crash.
 pub trait Judge: Sized + Send + 'static {
-    /// An enum with one variant for each value of `do`.
+    /// An enum with one variant for each of the protection's own actions.
     type Line: DeserializeOwned;
     /// The limits, named as in scenario files.
     type Config: DeserializeOwned + Default;
@@ -69,7 +69,8 @@ pub trait Judge: Sized + Send + 'static {
     /// Opens the engine of the node called `name`.
     fn open(machine: &Arc<MemoryMachine>, name: &str, config: &Self::Config) -> Opening<Self>;
 
-    /// Applies an action. The answer may take simulated time, which passes with later records.
+    /// Applies an action. If the answer needs simulated time, it stays pending until later records have
+    /// advanced the clock.
     fn judge(&mut self, line: Self::Line) -> Answering;
 }
 

@@ -14,11 +14,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// The default output width.
 const DEFAULT_WIDTH: usize = 80;
 
+// The range of widths for which output is laid out. A width outside it is replaced with the nearer limit.
+const MIN_WIDTH: usize = 40;
+const MAX_WIDTH: usize = 200;
+
 /// The output width: the `COLUMNS` variable, or else the width of the terminal.
 pub fn width() -> usize {
     let from_variable = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
     let terminal = || terminal_size::terminal_size_of(std::io::stdout()).map(|(width, _)| width.0.into());
-    from_variable.or_else(terminal).unwrap_or(DEFAULT_WIDTH).clamp(40, 200)
+    from_variable.or_else(terminal).unwrap_or(DEFAULT_WIDTH).clamp(MIN_WIDTH, MAX_WIDTH)
 }
 
 /// Whether to use colours: only on a terminal, and only if `NO_COLOR` is unset or empty.
@@ -86,7 +90,8 @@ pub fn stdout_failed() -> bool {
     STDOUT_FAILED.load(Ordering::Relaxed)
 }
 
-/// The final exit status of the command: `exit`, but at least incomplete if standard output failed.
+/// The final exit status of the command. If standard output failed, it is the worse of `exit` and
+/// `Exit::Incomplete`. Statuses are ordered from best to worst.
 pub fn final_exit(exit: Exit) -> Exit {
     if stdout_failed() { exit.max(Exit::Incomplete) } else { exit }
 }

@@ -1,8 +1,8 @@
 //! What faults really did to a node's files and clocks.
 //!
-//! A planned fault may never strike, or strike something unrelated. Invariants therefore ask the [`View`](super::view::View)
-//! for these effects instead of reading the plan. An [`Effect`] describes damage to one file, a
-//! [`LoadedRecord`] what a boot read, and a [`ClockSpan`] the errors of a clock.
+//! A planned fault may never strike, or strike something unrelated. Invariants therefore ask the
+//! [`View`](super::view::View) for these effects instead of reading the plan. An [`Effect`] describes damage
+//! to one file, a [`LoadedRecord`] what a boot read, and a [`ClockSpan`] the errors of a clock.
 //!
 //! A node's store keeps each record in a file of its own, and a marker file that shows that the record should
 //! exist. The marker distinguishes a lost record from one that was never written.
@@ -49,12 +49,14 @@ pub enum FileVersion {
     Unreadable,
     /// A file with this content.
     Content(Bytes),
-    /// A file that is too large to keep a copy of, or whatever a later power failure leaves.
+    /// The content was not recorded. For example, the file is too large to keep a copy of, or a change is not
+    /// durable and only a later power failure decides what is left.
     Unknown,
 }
 
 impl FileVersion {
-    /// Decodes the file as a record. Anything that exists but cannot be decoded counts as torn.
+    /// Decodes the file as a record. The result is `Torn` for anything that exists but cannot be decoded,
+    /// whatever the reason.
     pub fn record(&self) -> RecordImage {
         let mut bytes = match self {
             Self::Absent => return RecordImage::Absent,

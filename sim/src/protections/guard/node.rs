@@ -1,6 +1,12 @@
 //! The code that a node runs during one boot. It signs and sends the workload's messages, and passes arriving
 //! ones to its guard. It records an [`Observed`] event for each, so that the invariants need not trust the
 //! engine.
+//!
+//! `peer` is this node's own handle to the simulation, and `peer.life()` is the number of its current boot.
+//! Only `Connection::peer` refers to the other node.
+//!
+//! To test upgrades, a node can spend its first boots as a *legacy* node. That models an earlier release,
+//! which writes older records and keeps its sequence counter only in memory.
 
 use super::calls::{ObservedGuard, Provenance};
 use super::format::LEGACY_VERSION;
@@ -32,8 +38,8 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
     let mut config = GuardConfig::new(NETWORK, peer.account_of(peer.id()));
     config.bugs = peer.bugs();
     if settings.limits.serial_flush == 1 {
-        // The engine has this behaviour only as an injected bug. As a setting, the invariants allow for its
-        // delays.
+        // The engine offers serial flushes only as an injected bug. Because the scenario asks for them here,
+        // the invariants tolerate the delays that they cause.
         config.bugs = config.bugs.with(Bug::OneFlushAtATime);
     }
     if peer.crypto() != Crypto::Ed25519 {
@@ -65,10 +71,10 @@ pub(super) async fn run(peer: Peer) {
         Ok(guard) => Arc::new(ObservedGuard::start(&peer, guard)),
         Err(error) => return peer.exit_and_restart(exit_reason(&error)),
     };
+    // Probes are direct calls to this node's guard, with input that honest nodes rarely produce.
     if settings.is_probed(peer.id()) {
         peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
     }
-    // A legacy node models an earlier release, which counts in memory and so starts from 1 at each boot.
     let legacy_counter = settings.is_legacy(peer.id(), peer.life()).then(AtomicU64::default);
     let node = Arc::new(Node { settings, keys: peer.key_pair(), guard, legacy_counter, peer });
     loop {
@@ -92,7 +98,7 @@ struct Node {
     settings: Config,
     keys: KeyPair,
     guard: Arc<ObservedGuard>,
-    /// The last sequence issued, if the node runs the legacy release, which keeps its counter only in memory.
+    /// The last sequence that a legacy node has issued. Its sequences start from 1 again at each boot.
     legacy_counter: Option<AtomicU64>,
 }
 
@@ -104,14 +110,20 @@ impl Node {
         let host = self.peer.host();
         // Spend the simulated CPU time of one signature.
         self.guard.charge_signature().await;
-        let stamped = host.wall_now();
+        let timestamp = host.wall_now();
         // The guard ignores the kind and the payload, apart from their signature.
         let kind = 1;
         let content = (kind, vec![0; message.bytes as usize].into());
-        let signed = Envelope::sign(&self.keys, (sequence, stamped), content, NETWORK, self.peer.crypto());
+        let signed = Envelope::sign(&self.keys, (sequence, timestamp), content, NETWORK, self.peer.crypto());
         let node = self.peer.id();
         let life = self.peer.life();
-        self.peer.record_event(&Observed::Signed { message: message.id, node, life, sequence, stamped });
+        self.peer.record_event(&Observed::Signed {
+            message: message.id,
+            node,
+            life,
+            sequence,
+            stamped: timestamp,
+        });
         let bytes = signed.encode();
         for copy in 0..self.settings.copies {
             if copy > 0 {
@@ -123,9 +135,10 @@ impl Node {
     }
 
     async fn next_sequence(&self) -> Result<Sequence, IssueError> {
+        let one_sequence = NonZeroU64::MIN;
         match &self.legacy_counter {
             Some(last) => Ok(Sequence(last.fetch_add(1, Ordering::SeqCst) + 1)),
-            None => Ok(self.guard.issue(NonZeroU64::MIN).await?.first),
+            None => Ok(self.guard.issue(one_sequence).await?.first),
         }
     }
 
@@ -159,7 +172,8 @@ impl Node {
         // Logs refer to a message by its signer and sequence.
         let name = |node_of: NodeLookup<'_>| format!("{}#{sequence}", signer.named(node_of));
         self.peer.alias(message, AliasKind::Sequence(sequence.0), name);
-        // A loopback changes only the connection, and leaves the envelope intact.
+        // A loopback makes the connection appear to come from this node itself. It leaves the envelope
+        // intact, so it is no forgery.
         let is_forged = tampering.is_some_and(|tampering| tampering != Tampering::Loopback);
         let provenance = Provenance { message: Some(message), signer, is_forged };
         match self.guard.receive(&envelope, connection, provenance).await {
@@ -178,7 +192,8 @@ impl Node {
 /// The length of a DID as text: `0x` and 40 digits.
 const NAME_BYTES: usize = 42;
 
-/// The same envelope under another spelling of its sender's name, which no signature covers.
+/// Alters an attacker's replay by writing its sender's name in upper case. No signature covers the spelling,
+/// so the envelope stays valid, and the guard must still recognise it as a replay.
 pub(super) fn respell_sender(bytes: &Bytes) -> Bytes {
     let mut bytes = bytes.to_vec();
     // An encoded envelope starts with the name of its sender.

@@ -1,8 +1,8 @@
 //! Mail in custody is dispatched again at each delivery, until the application takes it.
 //!
 //! `mail(origin, sequence)` signs a message. `deliver` admits it from the relay inbox, and `take` removes it
-//! from custody. Both wait, and return the id of the result. `verdict` admits a message from a connection
-//! instead.
+//! from custody. `verdict` admits a message from a connection instead. All three wait for the result, and
+//! return its name, such as "first" or "replay".
 
 use super::{CONNECTION, INBOX, conflicting_mail, mail};
 use crate::bugs::Bugs;
@@ -49,6 +49,7 @@ async fn only_inbox_deliveries_enter_custody_or_are_redelivered() {
 #[tokio::test]
 async fn a_redelivery_bypasses_window_and_quota_and_changes_nothing() {
     let limits = LaneQuota { messages_per_s: 1, message_burst: 40, ..LaneQuota::DEFAULT };
+    // Each of the four classes gets these limits.
     let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
     let config = StreamsConfig { quota, ..fixtures::config(Bugs::NONE) };
     let node = TestNode::start_with(config).await;
@@ -61,7 +62,7 @@ async fn a_redelivery_bypasses_window_and_quota_and_changes_nothing() {
     assert_eq!(node.verdict(mail(ALICE, 5)).await, "stale", "the window has passed it");
     run_until_idle().await;
     let digest = node.streams.state_digest();
-    let charges = node.streams.charges();
+    let streams_per_introducer = node.streams.charges();
     let quotas = node.streams.quota_records();
     node.take_disk_log();
     for _ in 0..3 {
@@ -69,7 +70,7 @@ async fn a_redelivery_bypasses_window_and_quota_and_changes_nothing() {
     }
     run_until_idle().await;
     assert!(node.take_disk_log().is_empty(), "nothing is written");
-    assert_eq!((node.streams.state_digest(), node.streams.charges()), (digest, charges));
+    assert_eq!((node.streams.state_digest(), node.streams.charges()), (digest, streams_per_introducer));
     assert_eq!(node.streams.quota_records(), quotas, "no quota is used");
     // The redeliveries have left the last message of the burst, so exactly one more is admitted.
     assert_eq!(node.verdict(mail(ALICE, 44)).await, "advance");
@@ -81,7 +82,8 @@ async fn a_redelivery_bypasses_window_and_quota_and_changes_nothing() {
 async fn a_drain_pass_that_reads_no_mail_leaves_custody_unchanged() {
     let mut node = TestNode::start().await;
     assert_eq!(node.deliver(mail(ALICE, 5)).await, "first");
-    // Report a pass over the relay inbox that found nothing.
+    // Report a pass over the relay inbox that found nothing. The mail may still exist, because the pass may
+    // have asked a new carrier that does not have it yet.
     node.streams.drained(&[]);
     run_until_idle().await;
     assert_eq!(node.streams.custody_len(), 1);

@@ -1,9 +1,11 @@
 //! A stream is retired once all its transactions are spent, and no earlier.
 //!
 //! `short_lived(origin, sequence)` signs a transaction that is spent after the instant `SPENT`, and a
-//! `long_lived` one is valid for longer. `verdict` admits a transaction and returns the id of the result.
-//! `retire_spent_streams` admits a *trigger* transaction on a stream of its own, because only admissions
-//! retire streams.
+//! `long_lived` one is spent 8 seconds later. `after_spent(ms)` is `SPENT` plus that many milliseconds.
+//!
+//! `verdict` admits a transaction and returns the id of the result. Only admissions retire streams, so
+//! `retire_spent_streams` admits a *trigger* transaction on a stream of its own. `files_of` returns whether
+//! a stream's record and marker exist.
 
 use super::{
     BOTH_FILES, DAVE, ERIN, NO_FILES, SHORT_MS, SPENT, after_spent, long_lived, short_lived, with_lifetime,
@@ -89,11 +91,12 @@ async fn a_new_transaction_restarts_a_spent_stream() {
 #[tokio::test]
 async fn a_sender_stream_is_never_retired() {
     let node = TestNode::start().await;
+    // Reserving one sequence creates the sender stream.
     assert_eq!(node.reserve_range(1).await, 0..=0);
     // Even a refused admission retires spent streams, and at this time it would retire any receiver stream.
     node.set_wall_clock(WallMs(u64::MAX - 1));
     assert_eq!(node.verdict(short_lived(ALICE, 5)).await, "spent");
-    assert_eq!(node.reserve_range(1).await, 1..=1);
+    assert_eq!(node.reserve_range(1).await, 1..=1, "the stream continues instead of starting again");
     assert_eq!(node.stream_count(Table::Sender), 1);
 }
 
@@ -115,7 +118,7 @@ async fn a_refused_introducer_is_admitted_again_once_its_streams_are_spent() {
         node.set_wall_clock(after_spent(1));
         assert_eq!(node.verdict_via(introducer, long_lived(ERIN, 1)).await, "first", "{introducer}");
         assert_eq!(node.streams_charged_to(introducer), 1);
-        // Empty the table for the next introducer: everything is spent, including this transaction.
+        // Empty the table for the next introducer. A minute later, even long-lived transactions are spent.
         node.set_wall_clock(after_spent(60_000));
         assert_eq!(node.verdict_via(introducer, long_lived(ERIN, 2)).await, "spent");
         assert_eq!(node.stream_count(Table::Receiver), 0);

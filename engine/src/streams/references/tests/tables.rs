@@ -7,7 +7,7 @@
 //! in flight.
 //!
 //! A [`Slot`] is a frame's field for one delegation. `sender.slot` fills it, `receiver.resolve` reads it, and
-//! `sender.answered` applies the receiver's answer.
+//! `sender.answered` applies the receiver's answer. `delegation(n)` is a different delegation for each `n`.
 
 use super::{TWO_DELIVERY_BOUNDS_MS, at_ms, delegation};
 use crate::bugs::Bugs;

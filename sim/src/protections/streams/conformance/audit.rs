@@ -17,16 +17,27 @@ use std::sync::{Arc, Mutex};
 /// A component that has a reference model.
 #[derive(Clone, Copy, Debug)]
 pub enum Component {
+    /// The choice of the lane that sends a connection's next frame.
     Scheduler,
+    /// The tables that let a frame refer to a delegation that was sent earlier.
     References,
+    /// The reassembly of a message from its chunks.
     Reassembly,
+    /// The rejection of malformed frames, chunks and mail.
     Framing,
+    /// The application that has its own replay protection.
     Namespace,
+    /// The carriers that store mail.
     RelayInbox,
+    /// The checks of signatures and lifetimes.
     Verification,
+    /// The signed evidence of forks.
     Evidence,
+    /// The submission of a lane's frames for admission, which must not wait for the disk.
     Pipeline,
+    /// A node's passes over its relay inbox.
     MailDrain,
+    /// The engine's default configuration and fixed limits.
     Defaults,
 }
 

@@ -1,8 +1,9 @@
-//! Coverage points of crashes and of clocks at boot.
+//! Counts the coverage points of crashes, wrong clocks at boot, returns to the ring and failed batches.
 //!
-//! There is a point for each kind of crash, table (sender or receiver) and
-//! [phase](crate::protections::streams::model::batches) of a batch. A crash reaches the points of every batch
-//! that it interrupts.
+//! A batch passes through several [phases](crate::protections::streams::model::batches): it gathers records,
+//! writes temporary files, renames them, flushes the directory and returns its results. Each combination of
+//! a kind of crash, a table (sender or receiver) and a phase has its own point, to show that crashes strike
+//! every step of a commit. A crash reaches the points of every batch that it interrupts.
 //!
 //! `reads!` lists the events that the monitor receives. `now` is the model of the run at the current event,
 //! and `found` counts the points, which the parent module describes.
@@ -15,9 +16,10 @@ use crate::protections::streams::invariants::prelude::*;
 pub struct NodeHistory {
     has_left_ring: bool,
     clock_at_last_boot: Option<WallMs>,
-    /// Whether this incarnation booted with a wrong clock that has not been corrected yet.
+    /// Whether this boot started with a wrong clock that has not been corrected yet.
     boot_clock_is_wrong: bool,
-    /// When a fault last stepped, froze or released the clock.
+    /// When a fault last stepped, froze or released the clock. A `ClockSet` event at the same instant is due
+    /// to that fault.
     clock_fault_at: Option<SimTime>,
 }
 
@@ -50,8 +52,6 @@ impl Monitor for Restarts {
                 }
             }
             Event::World(World::FaultBegan { fault }) | Event::World(World::FaultEnded { fault }) => {
-                // Remember when a fault sets the clock, so that the `ClockSet` arm above can tell such a
-                // change from a correction.
                 if let Some(FaultKind::Clock { node, fault }) = now.fault(fault).map(|fault| &fault.kind)
                     && matches!(fault, ClockFault::Step { .. } | ClockFault::Freeze)
                 {
@@ -72,15 +72,15 @@ impl Monitor for Restarts {
 
 /// Counts what a crash interrupts: batches, the opening of the store, and mail in custody.
 fn count_crash(node: NodeId, crash_kind: Death, now: &Now<'_>, found: &mut Found) {
-    // `roles` counts the sender records (leases) and receiver records (windows) of the batch.
-    for (phase, roles) in now.batches.phases(node) {
-        found.reached_if(roles.leases > 0, Point::of_crash(crash_kind, Table::Sender, phase));
-        found.reached_if(roles.windows > 0, Point::of_crash(crash_kind, Table::Receiver, phase));
+    // A sender record holds a lease, and a receiver record holds a window.
+    for (phase, records) in now.batches.phases(node) {
+        found.reached_if(records.leases > 0, Point::of_crash(crash_kind, Table::Sender, phase));
+        found.reached_if(records.windows > 0, Point::of_crash(crash_kind, Table::Receiver, phase));
     }
     let is_opening_store = !now.ready.contains(&node);
     found.reached_if(is_opening_store, Point::DeathWhileOpening);
-    // `is_held` tells whether a mail is certainly in custody at a given wall time. The time used
-    // here is the node's clock when that mail arrived.
+    // Look for mail that is certainly in custody. `is_held` tests for expiry at the given time. Passing the
+    // time of the mail's latest arrival means that mail counts even if it has expired since then.
     let has_untaken_mail = now.custody.of_node(node).any(|delivery| delivery.is_held(delivery.wall));
     found.reached_if(has_untaken_mail, Point::DiedBeforeTaking);
 }

@@ -8,7 +8,8 @@
 //! | Sender record | 0, stream key, last leased sequence |
 //! | Receiver record | 1, stream key, highest sequence, 32 optional digests, custody list, introducer, spent time |
 //!
-//! `Stored` is a decoded record of either kind.
+//! The 32 positions of a window are its *slots*. They are unrelated to the connection slot that an introducer
+//! can name. `Stored` is a decoded record of either kind.
 
 use super::prelude::*;
 use super::stored_records::WINDOW_SLOTS;
@@ -37,7 +38,8 @@ const ACCOUNT_PREFIX: [u8; 3] = [42, b'0', b'x'];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Defect {
     Undecodable,
-    /// A legacy receiver record, which ends after its window or its custody list and so names no introducer.
+    /// A legacy receiver record, which ends after its window or its custody list and so names no introducer
+    /// to charge its stream to.
     WithoutCharge,
     InvalidWindow,
 }
@@ -179,6 +181,8 @@ impl Parser<'_> {
         })
     }
 
+    /// Reads what the stream is charged to: a connection slot, the relay inbox, the node's own signalling, or
+    /// a sender that has no slot and uses only the pool.
     fn introducer(&mut self) -> Result<Introducer, Defect> {
         match self.byte()? {
             0 => {

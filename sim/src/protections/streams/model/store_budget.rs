@@ -5,15 +5,17 @@
 
 use super::prelude::*;
 
-/// An upper bound on a new record with one digest and one custody entry.
+/// An upper bound on the value of a new record, which has one digest and at most one custody entry. It is the
+/// sum of the largest sizes of the fields in `record_format`, rounded up.
 const MAX_NEW_RECORD_BYTES: u64 = 256;
-/// An upper bound on the bytes that a record's file holds in addition to the value.
+/// An upper bound on the rest of a record's file: its header and storage key. The production budget leaves
+/// this much for each record if both stream tables are full.
 const MAX_FRAME_BYTES: u64 = 404;
 /// The most that one request adds to a store.
 const MAX_GROWTH_BYTES: u64 = MAX_NEW_RECORD_BYTES + MAX_FRAME_BYTES;
 
-/// The budget, in bytes, with which a node opens its store. Each boot reports it to
-/// [`StoreBudget::opened`].
+/// The budget, in bytes, with which a node opens its store. Each boot passes it to
+/// [`StoreBudget::opened`] directly, without recording an event.
 pub(crate) struct OpenedWithBudget(pub u64);
 
 /// The store budget and the requests of one node's current incarnation. A request is a reservation or an

@@ -51,6 +51,7 @@ impl StoreEditor<'_> {
             }
             StoreAct::Swap { .. } => self.swap(&paths[0], &paths[1]),
             StoreAct::Truncate { to_bytes, .. } => self.truncate(&paths[0], *to_bytes as usize),
+            // These two calls return whether there was any data to damage. Either result is fine.
             StoreAct::FlipBit { bit, .. } => drop(self.disk.flip_bit(&paths[0], u64::from(*bit))),
             StoreAct::Unreadable { sector, .. } => drop(self.disk.break_sector(&paths[0], *sector)),
             StoreAct::RemoveStore => self.remove_all(),
@@ -90,8 +91,9 @@ impl StoreEditor<'_> {
 
     /// Writes the single record in which older builds kept all streams.
     fn write_shared_snapshot(&mut self) {
-        // An older build made its directory durable before it wrote anything there, and an open relies on
-        // that. `surviving` lists what a power failure could leave at a path, where `None` means nothing.
+        // An older build made its directory durable before it wrote anything there. When the engine opens a
+        // store that holds files, it assumes the same, so do not create a state that no build could leave.
+        // `surviving` lists what a power failure could leave at a path, where `None` means nothing.
         let could_lose_directory = self.disk.surviving(&self.root).contains(&None);
         if could_lose_directory {
             return;
@@ -106,7 +108,8 @@ impl StoreEditor<'_> {
 
     /// Performs a disk request. Ignores errors, because the target may not exist.
     fn apply(&mut self, request: DiskRequest) -> Option<DiskAnswer> {
-        self.disk.apply(&request, None).ok()
+        let injected_fault = None;
+        self.disk.apply(&request, injected_fault).ok()
     }
 
     fn flush_directory(&mut self) {

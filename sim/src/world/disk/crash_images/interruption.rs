@@ -1,7 +1,13 @@
-//! Enumerates which parts of the operations in flight take effect when a crash interrupts them.
+//! Enumerates the disks that a crash can leave when it interrupts operations in flight.
 //!
-//! Each page or sector of a write, and each atomic operation, is one yes-or-no [`Choice`]. The choices of all
-//! operations are numbered consecutively.
+//! An interrupted operation can take effect in part. Each part that takes effect or is lost as a whole is a
+//! [`Choice`]. An atomic operation has one choice. A write has one per page or per sector, depending on the
+//! disk's crash rules. A *branch* decides every choice, and holds the resulting disk.
+//!
+//! The choices of all operations are numbered consecutively, so that a list of indices identifies a branch.
+//!
+//! A boot deletes some files without reading them, and `is_unread` selects their paths. Branches that differ
+//! only in such files are equivalent, so only one of them is kept.
 
 use super::{SurvivorIndices, mask_contains};
 use crate::sorted::SortedSet;
@@ -11,8 +17,9 @@ use groundhog_engine::host::disk::DiskRequest;
 /// The maximum number of outcomes of the interrupted operations. Each needs its own copy of the disk.
 const MAX_INTERRUPTION_BRANCHES: usize = 4_096;
 
-/// The maximum number of sectors of an interrupted write that are enumerated. Later sectors are always lost.
-const MAX_INTERRUPTED_SECTORS: usize = 12;
+/// The maximum number of choices of one operation that are enumerated. Later parts of a longer write are
+/// always lost. With this limit, one write alone has at most `MAX_INTERRUPTION_BRANCHES` outcomes.
+const MAX_CHOICES_PER_OPERATION: usize = 12;
 
 /// One outcome of the interrupted operations.
 pub(super) struct Branch {
@@ -73,7 +80,7 @@ impl InterruptionWalk<'_> {
             branches.iter_mut().for_each(|branch| branch.disk.interrupt(request, &mut |_| false));
             return branches;
         }
-        let enumerated_count = choices.len().min(MAX_INTERRUPTED_SECTORS);
+        let enumerated_count = choices.len().min(MAX_CHOICES_PER_OPERATION);
         self.complete &= enumerated_count == choices.len();
         let mut next = Vec::new();
         let mut known_states = SortedSet::new();
@@ -90,8 +97,8 @@ impl InterruptionWalk<'_> {
                     choices.iter().position(|other| *other == choice).is_some_and(is_chosen)
                 });
                 let chosen = (0..enumerated_count).filter(|index| is_chosen(*index));
-                let new_survivors = chosen.map(|index| first_index + index as u32);
-                let kept = branch.kept.iter().copied().chain(new_survivors).collect();
+                let newly_kept = chosen.map(|index| first_index + index as u32);
+                let kept = branch.kept.iter().copied().chain(newly_kept).collect();
                 if self.has_concurrent_rename || known_states.insert(disk.state(self.is_unread)) {
                     next.push(Branch { disk, kept });
                 }

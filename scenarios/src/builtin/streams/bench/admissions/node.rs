@@ -37,6 +37,7 @@ pub fn signer(account: u64, delegatee: u64) -> Signer {
         let seed = [account, key_index].map(u64::to_be_bytes).concat();
         KeyPair::from_seed(&sha256(&[b"groundhog bench", &seed]))
     };
+    // Index 0 is the account's own key, so the delegated keys start at 1.
     let account_key = derive_key(0);
     let delegatee_key = derive_key(1 + delegatee);
     let always_valid = (WallMs(0), WallMs(u64::MAX));
@@ -106,6 +107,7 @@ impl Node {
         let connection = &self.connections[turn % self.connections.len()];
         // A new stream counts against the limit of its introducer, here the connection's slot.
         let introducer = Introducer::Slot(connection.slot());
+        // The link tells the engine which authenticated connection delivered the transaction.
         let link = Some(&**connection.link());
         // The witness signs the evidence if the transaction is a fork.
         self.streams.admit(verified, Arrival { introducer, link, witness: &NODE })

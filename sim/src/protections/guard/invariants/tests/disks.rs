@@ -13,8 +13,8 @@ use groundhog_engine::store::{Record, frame};
 use groundhog_engine::units::Sequence;
 use std::any::Any;
 
-/// Disks on which every record covers sequences up to [`COVERED`]. The effect, if any, applies to every
-/// record.
+/// Disks on which every record durably covers sequences up to [`COVERED`]. The effect, if any, applies to
+/// every record, and a boot reads the version that it left. Without an effect, a boot reads no record.
 pub(super) struct FakeDisks {
     pub effect: Option<Effect>,
 }
@@ -22,7 +22,8 @@ pub(super) struct FakeDisks {
 /// The end of the lease, and the highest sequence in each peer's record.
 pub(super) const COVERED: u64 = 50;
 
-/// A peer's record with this highest sequence. `SEMANTICS` is the current version of the record format.
+/// A peer's record with this highest sequence. `SEMANTICS` is the current version of the record format, and
+/// `Regime::Unproven` is the default for a peer that has declared no durable counter.
 pub(super) fn record_up_to(highest: u64) -> FileVersion {
     let record =
         Record { storage_key: "peer".into(), value: encode(SEMANTICS, Regime::Unproven, Sequence(highest)) };

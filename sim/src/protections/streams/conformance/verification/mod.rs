@@ -38,7 +38,8 @@ const UNDECODABLE: &str = "undecodable";
 /// The ids of the errors that apply to an input. Empty if it is valid.
 type Defects = Vec<&'static str>;
 
-/// The input that admission must receive for a valid transaction.
+/// What verification passes on to admission for a valid transaction. The oracle derives these values from the
+/// received bytes, and compares them with the engine's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Facts {
     origin: Did,
@@ -48,6 +49,7 @@ pub struct Facts {
     expires: u64,
     data_bytes: usize,
     digest: [u8; 32],
+    /// The time as of which the transaction was found valid.
     verified_at: u64,
 }
 
@@ -74,11 +76,12 @@ impl Facts {
 
 /// Verifies input on behalf of one node.
 pub struct Oracle {
-    /// Verifies the signature of a `Claim`, which is a statement that a key signs.
+    /// The network and the signature scheme, which are needed to verify the signature of a `Claim`. A claim
+    /// is a statement that a key signs.
     domain: Domain,
     /// The node's own account.
     account: Did,
-    /// The delegator of each delegation whose signature is valid.
+    /// Caches the account that signed each valid delegation, so that its signature is not verified again.
     delegators: FxHashMap<Delegation, Did>,
 }
 

@@ -7,7 +7,8 @@ use crate::words::{apart, counted, nth, time};
 use groundhog_engine::streams::key::Class;
 use serde::{Deserialize, Serialize};
 
-/// The limit of a chunked message. With its proofs, it stays within the maximum message size.
+/// The most data in a message that is sent in chunks. It leaves room within the maximum message size for the
+/// signatures and delegations.
 const CHUNKED_LIMIT: DataLimit = DataLimit { container: "a message sent in chunks", max_bytes: 59_000_000 };
 
 /// A series of messages from the action's node to one destination, in one class.
@@ -40,8 +41,8 @@ pub struct Burst {
     pub cancel_admit_every: u32,
     /// The delay before a reservation or admission is cancelled, in microseconds.
     pub cancel_after_us: u64,
-    /// The number of consecutive messages that carry the same namespace payload; 0 if the burst does not use
-    /// the namespace.
+    /// The number of consecutive messages that carry the same namespace payload. Each of them is a separately
+    /// signed *envelope* for that payload. 0 if the burst does not use the namespace.
     #[serde(default, skip_serializing_if = "is_default")]
     pub envelopes: u32,
 }
@@ -56,7 +57,8 @@ pub enum Route {
     /// Over the Chord ring: directly if there is a connection, and otherwise hop by hop, using each member's
     /// own view of the ring.
     Ring,
-    /// Over the ring, as lookups whose final node is found by routing. They are signed for their first hop.
+    /// Over the ring, as lookups. Only routing finds their final node, so the origin signs them with their
+    /// first hop as the destination.
     Search,
     /// Out of band, like the handshake that opens a connection. New streams are charged to the receiver's own
     /// share.

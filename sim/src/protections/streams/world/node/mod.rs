@@ -102,14 +102,16 @@ impl Process {
             let auditor = audit.auditor(Component::Namespace, node);
             let application =
                 NamespaceApplication::open(&machine, config.bugs, auditor).await.map_err(|_| "disk")?;
-            // Publish this boot's epoch, which senders put into their namespace payloads.
+            // The namespace starts a new epoch at each boot, and accepts only payloads that are addressed to
+            // it. Publish the epoch so that senders can use it.
             shared.with(|world| StreamsWorld(world).node_state(node).epoch = Some(application.epoch));
-            // Tell the engine that the namespace has its own replay protection.
+            // Tell the engine that the namespace has its own replay protection. With
+            // `delegates_message_limit`, it also limits its own message rate in place of the engine's quota.
             streams = streams.declaring(namespace::declaration(settings.delegates_message_limit));
             namespace = Some(application);
         }
-        let mut engine =
-            EngineNode::new(streams, move || shared.with(|world| StreamsWorld(world).signer(node)));
+        let current_signer = move || shared.with(|world| StreamsWorld(world).signer(node));
+        let mut engine = EngineNode::new(streams, current_signer);
         let limits = configuration::reassembly_limits(&plan);
         if let Some(chunks) = plan.config.links.chunks {
             engine = engine.with_chunk_bytes(chunks.chunk_bytes as usize).with_reassembly_limits(limits);
@@ -145,7 +147,8 @@ impl Process {
         self.untaken_mail.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Accesses the world, even if this boot has crashed during the current poll.
+    /// Accesses the world, even if this boot has crashed. A crash can strike while a task is being polled,
+    /// and the task's code then still runs until it next waits.
     fn with_world<T>(&self, access: impl FnOnce(&mut StreamsWorld<'_>) -> T) -> T {
         self.machine.shared().with(|world| access(&mut StreamsWorld(world)))
     }
@@ -177,7 +180,8 @@ pub async fn run_boot(machine: world::Node) {
     let counters = process.engine.streams().watch_counters();
     let read_counters: StateProvider = Box::new(move || Some(Box::new(counters()?)));
     machine.ready(Some(read_counters));
-    // Start a reader for each lane when its first frame arrives.
+    // Start a reader for each lane when its first frame arrives. The world queues such lanes in the node's
+    // volatile state, which a crash discards.
     loop {
         let (peer, class) =
             process.wait_for(|world, waker| world.volatile(process.node).new_lanes.pop(waker)).await;
