@@ -93,8 +93,8 @@ pub fn measurement(value: f64) -> String {
     significant(value, 3)
 }
 
-/// Formats a setting or an axis tick. Four significant digits distinguish the neighbouring trials of a
-/// search.
+/// Formats a setting or an axis tick. Four significant digits distinguish the neighbouring values that a
+/// capacity search tries.
 pub(crate) fn decimal(value: f64) -> String {
     significant(value, 4)
 }

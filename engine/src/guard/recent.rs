@@ -6,13 +6,15 @@
 //!
 //! An inserted sequence is contained until its filter is discarded. The insertion that discards a filter
 //! returns an upper bound of its sequences, so a caller that raises its floor to that bound never accepts a
-//! replay. The false positive rate is at most 1 in 5,000. An insertion can be undone exactly.
+//! replay. Each filter has a false positive rate of about 1 in 5,000 when it is full. An insertion can be
+//! undone exactly.
 
 use crate::bugs::{Bug, Bugs};
 use crate::identity::signing::sha256;
 use crate::units::Sequence;
 
-/// The size of one filter. 10,000 insertions would give a false positive rate of 1 in 1,000.
+/// The size of one filter. It is sized for a false positive rate of 1 in 1,000 at 10,000 insertions, and
+/// rotating earlier lowers that rate.
 const FILTER_BITS: u64 = 143_776;
 
 /// Bits that one sequence sets.
@@ -115,6 +117,7 @@ impl Recent {
         let bit_indexes = bit_indexes(sequence);
         let in_filter =
             |filter: &Option<Filter>| filter.as_ref().is_some_and(|filter| filter.contains(&bit_indexes));
+        // Above `full_up_to`, a match in the full filter could only be a false positive.
         in_filter(&self.newest) || (sequence <= self.full_up_to && in_filter(&self.full))
     }
 

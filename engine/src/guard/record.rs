@@ -2,7 +2,8 @@
 //!
 //! Each record starts with a *semantics* version, which states what its sequence means. A sequence stored
 //! under another version is never treated as current, and an unknown or damaged record is never treated as
-//! absent. Values are encoded with postcard.
+//! absent. The functions take the guard's own version as `semantics`, so that a simulation can play another
+//! release. A *legacy* record has version 0. Values are encoded with postcard.
 //!
 //! A peer's value decodes to a [`Row`], and the rows of one peer are merged into a [`Remembered`].
 //!
@@ -153,13 +154,14 @@ impl Remembered {
         highest.unwrap_or_default()
     }
 
-    /// Whether the peer must be quarantined, because a captured message above its known floor may still be
-    /// fresh.
+    /// Whether the peer must be quarantined, because a message that was accepted earlier may still be fresh,
+    /// and the stored highest sequence might not refuse its replay.
     pub fn must_wait(&self, bugs: Bugs) -> bool {
         self.is_history_lost || (self.regime(bugs) == Regime::Migrates && !bugs.has(Bug::WaitEndsAtRestart))
     }
 
-    /// Whether the peer cannot be judged by this release at all.
+    /// Whether a record has an unknown version or regime, so that this release cannot judge the peer at all.
+    /// A damaged record affects the result only with an injected bug.
     pub const fn is_unsupported(&self, bugs: Bugs) -> bool {
         if self.is_history_lost && bugs.has(Bug::DamagedWeakensUnsupported) {
             return false;

@@ -124,7 +124,8 @@ impl Signer {
 
 /// A cache of the delegations whose signature was verified, with each delegator's DID.
 ///
-/// It holds at most [`VERIFIED_DELEGATIONS_MAX`] entries, and evicts by index in round-robin order.
+/// It holds at most [`VERIFIED_DELEGATIONS_MAX`] entries, and evicts by index in round-robin order. Entries
+/// do not record the network or the signature scheme, so all checks with one cache must use the same ones.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct VerifiedDelegations {

@@ -29,7 +29,7 @@ const TOO_FEW_SAMPLES_MESSAGE: &str =
 pub struct Comparison<'a> {
     /// The common scenarios, in the order of the second side.
     pub scenarios: Vec<ScenarioPair<'a>>,
-    /// Scenarios on one side only, excluding unused baselines.
+    /// Scenarios on one side only. A baseline in `before` is left out if `after` did not run its scenario.
     unmatched_scenarios: Vec<&'a str>,
 }
 
@@ -56,8 +56,8 @@ impl Comparison<'_> {
     }
 }
 
-/// Compares two sets of results, and returns a failure for each threshold that `after` exceeds, the worst
-/// first, or that cannot be checked.
+/// Compares two sets of results. The failures are the thresholds that `after` exceeds, the worst first,
+/// followed by those that cannot be checked.
 pub fn compare<'a>(before: &'a [Measured], after: &'a [Measured]) -> (Comparison<'a>, Vec<Failure>) {
     let contains =
         |side: &[Measured], wanted: &Measured| side.iter().any(|other| other.scenario == wanted.scenario);

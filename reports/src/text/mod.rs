@@ -38,15 +38,19 @@ pub(crate) fn wrapped_after(start_column: usize, text: &str, width: usize, inden
 /// The usual width of a label column, including its indent.
 pub(crate) const LABEL_WIDTH: usize = 18;
 
+/// The number of spaces before a label.
+const LABEL_INDENT: usize = 2;
+
 /// Formats a label in `label_width` columns, including an indent of two, with wrapped text beside it and a
 /// final newline. The text starts on the next line if the label leaves no gap.
 pub fn labelled(label: &str, text: &str, label_width: usize, width: usize) -> String {
-    let leaves_no_gap = !label.is_empty() && label.chars().count() + 2 >= label_width;
+    let leaves_no_gap = !label.is_empty() && label.chars().count() + LABEL_INDENT >= label_width;
     if leaves_no_gap && !text.is_empty() {
         return format!("  {label}\n{}", labelled("", text, label_width, width));
     }
     let text = wrapped(text, width, label_width);
-    let line = format!("  {label:<padded_width$}{text}", padded_width = label_width.saturating_sub(2));
+    let line =
+        format!("  {label:<padded_width$}{text}", padded_width = label_width.saturating_sub(LABEL_INDENT));
     format!("{}\n", line.trim_end())
 }
 
@@ -58,8 +62,8 @@ pub(crate) fn labelled_list(label: &str, text: &str, label_width: usize, width: 
     // Only the first item has the label.
     let labels = std::iter::once(label).chain(std::iter::repeat(""));
     let item = |(label, item): (&str, &str)| {
-        let item = wrapped(item, width, label_width + 2);
-        format!("  {label:<width$}- {item}\n", width = label_width - 2)
+        let item = wrapped(item, width, label_width + "- ".len());
+        format!("  {label:<padded_width$}- {item}\n", padded_width = label_width - LABEL_INDENT)
     };
     labels.zip(text.lines()).map(item).collect()
 }

@@ -46,13 +46,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
 /// The names of the scenarios, and the number of entries in every other topic.
 fn overview(kinds: &[Kind], width: usize) -> String {
+    const COUNT_COLUMN_WIDTH: usize = 26;
     let mut lines = String::new();
     for kind in kinds {
         let terms = names::all(*kind);
         let list_command = command(["list", &text::id(kind)]);
         let singular = kind.singular_noun();
         let noun = if terms.len() == 1 { singular.to_owned() } else { plural(*kind) };
-        lines += &format!("{:<26}{list_command}\n", format!("{} {noun}", terms.len()));
+        lines += &format!("{:<COUNT_COLUMN_WIDTH$}{list_command}\n", format!("{} {noun}", terms.len()));
         if *kind == Kind::Scenarios {
             let scenario_names: Vec<_> = terms.iter().map(|term| term.name).collect();
             lines += &format!("  {}\n\n", wrapped(&scenario_names.join(", "), width, 2));
@@ -108,6 +109,7 @@ const fn note_and_details(kind: Kind) -> (&'static str, &'static [&'static str])
          than once)",
             &["due"],
         ),
+        // `heavy` is the factor by which swarm testing can multiply the scenario's amount of this fault.
         Kind::Faults => ("", &["key", "heavy"]),
         Kind::Keys => ("", &["for", "values", "meaning"]),
         _ => ("", &[]),

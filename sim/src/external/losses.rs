@@ -1,4 +1,4 @@
-//! Describes what faults did to a program's files between two boots.
+//! Describes what faults did to a program's files between two boots, to explain the cause of a failure.
 //!
 //! The world records an [`Effect`] for each file that a fault changed, with its cause. The simulated disk
 //! numbers its operations, and lists those that a power failure undid. This module combines both into
@@ -36,7 +36,8 @@ pub struct RequestWork {
 }
 
 impl RequestWork {
-    /// Combines this work with `later` work. The range of operations includes any that happened in between.
+    /// Combines this work with `later` work, as when one request makes several calls to a shared server. The
+    /// range of operations includes any that happened in between.
     pub fn followed_by(&self, later: &Self) -> Self {
         // If the earlier work changed nothing, the range starts with the later work.
         let start = if self.changed.is_empty() { later.operations.start } else { self.operations.start };
@@ -70,7 +71,8 @@ struct FalseFlush {
 /// Collects what is needed to describe the losses of one node, over all its boots.
 #[derive(Default)]
 pub struct LossTracker {
-    /// The number of disk operations at the last answer that took effect.
+    /// The number of the disk's latest operation when the program last answered. An answer that a crash
+    /// discarded does not count.
     pub answered_operations: u64,
     /// The files that were changed through a mapping.
     mapped_files: SortedSet<String>,
@@ -89,6 +91,7 @@ impl LossTracker {
                 self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
             }
             Operation::FlushRange { path, .. } => {
+                // This flush is real. If an earlier write is lost anyway, it was outside the flushed range.
                 let call = "msync of another range";
                 self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
             }

@@ -62,10 +62,10 @@ pub struct Header {
     pub token: Option<u64>,
     /// A field that no signature covers. It is 0 in the original, and some replays change it.
     pub unsigned: u64,
-    /// Only for a receiver that authenticates packets.
+    /// False in a forgery. Present only if the receiver has declared `authenticates`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub authentic: Option<bool>,
-    /// Only from a sender that retries messages.
+    /// An id that is the same in every retry of a message. Present only if the sender has declared `retries`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }

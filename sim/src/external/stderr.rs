@@ -28,7 +28,7 @@ pub struct StderrExcerpt {
 }
 
 impl StderrExcerpt {
-    /// Consumes everything in `input`.
+    /// Consumes everything in `input`, which buffers the bytes that were read from the program's pipe.
     pub fn take_from(&mut self, input: &mut Lines) {
         for part in input.pending().split_inclusive(|byte| *byte == b'\n') {
             // One byte beyond the limit is kept, so that `end_line` notices a line that is too long.

@@ -1,8 +1,12 @@
 //! When a disk operation completes: its service time, and the queue in front of the disk.
 //!
-//! A *call* is an operation in flight, identified by the key of its slot in `World::disk_calls`. Each node
-//! has two FIFO queues, one for flushes and one for all other calls. A queue's *depth* limits how many calls
-//! it serves at once. A slowed call is served for longer, and a stuck one does not enter a queue.
+//! The plan's machine *profile* has the basic latencies. Its optional *disk model* refines them, and sets up
+//! the queues.
+//!
+//! A *call* is an operation in flight, identified by the key of its slot in `World::disk_calls`. Its *class*
+//! is its kind of operation, except that an `O_DSYNC` write counts as a flush. Each node has two FIFO queues,
+//! one for flushes and one for all other calls. A queue's *depth* limits how many calls it serves at once. A
+//! fault can slow a call, which is then served for longer, or make it stuck, so that it enters no queue.
 //!
 //! Waiting flushes can be merged and served as one. A flush never joins one that has already started, because
 //! that one need not cover its data.
@@ -21,6 +25,10 @@ use std::collections::VecDeque;
 
 /// The number of bytes whose transfer takes the profile's `transfer_ns`.
 const TRANSFER_UNIT_BYTES: u64 = 4096;
+
+/// The service time during a boot, if the protection specifies that booting takes no disk time. It is not 0,
+/// because a long boot in which time never advances would count as a livelock.
+const INSTANT_LATENCY_NS: u64 = 1;
 
 /// The queues of one node's disk.
 #[derive(Debug, Default)]
@@ -143,9 +151,7 @@ impl World {
         {
             latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
         }
-        // Some protections specify that booting takes no disk time. Time must still advance, or a long boot
-        // would count as a livelock.
-        if self.has_instant_boots && !self.is_ready(node) { 1 } else { latency_ns }
+        if self.has_instant_boots && !self.is_ready(node) { INSTANT_LATENCY_NS } else { latency_ns }
     }
 }
 
@@ -169,7 +175,6 @@ impl DiskCallMeta {
 
     /// The service time, without faults or queueing.
     pub(super) fn latency_ns(&self, plan: &Plan, disk: &Disk) -> u64 {
-        // The machine profile has the basic latencies. The plan's optional disk model refines them.
         let latency = &plan.profile.disk_latency;
         let default_model = DiskModel::default();
         let model = plan.disk_model().unwrap_or(&default_model);
@@ -183,8 +188,10 @@ impl DiskCallMeta {
             _ if transferred_bytes.is_some() => (0, None),
             _ => (self.modelled_metadata_ns(model, disk).unwrap_or(latency.metadata_ns), None),
         };
+        // The random value is derived from the seed and from this call's identity.
         let random = self.identity(plan.seed).draw(Purpose::DiskLatency);
-        // A flush samples the model's distribution, if the model specifies one. `fixed_ns` is its minimum.
+        // A flush samples the model's distribution, with `fixed_ns` as its minimum. A distribution that the
+        // model leaves unspecified has no highest value.
         if let Some(distribution) = flush_distribution
             && distribution.highest_ns().is_some()
         {

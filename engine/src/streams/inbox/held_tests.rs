@@ -62,7 +62,8 @@ fn held_mail_round_trips_and_other_bytes_do_not_decode() {
     assert_eq!((decoded.held, decoded.seal), (mail.held, mail.seal));
     assert_eq!(decoded.payload.encoded(), mail.payload.encoded());
     assert!(verify_mail(decoded, NOW).is_ok());
-    // Truncate it within the marker, after the marker, and before its last byte.
+    // The encoding starts with a fixed marker. Truncate it to nothing, within the marker, after the marker,
+    // and before its last byte.
     for end in [0, 5, HELD_MAIL_MARKER.len(), mail.encoded().len() - 1] {
         assert!(HeldMail::decode(mail.encoded().slice(..end)).is_err(), "{end} bytes");
     }

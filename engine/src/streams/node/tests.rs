@@ -56,8 +56,10 @@ fn third_party() -> Signer {
 #[derive(Default)]
 struct Script {
     frames: Mutex<VecDeque<Frame<usize>>>,
+    /// How long the node waits for the admission of a frame.
     timeout: Option<Duration>,
     log: Mutex<Vec<&'static str>>,
+    /// The tags of the frames that the node has finished with.
     released: Mutex<Vec<usize>>,
     forwarded: Arc<Mutex<Vec<Bytes>>>,
 }
@@ -147,6 +149,7 @@ async fn signed_frames(kind: MessageKind, destination: Did, length: usize) -> Ve
         id: TransactionId([1; 16]),
         sequence: sender.reserve(destination, kind.class()).await.unwrap().first,
         reply_via: None,
+        // The first byte of the data specifies the kind of message.
         data: &vec![kind as u8; length],
         issued: NOW,
         lifetime_ms: DEFAULT_LIFETIME_MS,

@@ -1,11 +1,12 @@
-//! Rate limits per origin: two in-memory token buckets for each stream.
+//! Limits the rate at which an origin's messages are admitted, separately for each of its streams.
 //!
-//! In any period, an origin is admitted at most its burst plus its rate times the period. A rejection
-//! consumes nothing, a reservation can be undone exactly, and the tables are bounded. A restart resets the
-//! quota, because it limits load and plays no part in replay protection.
+//! Each stream has a *record* of two in-memory token buckets: one counts messages and the other bytes. Each
+//! *lane*, which here is a traffic class, has a bounded table of records. This file has the limits, errors
+//! and counters; the tables are in [`OriginQuota`].
 //!
-//! One bucket counts messages and the other bytes. This file has the limits, errors and counters; the buckets
-//! are in [`OriginQuota`]. A *lane* here is a traffic class, and a *record* is one stream's pair of buckets.
+//! In any period, a stream is admitted at most its burst plus its rate times the period. An admission takes
+//! its tokens with a *reservation*, which can be undone exactly. A rejection consumes nothing. A restart
+//! resets the quota, because it limits load and plays no part in replay protection.
 
 mod lane;
 #[cfg(test)]
@@ -17,8 +18,8 @@ use super::key::{Class, StreamKey};
 use super::wire::put_number;
 use crate::units::MonotonicNs;
 
-/// The minimum byte charge for a message with [`MessageLimit::Delegated`]. At the default rates, this allows
-/// 256 such messages per second.
+/// The minimum byte charge for a message with [`MessageLimit::Delegated`], which takes no message token. At
+/// the default rates, this allows 256 such messages per second. The name is unrelated to delegated keys.
 pub const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 
 /// The limits of one lane. All of them are at least 1 in a [`QuotaConfig`].
@@ -32,7 +33,8 @@ pub struct LaneQuota {
     pub bytes_per_s: u64,
     /// Capacity of the byte bucket. A longer message is never admitted.
     pub byte_burst: u64,
-    /// The maximum number of streams that have buckets.
+    /// The maximum number of streams that have buckets. To make room, a stream's record can be evicted only
+    /// if both of its buckets are full.
     pub records: usize,
 }
 

@@ -20,8 +20,8 @@ use groundhog_sim::units::{MessageId, NodeId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
 
-/// Plans with more actions and faults are not listed.
-const MAX_PLANNED: usize = 12;
+/// The text that accompanies a diagram lists the plan only if it has at most this many actions and faults.
+const MAX_LISTED_PLAN_ITEMS: usize = 12;
 
 /// The end of a timeline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -63,9 +63,11 @@ pub struct Diagram {
     first_actors: BTreeMap<MessageId, NodeId>,
     /// The violations that have a row.
     shown_violations: Vec<Violation>,
-    /// All violations that were added, with or without a row.
+    /// All violations that were added, with or without a row. When the run is over, this shows which
+    /// violations of its outcome are still missing.
     all_violations: Vec<Violation>,
-    /// The number of events up to the end of the diagram, excluding logs.
+    /// The number of events up to the end of the diagram, excluding logs. A note uses it to state how many
+    /// events followed.
     events_added: u64,
     /// Whether the height is unlimited.
     is_unabridged: bool,
@@ -82,7 +84,7 @@ impl Diagram {
         requested_nodes: BTreeSet<NodeId>,
         describer: Option<Describer>,
     ) -> Self {
-        let is_short = plan.actions.len() + plan.faults.len() <= MAX_PLANNED;
+        let is_short = plan.actions.len() + plan.faults.len() <= MAX_LISTED_PLAN_ITEMS;
         let rows = Rows::new(plan, describer);
         let plan = AssertUnwindSafe(is_short.then(|| plan.clone()));
         Self { plan, rows, until, requested_nodes, ..Self::default() }

@@ -93,6 +93,7 @@ pub fn main(action: &StoreCommand) -> Result<Exit> {
     if clears_guard_peer(action, &files) || is_guard_store(&files) {
         return run_on_guard_store(action, &files);
     }
+    // Any other store is treated as one of streams. Warn if its records are too damaged to confirm that.
     if streams::is_unidentified(path)? {
         text::err(format!("{}\n", wrapped(&guard::unidentified_note(), width(), 0)));
     }

@@ -19,7 +19,7 @@ pub struct Pending {
     pub origin: Option<String>,
     /// The verdict that the real node logged, if any.
     pub observed: Option<String>,
-    /// How far the record's time is before that of the previous record.
+    /// How far the record's time is before that of the previous record, or 0 if time did not run backwards.
     pub stepped_back_ms: u64,
     pub answer: Receiver<Answer>,
 }
@@ -42,7 +42,8 @@ impl<'a> AnswerWriter<'a> {
         }
     }
 
-    /// Processes answers up to the first that is not available yet.
+    /// Writes or counts the answers up to the first that is not available yet. Records in `diagnostics` where
+    /// time ran backwards, and whether the real node's verdict agrees with the engine's.
     pub fn drain(&mut self, diagnostics: &mut Diagnostics) {
         while let Some((record, mut answer)) = self.pop_answered() {
             if record.stepped_back_ms > 0 {
@@ -83,7 +84,8 @@ impl<'a> AnswerWriter<'a> {
         }
     }
 
-    /// Writes the remaining answers, or the summary with `origin_field` as its first heading.
+    /// Writes the buffered answers, or the summary. `origin_field` is the name of the log's field that
+    /// identifies the sender, and heads the summary's first column.
     pub fn finish(mut self, origin_field: &str) {
         self.flush();
         if let Some(summary) = self.summary {

@@ -8,7 +8,8 @@ use groundhog_sim::plan::{Draw, Entry, Plan, Scenario, generate, generate_swarm}
 use groundhog_sim::protection::all;
 use std::ops::Range;
 
-/// It has three lines. If a test appends a section, its header is on line 4 and its first key on line 5.
+/// A scenario with only the required keys. If a test appends a section, its header is on line 4 and its first
+/// key on line 5.
 const MINIMAL_SCENARIO: &str = "format = 1\nname = \"test\"\nnodes = 4\n";
 
 fn setting(key: &str, value: &str) -> Setting {
@@ -152,7 +153,7 @@ fn every_value_can_be_a_distribution_that_a_setting_gives() {
         let value = format!("{{ choices = [\"{first}\", \"{second}\"], weights = [2, 1] }}");
         read("test.toml", MINIMAL_SCENARIO, &[Setting { key: name.to_owned(), value }]).expect(name);
     }
-    // `nodes` cannot be a distribution, because counts are relative to it.
+    // `nodes` cannot be a distribution, because the counts of bursts, hubs and faults are relative to it.
     assert_eq!(
         setting_error("nodes", "{ min = 2, max = 3 }"),
         "--set: nodes: expected an integer from 2 to 10000, found table"
@@ -200,7 +201,7 @@ fn the_last_setting_of_a_key_wins_over_the_file() {
     let scenario = read("test.toml", &format!("{MINIMAL_SCENARIO}[links]\nchannels = 4\n"), &settings)
         .expect("the scenario is valid");
     assert_eq!(scenario.draws["links.channels"], Draw::Between(2, 3));
-    // Counts stay relative to the file's 4 nodes.
+    // `counts_for` is the number of nodes for which the file's counts were written, so it stays at 4.
     assert_eq!((scenario.nodes, scenario.counts_for), (6, 4));
 }
 
@@ -250,7 +251,7 @@ fn assert_valid_plans(step: usize) {
     }
 }
 
-/// When the plan requests its last copy of a message.
+/// The time at which the plan's workload sends its last message or copy of a message.
 fn last_send_us(plan: &Plan) -> u64 {
     // The time from the first repeat to the last, in the unit of the interval field.
     let repeats_span = |entry: &Entry, count_field, interval_field| {

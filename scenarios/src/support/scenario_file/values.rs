@@ -46,6 +46,7 @@ fn integer(
         Ok(number) => match i64::try_from(number) {
             Ok(number) if range.contains(&number) => return Ok(number),
             _ if text == number.to_string() => format!("{expected}, found {text}"),
+            // The text has a unit or another notation, so also show the number that it stands for.
             _ => format!("{expected}, found {text}, which is {number}"),
         },
         Err(QuantityError::NotANumber) => {

@@ -1,6 +1,9 @@
-//! The state of shrinking. A `Search` holds the simplest failing plan so far, and runs the candidates that
-//! the passes propose. A candidate replaces that plan if it violates the same invariant, has a lower `Weight`
-//! and keeps the original's `Assumptions`.
+//! The state of shrinking. A `Search` holds the *best* plan, which is the simplest failing one so far. A
+//! *pass* is a function that proposes one kind of edit to it, and the edited plans are *candidates*.
+//!
+//! A candidate becomes the best plan if it violates the same invariant, is *lighter* (simpler, as measured by
+//! `Weight`) and keeps the original's `Assumptions`. Those exclude violations that are not bugs, such as one
+//! that comes from clocks beyond the protection's tolerance.
 //!
 //! A plan *needs its bugs* if it violates the invariant only with its injected bugs enabled. If the original
 //! needs them, the minimal case must too, because it would otherwise show an unrelated failure.
@@ -41,8 +44,9 @@ pub(super) struct Search<'r> {
     pub(super) removes_earliest_first: bool,
     /// The number of schedule seeds with which each candidate is currently tried.
     schedule_count: usize,
-    /// Whether each candidate is also run without the injected bugs, and not only the result of each pass.
-    checks_bugs_each_step: bool,
+    /// Whether each violating candidate is also run without the injected bugs, and not only the result of
+    /// each pass. It has an effect only if `needs_bugs` is set.
+    checks_each_candidate: bool,
     /// The digests and schedule seeds of the candidates that did not violate the invariant.
     non_violating_trials: SortedSet<(PlanDigest, u64)>,
     /// The candidates that violate the invariant even without the injected bugs.
@@ -54,7 +58,7 @@ pub(super) struct Search<'r> {
     /// The number of runs so far.
     pub(super) runs: u64,
     /// How many candidates were accepted.
-    accepted_steps: u64,
+    accepted_count: u64,
 }
 
 impl<'r> Search<'r> {
@@ -74,27 +78,28 @@ impl<'r> Search<'r> {
             needs_bugs: false,
             removes_earliest_first: false,
             schedule_count: 1,
-            checks_bugs_each_step: false,
+            checks_each_candidate: false,
             non_violating_trials: SortedSet::new(),
             unrelated_failures: SortedSet::new(),
             trigger_rounds: SortedMap::new(),
             // The runs that confirmed the original failure count too.
             runs: CONFIRMATION_RUNS,
-            accepted_steps: 0,
+            accepted_count: 0,
             best_run: run,
         };
         // Drop the notes about settings that the plan's generator had to change. They do not affect a run.
         search.best.clear_adjustments();
         search.needs_bugs = !plan.bugs.is_empty() && search.fails_without_bugs(plan) == Ok(false);
         // A violation at the end of a run, such as an undelivered message, can also come from ending the run
-        // too early. If the original needs its bugs, each candidate is also run without them. If that run
-        // passes, the candidate leaves enough time. Otherwise there is no such comparison, so candidates must
-        // leave as much time as the original.
+        // too early. There are two ways to rule that out:
+        // - If the original needs its bugs, each candidate must pass without them, which shows that it leaves
+        //   enough time.
+        // - If it does not, each candidate must leave as much time at its end as the original.
         let fails_at_end = is_violated_at_end(&search.best_run);
         if fails_at_end && !search.needs_bugs {
             search.assumptions.require_end_margins(plan);
         }
-        search.checks_bugs_each_step = fails_at_end;
+        search.checks_each_candidate = fails_at_end;
         search
     }
 
@@ -106,18 +111,18 @@ impl<'r> Search<'r> {
         &mut self,
         pass: fn(&mut Self) -> Result<(), OutOfTime>,
     ) -> Result<bool, OutOfTime> {
-        let steps_before = self.accepted_steps;
+        let count_before = self.accepted_count;
         let before = self.checkpoint();
         let mut result = pass(self);
         let needs_check =
-            self.accepted_steps > steps_before && self.needs_bugs && !self.checks_bugs_each_step;
+            self.accepted_count > count_before && self.needs_bugs && !self.checks_each_candidate;
         if needs_check && !self.best_needs_bugs() {
             self.restore(before);
-            self.accepted_steps = steps_before;
-            self.checks_bugs_each_step = true;
+            self.accepted_count = count_before;
+            self.checks_each_candidate = true;
             result = result.and_then(|()| pass(self));
         }
-        result.map(|()| self.accepted_steps > steps_before)
+        result.map(|()| self.accepted_count > count_before)
     }
 
     pub(super) fn checkpoint(&self) -> Checkpoint {
@@ -159,8 +164,9 @@ impl<'r> Search<'r> {
         result
     }
 
-    /// Whether the best plan is too slow for the hundreds of runs that simplify times and settings. This
-    /// depends only on the plan, so that the result does not depend on the machine.
+    /// Whether the best plan is too slow for the hundreds of runs that simplify times and settings. That is
+    /// so if it starts real processes or sends many messages. Real time is not measured, so that the result
+    /// does not depend on the machine.
     pub(super) fn is_costly(&self) -> bool {
         self.best.protection.is_external() || Size::of(&self.best).messages > COSTLY_MESSAGES
     }
@@ -250,7 +256,7 @@ impl<'r> Search<'r> {
         Ok(true)
     }
 
-    /// Switches to a small schedule seed, if the invariant is violated under one.
+    /// Switches to a schedule seed below `SCHEDULE_SEEDS`, if the invariant is violated under one.
     pub(super) fn try_small_schedule_seeds(&mut self) -> Result<(), OutOfTime> {
         if self.best.schedule_seed < SCHEDULE_SEEDS as u64 {
             return Ok(());
@@ -307,11 +313,11 @@ impl<'r> Search<'r> {
     /// Accepts a violating candidate, unless it is found not to need the injected bugs that the original
     /// needs.
     fn accept_unless_unrelated(&mut self, candidate: Plan, run: CandidateResult) -> Result<bool, OutOfTime> {
-        if self.needs_bugs && self.checks_bugs_each_step && self.fails_without_bugs(&candidate)? {
+        if self.needs_bugs && self.checks_each_candidate && self.fails_without_bugs(&candidate)? {
             return Ok(false);
         }
         self.replace_best(candidate, run);
-        self.accepted_steps += 1;
+        self.accepted_count += 1;
         Ok(true)
     }
 

@@ -1,11 +1,15 @@
-//! Proposes other triggers for a plan's faults. A *trigger* (`When`) decides when a fault strikes: at a time,
-//! or at the Nth disk operation, task poll or engine step in one incarnation (`Life`) of a node.
+//! Changes when a plan's faults strike, to make a minimal case easier to read and to help it shrink further.
+//!
+//! A fault's *trigger* is its field `at`, a `When`. It is a time, or the Nth disk operation, task poll or
+//! step in one incarnation (`Life`) of a node. A *step* is a named stage that the engine reports, such as one
+//! of a commit.
 //!
 //! An operation or poll number means nothing to a reader, so `simplify_triggers` replaces it with a step or a
 //! time. Removing earlier work changes these numbers, so `with_shifted_triggers` proposes nearby ones.
 //!
-//! A *waiting crash* has a start time and a deadline, and strikes at the Nth occurrence of some event between
-//! them. `Fault::can_have_trigger` and `Plan::trigger` refer only to that event, not to the fault's `When`.
+//! A *waiting crash* has a start time and a deadline, and strikes at the Nth occurrence of its *awaited
+//! event* between them. The plan stores that event separately, and its methods call it a trigger too:
+//! `Fault::can_have_trigger` identifies a waiting crash, and `Plan::trigger` returns its awaited event.
 
 use super::search::Search;
 use super::times::NS_PER_US;
@@ -14,8 +18,8 @@ use crate::plan::{Fault, FaultKind, Phase, Plan, When};
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::Step;
 
-/// The number of occurrences of each step that are tried as the trigger of a crash.
-const STEP_COUNTS: u32 = 3;
+/// Only the first occurrences of each step, up to this number, are tried as the trigger of a crash.
+const MAX_STEP_OCCURRENCE: u32 = 3;
 
 /// The maximum number of incarnations in which to look for a step that can replace a crash's time.
 const MAX_INCARNATIONS: usize = 4;
@@ -89,6 +93,7 @@ fn alternative_triggers(plan: &Plan, fault: &Fault, began: Option<SimTime>) -> V
 /// The incarnations of `node` in which to look for a step that can replace the trigger of its crash.
 fn incarnations_to_search(plan: &Plan, node: NodeId, trigger: When) -> Vec<Life> {
     match trigger {
+        // The trigger is a step already.
         When::Step { .. } => Vec::new(),
         When::Operation { life, .. } | When::Poll { life, .. } => vec![life],
         When::Time { .. } => {
@@ -106,7 +111,7 @@ fn is_crash_of(fault: &Fault, node: NodeId) -> bool {
 /// The steps of an incarnation to try as the trigger of a crash.
 fn step_triggers(node: NodeId, life: Life) -> impl Iterator<Item = When> {
     let at = move |step, count| When::Step { node, life, step, table: None, count };
-    (1..=STEP_COUNTS).flat_map(move |count| Step::ALL.iter().map(move |step| at(*step, count)))
+    (1..=MAX_STEP_OCCURRENCE).flat_map(move |count| Step::ALL.iter().map(move |step| at(*step, count)))
 }
 
 /// The time at which a fault began, rounded down and up to a microsecond.
@@ -145,7 +150,8 @@ fn with_awaited_count(plan: &Plan, crash: &Fault, count: u32) -> Plan {
     plan
 }
 
-/// The plan in which a disk fault skips one operation fewer.
+/// The plan in which the disk fault at `index` strikes one operation earlier, by skipping one fewer. Returns
+/// `None` for another kind of fault, or for one that skips nothing.
 fn one_operation_earlier(plan: &Plan, index: usize) -> Option<Plan> {
     let mut plan = plan.clone();
     let FaultKind::Disk { skip, .. } = &mut plan.faults[index].kind else { return None };

@@ -19,7 +19,8 @@ pub struct SweptCrash {
     pub death: Death,
     /// The number of unflushed disk changes, and which of them survive.
     pub survivors: Survivors,
-    /// The disk state that the probe predicted.
+    /// A hash of the disk image that this crash should leave, as predicted by the run that found the crash
+    /// point. The sweep compares it with the image that the crash really leaves.
     pub state: State,
     /// The plan's own crashes at the same point, which this one replaces.
     pub instead_of: Vec<FaultId>,

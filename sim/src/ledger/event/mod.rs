@@ -4,8 +4,8 @@
 //! processes. The text appears in timelines.
 //!
 //! A message belongs to the workload, and a frame is one transmission on a link. A frame has a lane (its
-//! traffic class) and travels on one of the link's channels. A `Life` numbers a node's boots, and a `Death`
-//! is a kind of crash.
+//! traffic class) and travels on one of the link's channels. A `Life` numbers a node's boots, which are also
+//! called incarnations, and a `Death` is a kind of crash.
 
 mod encoding;
 mod text;
@@ -29,8 +29,8 @@ use groundhog_engine::host::observe::{BatchNumber, CommitEvent, Encode, Reported
 use groundhog_engine::units::WallMs;
 use std::any::Any;
 
-/// The last step of a commit that an engine reported, the number of its batch, and how many sender and
-/// receiver records it touched.
+/// How far a commit had come when its node crashed: the last step that the engine reported, the number of the
+/// batch, and how many sender and receiver records it touched.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LastStep(pub Step, pub BatchNumber, pub Roles);
@@ -177,6 +177,7 @@ impl Event<'_> {
     #[doc(hidden)]
     #[inline]
     pub fn number(&self) -> u8 {
+        // These three variants only wrap another event, and take the number of that event's kind.
         match self {
             Self::Commit { event, .. } => event.kind() as u8,
             Self::Engine { event, .. } => event.kind(),

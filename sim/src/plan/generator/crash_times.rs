@@ -3,6 +3,9 @@
 //! Such a crash waits from a start time until its node reaches some point, such as a step of a commit, and
 //! strikes at a deadline otherwise. A node reaches these points only while it has messages to handle, so the
 //! start is put into one of the node's bursts. This therefore runs after the workload has been generated.
+//!
+//! The *fault period* ends at `Draft::chaos_us`. A crash must strike by `Draft::fault_horizon_us`, which
+//! leaves its node time to restart within that period.
 
 use super::Draft;
 use crate::plan::crash_model::{Point, Trigger};
@@ -94,7 +97,8 @@ fn sample_start_us(trigger: Trigger, node_bursts: &NodeBursts, dice: &mut Dice) 
     let NodeBursts { sent, received } = node_bursts;
     let waits_for_sender_commit = matches!(trigger.on, Point::Step { table: Some(Table::Sender), .. });
     if waits_for_sender_commit {
-        // A sender might write only at its first message of a boot, so use the first eighth of its bursts.
+        // One write leases many sequences, so a sender might write only at its first message of a boot.
+        // Therefore use the first eighth of its bursts.
         let earliest = &sent[..sent.len().div_ceil(8)];
         return dice.pick(earliest).map_or(0, |burst| burst.start_us);
     }

@@ -71,6 +71,7 @@ impl Traffic {
         let sample_key = |key: &Key| draft.roll::<u64>(key, &mut draft.dice(key.path, 0));
         let senders = sample_key(&TRAFFIC.senders);
         let in_flight = sample_key(&TRAFFIC.in_flight);
+        // A scenario sets at most one of the two rates.
         let total_rate = sample_key(&TRAFFIC.rate_per_s) + senders * sample_key(&TRAFFIC.sender_rate_per_s);
         let is_poisson = sample_key(&TRAFFIC.arrivals) != 0;
         let arrivals = if in_flight > 0 {
@@ -84,8 +85,8 @@ impl Traffic {
         };
         let requested_ms = sample_key(&TRAFFIC.duration_ms);
         let duration_us = series::fitted_duration_us(&draft.scenario, requested_ms * 1_000);
-        let remedy = "the measured time was lengthened to fit its faults and bursts";
-        draft.report_change(TRAFFIC.duration_ms.path, requested_ms, duration_us / 1_000, remedy);
+        let explanation = "the measured time was lengthened to fit its faults and bursts";
+        draft.report_change(TRAFFIC.duration_ms.path, requested_ms, duration_us / 1_000, explanation);
         let schedule = Schedule {
             arrivals,
             interval_ns: sender_interval_ns(senders, total_rate),
@@ -96,7 +97,8 @@ impl Traffic {
             salt: 0,
         };
         let start_us = sample_key(&TRAFFIC.start_ms) * 1_000;
-        // Leave room for the longest fault or burst to start at the very end of the traffic.
+        // Extend the fault period, so that the longest fault or burst can start at the very end of the
+        // traffic.
         draft.extend_chaos(start_us + schedule.length_us() + series::longest_us(&draft.scenario));
         Some(Self { senders, in_flight, start_us, schedule })
     }

@@ -36,7 +36,7 @@ use std::sync::Arc;
 /// Receives the events of a streams run from the ledger, and produces its outcome.
 pub struct StreamsMonitor {
     model: SharedModel,
-    /// Collects the totals and metrics that start the outcome.
+    /// Collects the run's totals and metrics. It creates the outcome, to which the checkers then add.
     collector: Collector,
     checkers: Checkers<MonitorChecker>,
     audit: Arc<Audit>,
@@ -119,7 +119,8 @@ impl ledger::Monitor for StreamsMonitor {
         is_complete: bool,
         violations: &mut Vec<Violation>,
     ) -> Outcome {
-        // The final checks must not attribute a violation to the record of the last event.
+        // `numbers` holds the indices of what the current event refers to, such as its record. Clear them, so
+        // that the final checks do not attribute a violation to the record of the last event.
         self.model.numbers.forget_event();
         let now = Now { at, view, model: &self.model };
         let mut outcome = self.collector.finish(&now);
@@ -138,6 +139,7 @@ fn move_crashes_before_case_counts(outcome: &mut Outcome) {
     if let Some(crashes_index) = outcome.figures.get_index_of(CRASHES)
         && let Some(checked_index) = outcome.figures.get_index_of(CHECKED)
     {
+        // The crashes come earlier, so taking them out moves the case counts down by one index.
         outcome.figures.move_index(crashes_index, checked_index - 1);
     }
 }

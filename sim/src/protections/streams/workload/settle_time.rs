@@ -12,14 +12,16 @@ use crate::units::NodeId;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::FRAME_MAX_BYTES;
 
-/// The estimate assumes that a batch writes its records one after another, but counts at most this many.
+/// The estimate assumes that a batch writes its records one after another. It counts at most this many, which
+/// bounds the time that a node with many streams adds to the run.
 const MAX_SERIAL_RECORDS: u64 = 64;
 
 /// Signatures verified for a message that arrives directly from its origin: the delegation's and the
 /// transaction's.
 const VERIFICATIONS: u64 = 2;
 
-/// Signatures verified for a relayed message, which the relay also signs.
+/// Signatures verified for a relayed message: the origin's two, the relay's delegation and the relay's own
+/// signature.
 const RELAYED_VERIFICATIONS: u64 = 4;
 
 /// The size of a frame without its data: delegations, proofs and headers.
@@ -115,7 +117,8 @@ impl Backlog<'_> {
                 };
                 self.add_burst(action, burst, frames_per_message.into());
             }
-            // A flood causes the same work as a burst of its size.
+            // A flood causes the same work as a burst of its size. It is assumed to travel over the ring,
+            // unless it names a relay in `via`.
             &Act::Flood(Flood { to, via, class, count, bytes, .. }) => {
                 let route = if via.is_some() { Route::Links } else { Route::Ring };
                 let burst = Burst { via, route, count, bytes, ..Burst::one(to, class) };

@@ -1,9 +1,11 @@
 //! A model of the delegations that a receiver caches for each connection.
 //!
-//! A frame carries each delegation either inline, with a timestamp, or as a reference to an earlier one. The
-//! receiver answers each inline delegation with whether it has kept it, and drops a frame with a reference
-//! that it cannot resolve. It keeps a delegation until it needs the space and no reference to it can still be
-//! in flight.
+//! A *link frame* starts with `MARKER` and carries two delegations: the origin's and the last hop's. Each is
+//! either inline, with a timestamp (its *stamp*), or a reference to an earlier one by its digest.
+//!
+//! The receiver answers each inline delegation with `Known` if it has kept it, and with `Disclaimed` if it
+//! has no room. It drops a frame with a reference that it cannot resolve. It keeps a delegation until it
+//! needs the space and no reference to it can still be in flight.
 
 use super::RecentUses;
 use super::link_frame::{MARKER, Mention, mentions};
@@ -131,6 +133,7 @@ fn resolve_delegations(
     now: MonotonicNs,
 ) -> ResolutionSummary {
     let mut summary = ResolutionSummary::default();
+    // A malformed frame has no mentions, so it leaves the table unchanged.
     for Mention { digest, stamp } in mentions(frame).into_iter().flatten() {
         match stamp {
             // Only an inline delegation has a stamp.

@@ -49,7 +49,7 @@ fn engine_event(event: Report<'_>) -> Event<'_> {
     Event::Engine { node: NODE, life: Life(0), event }
 }
 
-/// A change to a record of `table` joins the gathering batch.
+/// A change to a record of `table` is *staged*: it joins `batch`, which is still gathering changes.
 fn change_staged(batch: BatchNumber, table: Table) -> Event<'static> {
     // The batch model ignores the decision.
     let decision = Decision::Refused { reason: "none" };
