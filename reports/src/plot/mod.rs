@@ -1,6 +1,7 @@
 //! Charts. Each kind of chart builds a [`Plot`], which [`render`] draws with plotters.
 //!
 //! An HTML report holds each chart in a wide and a narrow layout, so that labels keep their size on a phone.
+//! A third layout is used for the chart's own `.svg` file.
 
 mod axis;
 mod categories;
@@ -135,7 +136,8 @@ impl Charts {
 
     /// Adds the chart's file and returns the chart as HTML.
     pub(crate) fn add(&mut self, plot: &Plot) -> Markup {
-        // `file_stem` turns spaces and punctuation into dashes. Collapse each run of dashes into one.
+        // `file_stem` turns spaces, punctuation and non-ASCII characters into dashes, so the name can be
+        // truncated at any byte. Collapse each run of dashes into one.
         let words = file_stem(&format!("{} {}", self.prefix, plot.title)).to_lowercase();
         let mut stem = words.split('-').filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
         stem.truncate(Self::MAX_STEM);

@@ -4,9 +4,10 @@
 //! repeats each traced operation on that disk, where the operation takes simulated time and a crash can undo
 //! it.
 //!
-//! The simulator sends the program *requests*, and the program gives an *answer* to each. A `Batch` holds the
-//! operations that were traced in one turn of the program. The node's *session* outlives its boots, and
-//! `session.losses` follows the operations in order to describe what a crash has lost.
+//! The simulator sends the program *requests*, and the program gives an *answer* to each. The program runs in
+//! *turns*, each until it answers, exits, times out or blocks. A `Batch` holds the operations that were
+//! traced in one turn. The node's *session* outlives its boots, and `session.losses` follows the operations
+//! in order to describe what a crash has lost.
 
 use super::boot::with_world;
 use super::directory::{Directory, FileId};
@@ -71,7 +72,8 @@ impl Mirror {
         let contents = Arc::new(self.peer.inspect_disk(visible_files));
         self.report(Step::Started(Arc::clone(&contents)));
         // Every restart records `Step::Lost`, even if nothing was lost. Losses can depend on random file
-        // contents, which must not affect the fingerprint.
+        // contents. The fingerprint omits an event's details but includes its presence, so that must not
+        // vary.
         let is_restart = self.boot_number() > 0;
         if is_restart {
             let losses = with_world(&self.peer, |world| {
@@ -183,8 +185,8 @@ impl Mirror {
         }
     }
 
-    /// Models a partial msync by writing the range again with `O_DSYNC`. Linux implements both flushes with
-    /// the same function.
+    /// Makes only a range of a file durable, as a partial msync does. `Host` has no such call, so this writes
+    /// the range again with `O_DSYNC`. Linux flushes the range in the same way for both.
     async fn flush_range(&mut self, path: &str, range: &Range<u64>) -> Result<(), DiskError> {
         let file = self.open(path, WriteMode::Synchronous).await?;
         let cached = self.peer.inspect_disk(|disk| disk.visible(&self.disk_path(path))).unwrap_or_default();

@@ -11,9 +11,10 @@ use std::collections::BTreeMap;
 
 /// The id of the metric that counts crashes by kind.
 pub(crate) const CRASHES: &str = "deaths";
-/// Counts of the `flushes` of files and directories and of the `writes` on all nodes, including those that failed.
+/// The id of the metric that counts the `flushes` of files and directories and the `writes` on all nodes,
+/// including those that failed.
 pub const DISK_OPERATIONS: &str = "disk-operations";
-/// Counts of the bytes `written` to disks and `sent` in frames by all nodes.
+/// The id of the metric that counts the bytes `written` to disks and `sent` in frames by all nodes.
 pub const BYTES: &str = "io-bytes";
 
 /// Counts the messages, crashes, disk operations and bytes of one run, and collects the spans of its faults.
@@ -29,7 +30,8 @@ pub(crate) struct RunTotals {
     writes: u64,
     bytes_written: u64,
     bytes_sent: u64,
-    /// See [`Outcome::arrived`]. The protection updates it, because only it knows which events count.
+    /// The number of arrivals that the protection decided on or held for an absent node. The protection
+    /// updates it, because only it knows which events count.
     pub arrived: u64,
 }
 

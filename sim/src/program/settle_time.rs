@@ -7,7 +7,8 @@ use super::workload::{Burst, ParsedAction};
 use crate::plan::{Action, LinkPlan, Plan};
 use crate::sorted::SortedMap;
 
-/// Signatures that are verified for one message.
+/// The number of signature verifications that the estimate allows for each message, besides one signature. It
+/// is an allowance for the upper bound, not a count of what a program does.
 const VERIFICATIONS_PER_MESSAGE: u64 = 2;
 
 /// Bytes that a packet has in addition to its payload, such as names, numbers and a signature.
@@ -18,6 +19,7 @@ const OVERHEAD_BYTES: u64 = 1_024;
 fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
     plan.actions.iter().filter_map(|action| match ParsedAction::parse(&action.act).ok()? {
         ParsedAction::Send(burst) => Some((action, burst)),
+        // A burst of messages whose packet numbers skip ahead.
         ParsedAction::NumberGaps { to, count, every_us } => {
             Some((action, Burst { to, count, every_us, bytes: 0 }))
         }
@@ -44,11 +46,13 @@ pub(super) fn estimate_idle_us(plan: &Plan, work_ms: impl FnOnce(u64) -> u64) ->
     let mut packets_per_node = SortedMap::<_, u64>::new();
     let mut packets_per_link = SortedMap::<_, u64>::new();
     for (action, Burst { to, count, every_us, .. }) in bursts(plan) {
+        // The time from the burst's first packet to its last.
         let duration_us = every_us.saturating_mul(u64::from(count) - 1);
         last_due_us = last_due_us.max(action.at_us.saturating_add(duration_us));
         for node in [action.node, to] {
             *packets_per_node.entry(node).or_default() += u64::from(count);
         }
+        // A link's end `a` has the lower id.
         let link_ends = (action.node.min(to), action.node.max(to));
         *packets_per_link.entry(link_ends).or_default() += u64::from(count);
     }

@@ -1,9 +1,10 @@
 //! The sender's table of delegations that it may send by reference, as a digest.
 //!
-//! A delegation is first sent in full (*inline*), with the current time as its *stamp*. If the receiver
-//! stores it, its answer echoes the stamp. That grants a *lease*: the sender may use references until
-//! [`LEASE_NS`] after the stamp. If the receiver has no room, it *disclaims* the delegation, which ends any
-//! lease.
+//! The sender may use a reference only while it is sure that the receiver still has the delegation. A
+//! delegation is first sent in full (*inline*), with the current time as its *stamp*. If the receiver stores
+//! it, its answer echoes the stamp. That grants a *lease*: the sender may use references until [`LEASE_NS`]
+//! after the stamp. If the receiver has no room, it *disclaims* the delegation, which ends any lease. This
+//! lease is unrelated to a sender's lease of sequences.
 
 use super::{Answer, DelegationDigest, LEASE_NS, Slot};
 use crate::identity::delegation::Delegation;
@@ -77,6 +78,7 @@ impl SentReferences {
     /// Adds an entry without a lease, evicting the least recently sent one if the table is full.
     fn insert_without_lease(&mut self, delegation: &Delegation, now: MonotonicNs) -> &mut SentEntry {
         if self.table.len() == self.capacity {
+            // The digest breaks ties, so that the choice does not depend on the order of the table.
             let oldest =
                 self.table.values().enumerate().min_by_key(|(_, sent)| (sent.last_sent, sent.digest));
             let (oldest_index, _) = oldest.expect("a full table is not empty");

@@ -6,8 +6,9 @@
 //!
 //! A slot may always have its *floor* of streams. Streams above the floors come from a shared *pool*, of
 //! which each slot may use its *fair claim*: the pool divided by the number of slots above their floor.
-//! Senders without a slot count as one slot with a floor of zero. The inbox and the node itself have fixed
-//! shares instead.
+//!
+//! Some senders have no slot, such as a peer that hands over mail. Together they count as one slot with a
+//! floor of zero. The inbox and the node itself have fixed shares instead of a floor and a claim.
 
 use super::limits::{CapacityLimit, SlotLimits};
 use crate::streams::record::Introducer;

@@ -41,7 +41,7 @@ pub fn inspect_streams(path: &Path) -> Result<Inspection> {
     with_host(path, NativeMachine::read_only, async |host| inspect(&host, &DiskPath::root()).await)
 }
 
-/// The files of a store of either kind. Fails if `path` is not a store.
+/// The files of a store of streams or of a guard. Fails if `path` is not a store.
 pub fn contents(path: &Path) -> Result<StoreContents> {
     let path_error = |problem: String| Err(format!("{} {problem}", path.display()).into());
     let expected =

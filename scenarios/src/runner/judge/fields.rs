@@ -27,7 +27,8 @@ pub struct Fields<'a> {
     unused: Pairs<'a>,
     /// Every name that was looked up, with its value unless that is absent or `null`.
     known: Vec<(&'static str, Option<Value>)>,
-    /// Whether parsing has failed because a field is missing.
+    /// Whether parsing has failed because a field is missing. The error then gets a hint that lists the
+    /// record's paths. It is a `Cell` because the deserializer sets it while the fields are borrowed.
     pub lacks_required: Cell<bool>,
 }
 
@@ -163,6 +164,7 @@ impl<'de> Deserializer<'de> for &'de mut Fields<'_> {
     type Error = Error;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        // A type that is not a struct supplies no field names, so it claims nothing and sees an empty map.
         self.deserialize_struct("", &[], visitor)
     }
 

@@ -14,7 +14,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-/// A candidate's poll budget per event of the original run. It is orders of magnitude more than a run needs.
+/// A run's *poll budget* limits how often its tasks are polled, which stops a run that loops. This is a
+/// candidate's budget per event of the original run. It is orders of magnitude more than a run needs.
 const POLLS_PER_EVENT: u64 = 100;
 
 /// The poll budget that every candidate gets in addition.
@@ -34,7 +35,7 @@ pub struct CandidateRunner<'a> {
     pub candidate_polls: u64,
     /// Receives the current size and the number of runs.
     pub progress: &'a (dyn Fn(Size, u64) + Sync),
-    /// An internal error in a candidate run. It does not end the search.
+    /// One internal error from the candidate runs, if there was any. It does not end the search.
     pub defect: Option<String>,
 }
 

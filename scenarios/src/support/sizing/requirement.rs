@@ -8,8 +8,8 @@ use super::metrics::Metrics;
 use crate::support::quantity::{self, Number};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
-/// Each operator with the orderings that satisfy it. Longer operators come first, because they are matched as
-/// prefixes.
+/// Each operator with the orderings that satisfy it. `=` is another spelling of `==`. Longer operators come
+/// first, because they are matched as prefixes.
 const OPERATORS: [(&str, &[Ordering]); 6] = [
     ("<=", &[Less, Equal]),
     (">=", &[Greater, Equal]),
@@ -22,17 +22,18 @@ const OPERATORS: [(&str, &[Ordering]); 6] = [
 /// The unit that a threshold's suffix selects, and the size of the suffix in that unit. For example, `ms`
 /// gives nanoseconds and 1,000,000.
 fn threshold_unit(metric: &str, suffix: &str) -> Option<(Unit, i128)> {
-    // `K` is 1,024 for a metric in bytes and 1,000 otherwise. A suffix such as `KiB` is accepted for any
-    // metric. `Bytes(1)` and `Time(1)` give sizes in bytes and in nanoseconds.
+    // `K` is 1,024 for a metric in bytes and 1,000 otherwise. `Bytes(1)` and `Time(1)` give the size of a
+    // suffix in bytes and in nanoseconds.
     let preferred = if metric.contains("bytes") { quantity::Unit::Bytes(1) } else { quantity::Unit::Count };
-    let size =
+    // Fall back to the suffixes of bytes, so that one such as `KiB` is accepted for any metric.
+    let multiplier =
         |suffix| preferred.suffix_size(suffix).or_else(|_| quantity::Unit::Bytes(1).suffix_size(suffix)).ok();
     match suffix {
         "" => Some((Unit::Number, 1)),
         "%" => Some((Unit::Percent, 1)),
-        _ if let Some(multiple) = suffix.strip_suffix("/s") => Some((Unit::PerSecond, size(multiple)?)),
+        _ if let Some(multiple) = suffix.strip_suffix("/s") => Some((Unit::PerSecond, multiplier(multiple)?)),
         _ if let Ok(ns) = quantity::Unit::Time(1).suffix_size(suffix) => Some((Unit::Nanoseconds, ns)),
-        _ => Some((Unit::Number, size(suffix)?)),
+        _ => Some((Unit::Number, multiplier(suffix)?)),
     }
 }
 

@@ -1,4 +1,8 @@
-//! Generates the test sequences for a [`Promise`]: systematic ones first, then random ones from fixed seeds.
+//! Generates the test sequences for a [`Promise`], which states what a filter guarantees. Systematic
+//! sequences come first, then random ones from fixed seeds.
+//!
+//! A filter remembers either a *window* of sequence numbers or a *log* of a fixed number of individual items.
+//! Each kind has its own systematic patterns.
 //!
 //! Sequences are written in *positions*: sequence numbers that keep growing where the number on the wire
 //! wraps around. A promise's valid numbers are `first..=last`.
@@ -29,8 +33,9 @@ pub(crate) fn sequences(promise: &Promise) -> impl Iterator<Item = Vec<Step>> + 
     let systematic = patterns.into_iter().map(move |pattern| pattern.steps(promise));
     let only_sender = 0;
     let single_sender = (0..RANDOM_SEQUENCES).map(move |seed| random_sequence(promise, seed, only_sender));
-    let interleavings = if promise.senders > 1 { RANDOM_SEQUENCES / 2 } else { 0 };
-    let several_senders = (0..interleavings).map(move |seed| interleaved(promise, seed));
+    // A filter with several senders also gets half as many random sequences that mix the senders' items.
+    let interleaved_count = if promise.senders > 1 { RANDOM_SEQUENCES / 2 } else { 0 };
+    let several_senders = (0..interleaved_count).map(move |seed| interleaved(promise, seed));
     systematic
         .chain(single_sender)
         .chain(future_replays(promise))
@@ -45,7 +50,9 @@ fn future_replays(promise: &Promise) -> Vec<Vec<Step>> {
         _ => return Vec::new(),
     };
     let mut sequences = Vec::new();
-    // `unit_ms` is the resolution of the filter's clock, so these values are at or next to each limit.
+    // `skew_ms` is how far the sender's clock is ahead, and `age_ms` is the time from the item's timestamp to
+    // its replay. `unit_ms` is the resolution of the filter's clock, so these values are at or next to each
+    // limit.
     for skew_ms in [unit_ms, promise.future_ms - unit_ms, promise.future_ms] {
         for age_ms in [lifetime_ms - unit_ms, lifetime_ms + unit_ms] {
             let mut builder = SequenceBuilder::new(promise);

@@ -2,8 +2,9 @@
 //! such as that its clocks stay within the tolerance.
 //!
 //! A *pass* is a function that proposes simpler plans (*candidates*) of one kind to a `Search`, which keeps
-//! the best plan so far. The passes are in `remove`, `merge`, `nodes`, `times`, `triggers` and `values`, and
-//! this file decides their order. [`shrink`] is the entry point. The caller's [`Runner`] runs the candidates.
+//! the best plan so far. The passes are in `remove`, `merge`, `nodes`, `times`, `values` and `triggers`,
+//! which simplifies the conditions on which faults strike. This file decides their order. [`shrink`] is the
+//! entry point. The caller's [`Runner`] runs the candidates.
 //!
 //! The result is confirmed by two more runs with equal fingerprints, and does not depend on the number of
 //! cores.
@@ -64,8 +65,8 @@ pub struct Shrunk {
     /// seed tried, or leaves the original's assumptions. `false` if the deadline passed before that was
     /// known.
     pub one_minimal: bool,
-    /// Whether the minimal case passes without its injected bugs. `None` if it has none, or if the original
-    /// failed without them too.
+    /// `Some(true)` if the original passes without its injected bugs, in which case the minimal case does
+    /// too. `None` if it has none, or if the original failed without them too. It is never `Some(false)`.
     pub holds_without_bugs: Option<bool>,
 }
 
@@ -102,6 +103,7 @@ pub fn shrink(
         runs: search_runs + CONFIRMATION_RUNS,
         one_minimal,
         holds_without_bugs,
+        // `shows` marks the plan as a minimal case of this invariant.
         plan: Plan { shows: Some(invariant.to_owned()), regression: None, ..minimal },
     })
 }
@@ -173,6 +175,7 @@ fn refine(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 /// Tries removals under other schedule seeds, which change the order in which tasks are polled. That
 /// multiplies the cost, so it comes last, and values are not simplified this way.
 fn remove_under_other_schedules(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+    // First simplify the plan's own schedule seed, by switching to a small one that also fails.
     search.try_small_schedule_seeds()?;
     if !search.is_costly() {
         search.with_schedules(COMPOUND_SCHEDULE_SEEDS, merge::absorb_into_bursts)?;

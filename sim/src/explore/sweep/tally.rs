@@ -1,4 +1,5 @@
-//! The results of a crash sweep: how many points and disk states it covered, and the problems that it found.
+//! The results of a crash sweep: how many crash points and disk images it covered, and the problems that it
+//! found. A *disk image* is one state of the disk that a crash could leave.
 
 use super::SweptCrash;
 use serde::{Deserialize, Serialize};
@@ -9,12 +10,12 @@ use std::collections::BTreeMap;
 pub struct Level {
     /// The number of crash points.
     pub points: u64,
-    /// The total number of distinct states that their crashes could leave.
+    /// The total number of distinct disk images that their crashes could leave.
     pub images: u64,
-    /// The number of runs. At depth 0 there is one per state. At greater depths, states that were already run
-    /// from the same first point are skipped.
+    /// The number of runs. At depth 0 there is one per image. At greater depths, an image is skipped if it
+    /// has already been run after the same crash point of depth 0.
     pub runs: u64,
-    /// The number of crashes that could leave more states than the limit.
+    /// The number of crashes that could leave more images than the limit.
     pub beyond: u64,
     /// The number of runs whose recovery outlasted the period with faults, after which it cannot be crashed.
     pub late: u64,

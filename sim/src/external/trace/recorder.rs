@@ -1,8 +1,8 @@
 //! Translates system calls into file operations and standard output.
 //!
-//! The program reads requests and writes each answer as a line to standard output. Output counts when its
-//! write begins, and every other call counts when it ends. So an fsync that was still in progress is never
-//! ordered before an answer.
+//! The program reads requests and writes each answer as a line to standard output. The trace shows when each
+//! call begins and when it ends. Output is recorded at the beginning of its write, and every other call at
+//! its end. An fsync that was still in progress is therefore never ordered before an answer.
 //!
 //! The [`Recorder`] takes the trace line by line, and collects the operations in a [`Batch`]. This file
 //! dispatches each call by its [`Class`], and the sibling modules hold the handlers. Every error is the
@@ -108,7 +108,8 @@ impl Recorder {
         recorded.map(|()| self.answers.take_output())
     }
 
-    /// The threads that have appeared since the previous call.
+    /// The ids of the threads that have appeared in the trace since the previous call. The caller watches
+    /// them to tell when the whole program is blocked.
     pub fn take_new_threads(&mut self) -> Vec<u32> {
         std::mem::take(&mut self.tasks.new_threads)
     }
@@ -152,7 +153,7 @@ impl Recorder {
             // The simulator has no model of this call, so the run may have to end as INCOMPLETE.
             (Class::Incomplete(condition), Ok(_)) => self.check_unmodelled(condition, &task, call),
             // Only `connect` matters when it fails. A non-blocking connection continues in the background,
-            // and every attempt to reach the reserved port is counted.
+            // and every attempt to reach the port that replaces `{port}` is counted.
             (Class::Modelled(Model::Socket), Err(_)) if call.name == "connect" => {
                 self.connect(&task, call, result)
             }

@@ -44,6 +44,7 @@ impl Disk {
             return self.inode_of_handle(file).map(|_| DiskAnswer::Done);
         }
         self.write_inode(self.writable_inode(file)?, offset, bytes, fault)?;
+        // An `O_DSYNC` write is a write followed by a flush, so the fault may apply to either step.
         if self.handles[&file].dsync {
             self.flush_file(file, FlushScope::LastWrite, fault.map(|fault| fault.kind))?;
         }
@@ -130,6 +131,7 @@ impl Disk {
     fn make_durable(&mut self, inode: InodeId, scope: FlushScope) {
         let content = self.content_mut(inode);
         let old_size = content.durable.size;
+        // A failed flush has marked its pages clean, so this flush does not write them.
         let has_writes = content.changes.iter().any(|change| !change.flush_failed);
         match scope {
             FlushScope::All | FlushScope::Data => content.flush(),
@@ -156,7 +158,8 @@ impl Disk {
         has_writes: bool,
         is_resized: bool,
     ) -> bool {
-        // A data flush commits the journal only if the data could not be found without it.
+        // A data flush commits the journal only if the data could not be found without it, because the file's
+        // size or its creation is not durable yet. A hard link also creates a name, but not a new file.
         let is_new = || {
             self.name_changes
                 .values()

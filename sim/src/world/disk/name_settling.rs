@@ -1,5 +1,8 @@
-//! *Settles* pending creations, removals and renames, which means making them durable, by a flush or a
-//! write-back. A change is identified by the number of its operation.
+//! Makes pending creations, removals and renames durable, for a flush or a write-back. This is called
+//! *settling* them.
+//!
+//! An *entry* is one name in a directory. It lists its pending changes, oldest first, and each change is
+//! identified by the number of its operation.
 //!
 //! Changes are settled one directory entry at a time, and each supersedes the earlier changes to that entry.
 //! A rename has two *halves*, its source entry and its target entry. Settling the source also settles the
@@ -21,13 +24,14 @@ struct Settlement {
 type SettlementStack = SmallVec<[Settlement; 4]>;
 
 impl Disk {
-    /// The changes that a flush of this directory makes durable: its own on the `strict` profile, and all on
-    /// `ordered`.
+    /// The changes that a flush of this directory makes durable. On the `strict` profile, these are the
+    /// changes to its own entries, and on `ordered` those of all directories. Changes whose flush has failed
+    /// are skipped.
     pub(super) fn names_covered_by_flush(&self, directory: InodeId) -> Vec<u64> {
         let covers_all = self.profile == DiskProfile::Ordered;
-        let number = self.inodes[directory].number;
+        let directory_number = self.inodes[directory].number;
         let is_covered = |change: &NameChange| {
-            !change.flush_failed && (covers_all || change.directory_numbers.contains(&number))
+            !change.flush_failed && (covers_all || change.directory_numbers.contains(&directory_number))
         };
         self.name_changes
             .iter()
@@ -39,6 +43,8 @@ impl Disk {
     /// Makes the changes that [`Disk::names_covered_by_flush`] lists durable.
     pub(super) fn flush_names(&mut self, directory: InodeId) {
         let unflushed = self.names_covered_by_flush(directory);
+        // Write the data of every rename first. A rename that a newer change supersedes is no longer pending
+        // when `settle_change` reaches it, so its data would be skipped.
         unflushed.iter().for_each(|operation| self.write_before_rename(*operation));
         // Settle the newest first, because it supersedes the earlier changes to its entries.
         unflushed.into_iter().rev().for_each(|operation| self.settle_change(operation));
@@ -84,6 +90,8 @@ impl Disk {
         if replaces && self.profile == DiskProfile::Ordered {
             let content = self.content_mut(inode);
             content.settle_up_to(operation);
+            // `replacing_renames` lists the renames that still have to force the file's earlier writes to
+            // disk. Those up to this one no longer do.
             content.replacing_renames.retain(|pending| *pending > operation);
             self.update_used_bytes(inode);
         }
@@ -120,8 +128,8 @@ impl Disk {
         }
     }
 
-    /// Adds the entries of a chain of pending renames to `work`, following it back from operation
-    /// `previous_change`.
+    /// Adds the entries of a chain of pending renames to `work`, following it backwards. `previous_change` is
+    /// the operation that put the inode under a rename's source name, if that operation was still pending.
     fn queue_rename_chain(&self, mut previous_change: Option<u64>, work: &mut SettlementStack) {
         while let Some(operation) = previous_change {
             let Some(change) = self.name_changes.get(&operation) else { return };
@@ -144,10 +152,12 @@ impl Disk {
         }
         if let NameChange { inode, from: None, to: None, replaces, .. } = *change {
             self.name_changes.remove(&operation);
+            // This counts the pending changes that create or remove a directory.
             self.pending_directory_changes -= usize::from(self.is_directory(inode));
             if replaces {
                 self.content_mut(inode).replacing_renames.retain(|pending| *pending != operation);
             }
+            // A pending change holds a reference to its inode, which keeps the inode allocated.
             self.release(inode);
         }
         rename_target

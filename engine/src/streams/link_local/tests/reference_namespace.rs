@@ -1,8 +1,8 @@
 //! Tests of the reference namespace, which acts on each payload at most once.
 //!
 //! It identifies a payload by its *epoch*, which names a boot of the receiver, and by its origin, its
-//! sender's incarnation and its number. `act` returns a payload's content the first time, and an error for
-//! any copy. `PEER` and `OTHER` are two origins.
+//! sender's boot (*incarnation*, or `life`) and its number. `act` returns a payload's content the first time,
+//! and an error for any copy. `PEER` and `OTHER` are two origins.
 
 use super::{OTHER, PEER};
 use crate::identity::Did;
@@ -11,6 +11,9 @@ use crate::streams::link_local::{Epoch, NotActed, ReferenceNamespace, ReferenceS
 use bytes::Bytes;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The name of the namespace. Any name would do.
+const NAMESPACE: &str = "onion";
 
 const EPOCH: Epoch = Epoch([5; 16]);
 const OTHER_EPOCH: Epoch = Epoch([6; 16]);
@@ -30,8 +33,8 @@ struct Exchange {
 
 /// `PEER` sends the payloads 0 to 69, and the receiver acts on all but one of them, in order.
 fn after_70_payloads() -> Exchange {
-    let mut receiver = ReferenceNamespace::open("onion", EPOCH).unwrap();
-    let mut sender = ReferenceSender::open("onion", INCARNATION).unwrap();
+    let mut receiver = ReferenceNamespace::open(NAMESPACE, EPOCH).unwrap();
+    let mut sender = ReferenceSender::open(NAMESPACE, INCARNATION).unwrap();
     let payloads: Vec<Bytes> = (0..70u8).map(|number| sender.payload(EPOCH, &[number]).into()).collect();
     for (number, payload) in (0u8..).zip(&payloads).filter(|(number, _)| *number != SKIPPED) {
         assert_eq!(receiver.act(PEER, payload), Ok(Bytes::copy_from_slice(&[number])));
@@ -51,7 +54,7 @@ fn a_copy_and_a_number_below_the_window_are_refused() {
 #[test]
 fn an_earlier_incarnation_of_the_same_origin_is_refused() {
     let mut receiver = after_70_payloads().receiver;
-    let mut earlier_sender = ReferenceSender::open("onion", INCARNATION - 1).unwrap();
+    let mut earlier_sender = ReferenceSender::open(NAMESPACE, INCARNATION - 1).unwrap();
     let payload = earlier_sender.payload(EPOCH, b"").into();
     assert_eq!(
         receiver.act(PEER, &payload),
@@ -72,8 +75,8 @@ fn a_payload_for_another_epoch_is_refused_and_is_malformed_if_truncated() {
 
 #[test]
 fn an_epoch_limits_its_origins_and_evicts_none() {
-    let mut receiver = ReferenceNamespace::open("onion", EPOCH).unwrap();
-    let payload: Bytes = ReferenceSender::open("onion", 0).unwrap().payload(EPOCH, b"").into();
+    let mut receiver = ReferenceNamespace::open(NAMESPACE, EPOCH).unwrap();
+    let payload: Bytes = ReferenceSender::open(NAMESPACE, 0).unwrap().payload(EPOCH, b"").into();
     let origin = |number: usize| {
         let mut did = [0; 20];
         did[..8].copy_from_slice(&(number as u64).to_be_bytes());
@@ -112,8 +115,8 @@ proptest! {
         let epoch = |incarnation: u64| Epoch(u128::from(incarnation).to_be_bytes());
         let mut receiver_incarnation = 0;
         let mut sender_incarnation = 0;
-        let mut receiver = ReferenceNamespace::open("onion", epoch(receiver_incarnation)).unwrap();
-        let mut sender = ReferenceSender::open("onion", sender_incarnation).unwrap();
+        let mut receiver = ReferenceNamespace::open(NAMESPACE, epoch(receiver_incarnation)).unwrap();
+        let mut sender = ReferenceSender::open(NAMESPACE, sender_incarnation).unwrap();
         let mut sent: Vec<Bytes> = Vec::new();
         let mut times_acted: BTreeMap<Bytes, u32> = BTreeMap::new();
         for action in actions {
@@ -128,15 +131,16 @@ proptest! {
                 Action::Deliver(_) => {}
                 Action::RestartReceiver => {
                     receiver_incarnation += 1;
-                    receiver = ReferenceNamespace::open("onion", epoch(receiver_incarnation)).unwrap();
+                    receiver = ReferenceNamespace::open(NAMESPACE, epoch(receiver_incarnation)).unwrap();
                 }
                 Action::RestartSender => {
                     sender_incarnation += 1;
-                    sender = ReferenceSender::open("onion", sender_incarnation).unwrap();
+                    sender = ReferenceSender::open(NAMESPACE, sender_incarnation).unwrap();
                 }
             }
         }
         prop_assert!(times_acted.values().all(|times| *times == 1));
+        // Every send must produce a different payload, or the receiver would refuse a new one as a copy.
         let distinct_payloads: BTreeSet<_> = sent.iter().collect();
         prop_assert!(distinct_payloads.len() == sent.len());
     }

@@ -47,6 +47,7 @@ pub struct Metrics {
     percentiles: BTreeMap<String, PercentileSamples>,
     /// The heading of each figure.
     titles: BTreeMap<&'static str, &'static str>,
+    /// The number of seeds, and at least 1. It is a float because totals are divided by it.
     seeds: f64,
 }
 

@@ -1,5 +1,6 @@
 //! The search of `groundhog size`: finds the value of a key at which a pass turns into a failure, in either
-//! direction. An [`Oracle`] runs the trials.
+//! direction. An [`Oracle`] runs the trials. A *boundary* is a passing (`good`) value and the failing (`bad`)
+//! value next to it.
 //!
 //! 1. Test both ends of the range, bisect, and spot-check each side of the boundary.
 //! 2. Confirm the boundary with more thorough trials. This can only move it to the safe side.
@@ -223,6 +224,7 @@ impl<O: Oracle> Search<'_, O> {
                 return Ok(None);
             }
             value = next;
+            // Double the step, so that a wide uncertain interval needs few trials.
             distance *= 2;
         }
         Ok(Some(value))

@@ -44,6 +44,8 @@ impl Verdicts {
     }
 
     /// The boundary nearest to a passing end of the range, which is the cautious choice if there are several.
+    /// That is the lowest boundary if the lowest value passed, and otherwise the highest, even if both ends
+    /// failed.
     pub fn boundary(&self) -> Option<Boundary> {
         let boundaries = self.boundaries();
         let low_end_passed = *self.passed_by_value.values().next()?;

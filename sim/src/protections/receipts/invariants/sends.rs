@@ -1,7 +1,10 @@
 //! Checks `receipts/sends-end`: each send returns in time, and is refused only if the wait table is full.
 //!
 //! The *wait table* holds a node's sends that are waiting for a receipt. A node records the result of a send
-//! as a *note*, whose `what` names the result. `is_overdue` allows for the errors of the node's clock.
+//! as a *note*, whose `what` names the result.
+//!
+//! Deadlines run on the node's own clock, so `is_overdue` allows for its errors. `with_clocks` adds the clock
+//! errors since the send began to the subject of a violation.
 
 use super::deadlines::is_overdue;
 use super::{Timing, note};
@@ -12,7 +15,8 @@ use crate::sorted::{SortedMap, SortedSet};
 /// The coverage point for a node that recovers from a full wait table.
 pub(super) const FULL_AND_RECOVERED: &str = "receipts/full-and-recovered";
 
-/// The notes that record the result of a send.
+/// The notes that record the result of a send. `SENT` and `NOT_SENT` are the results for a message that
+/// expects no receipt.
 const SEND_RESULTS: [&str; 6] =
     [note::ACKNOWLEDGED, note::TIMED_OUT, note::SENT, note::WAITS_FULL, note::NOT_SENT, note::CANCELLED];
 

@@ -102,7 +102,8 @@ fn count_engine_event(event: &EngineEvent, found: &mut Found) {
         },
         // A new stream was refused at this limit.
         EngineEvent::LimitMet { introducer, limit, .. } => match limit {
-            // The claim is the slot's fair share of the pool, which two or more slots are using.
+            // A slot's *claim* is its part of the pool: the pool divided by the number of slots above their
+            // floor (`over_floor`). With two or more such slots, it is less than the whole pool.
             CapacityLimit::Claim { over_floor: 2.., .. } => Point::ClaimCut,
             CapacityLimit::Pool { .. } => Point::PoolFull,
             CapacityLimit::Table { .. } => Point::TableFull,
@@ -124,8 +125,8 @@ fn is_relayed_namespace_message(message: Option<MessageId>, now: &Now<'_>) -> bo
     if now.plan.config.links.namespace.is_none() || is_link_local {
         return false;
     }
-    // A burst is the action of the plan that sent the message. Its `envelopes` is 0 if it does not use the
-    // namespace.
+    // A burst is the action of the plan that sent the message. Its `envelopes` is the number of consecutive
+    // messages that carry the same namespace payload, or 0 if it does not use the namespace.
     message.and_then(|message| now.burst(message)).is_some_and(|(_, burst)| burst.envelopes > 0)
 }
 
@@ -136,7 +137,7 @@ fn count_link_event(event: &LinkEvent, found: &mut Found) {
         LinkEvent::Acted { refused: Some("other-epoch"), .. } => Point::OtherEpochRefused,
         LinkEvent::Referenced { .. } => Point::ReferenceSent,
         LinkEvent::Resolved { .. } => Point::ReferenceResolved,
-        // The receiver answered that it has not cached a delegation.
+        // `Told` is the receiver's answer about a delegation. This one *disclaims* it: it is not cached.
         LinkEvent::Told { known: false, .. } => Point::ReferenceDisclaimed,
         LinkEvent::Dropped { .. } => Point::DroppedAfterAdmission,
         // The arrival of a chunk can have three effects. It can complete a message, expire partial messages,

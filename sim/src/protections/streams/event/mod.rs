@@ -10,7 +10,11 @@
 //! an adversary's traffic.
 //!
 //! A `Passage` describes how a frame reached admission: which copy it is, and whether it is *honest*, which
-//! means an original that came in order and directly from its origin.
+//! means an original that came in order and directly from its origin. `NO_LATENCY` replaces the send times of
+//! held mail, whose delay does not measure the engine.
+//!
+//! The *ring* is the simulated overlay that routes messages between its members. An *event mask* is a set of
+//! event kinds, with which a monitor selects the events that it receives.
 
 pub mod link;
 pub mod loss;

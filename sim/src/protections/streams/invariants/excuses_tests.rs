@@ -1,8 +1,11 @@
 //! Tests of which faults excuse which violations.
 //!
 //! Each test feeds a scripted history to one invariant. An excused violation is counted as a tolerated
-//! deviation instead, such as `TWO_ALLOCATORS` for a restored backup or a second running copy of the sender.
-//! A transaction is *exposed* once it has been signed and has left its sender.
+//! deviation instead: `ROLLED_BACK` for a lying flush, `CLEARED_*` for a record that an `Operator` has
+//! removed, and `TWO_ALLOCATORS` for a restored backup or a second running copy of the sender.
+//!
+//! A transaction is *exposed* once it has been signed and has left its sender. It arrives as `RETRANSMITTED`,
+//! so that the checks of new, in-order traffic do not apply to it.
 //!
 //! `apply_fault` replaces a record with an `Image`, where `Torn` means damaged. A correct engine survives a
 //! `PowerFailure`, so that cause excuses nothing. The other causes are *unavoidable*: even a correct engine

@@ -40,7 +40,9 @@ impl Release {
             transition.0,
             now.record_title(node, record)
         );
-        // A fault in this boot excuses the violation if it destroyed a version that was recent enough.
+        // A fault in this boot, such as an operator's removal of the record, can destroy a version that the
+        // engine had made durable. That excuses the violation if the destroyed version was recent enough for
+        // this result, which the closure tests.
         let subject = Subject::in_current_boot(node, record, now);
         let is_removed_later = self.is_removed_after(node, record, batch);
         let excuse = excuses::lost_evidence(subject, now, |image| match image {

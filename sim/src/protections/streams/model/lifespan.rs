@@ -24,16 +24,21 @@ pub const fn spent(transaction: &Transaction) -> WallMs {
     }
 }
 
-/// Each node's clock readings at admissions, and the spent time of each receiver record.
+/// Decides whether a node may have retired a stream, by comparing its clock with the record's spent time.
+///
+/// It keeps the highest clock reading instead of the last one, because setting a clock back does not undo a
+/// retirement. In the names of its methods, "latest" means highest.
 #[derive(Debug, Default)]
 pub struct Lifespans {
     /// Each node's highest clock reading at any admission.
     highest_clock: PerNode<WallMs>,
-    /// The same for the node's current incarnation only.
+    /// The same for the node's current boot only. `streams/verdict` uses it to tell whether this boot may
+    /// have retired a stream.
     highest_clock_since_boot: PerNode<WallMs>,
     /// The spent time of each receiver record, according to the admissions answered so far.
     spent_times: DenseMap<RecordNumber, Option<WallMs>>,
-    /// The spent time of each transaction's record when the transaction first arrived.
+    /// The spent time of each transaction's record when the transaction arrived. By the time of a slow
+    /// answer, the stream may have been retired and started again, with another spent time.
     spent_at_arrival: DenseMap<TransactionNumber, Option<WallMs>>,
 }
 
@@ -41,8 +46,8 @@ impl Lifespans {
     /// Records the node's wall clock at an admission.
     #[inline]
     pub fn arrived(&mut self, node: NodeId, wall: WallMs) {
-        for latest in [self.highest_clock.at(node), self.highest_clock_since_boot.at(node)] {
-            *latest = wall.max(*latest);
+        for highest in [self.highest_clock.at(node), self.highest_clock_since_boot.at(node)] {
+            *highest = wall.max(*highest);
         }
     }
 
@@ -68,7 +73,8 @@ impl Lifespans {
         *self.spent_times.at(record) = spent;
     }
 
-    /// Remembers the record's current spent time for `transaction`, unless an earlier arrival has done so.
+    /// Remembers the record's current spent time for `transaction`. If it arrives several times, the first
+    /// arrival at which the record had a spent time counts.
     pub(crate) fn note_arrival(&mut self, transaction: TransactionNumber, record: RecordNumber) {
         let spent = self.of(record);
         let first_noted = self.spent_at_arrival.at(transaction);

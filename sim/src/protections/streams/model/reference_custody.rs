@@ -6,7 +6,8 @@
 //! therefore distinguishes mail that is certainly held from mail that may be held.
 //!
 //! A mail can *arrive* from the inbox several times, and the engine *answers* each arrival with a verdict or
-//! a refusal, unless the node crashes first. A [`Delivery`] sums up all arrivals of one mail.
+//! a refusal, unless the node crashes first. A [`Delivery`] is the state of one mail after all of its
+//! arrivals so far. An *incarnation*, or `Life`, is one boot of the node.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::reference_custody::*;
@@ -35,7 +36,7 @@ pub enum RecordState {
 pub struct Delivery {
     /// Its stream.
     pub stream: StreamNumber,
-    /// Whether the stream's record on disk still remembers this mail, or a fault has changed the record.
+    /// What faults have done to the stream's record, which is the node's only durable memory of this mail.
     pub memory: RecordState,
     /// The last instant at which it can be delivered.
     pub spent: WallMs,
@@ -115,9 +116,11 @@ impl Delivery {
                     self.taken = false;
                 }
             }
-            // The failed batch would have put the mail into custody, because no intact record is known to
-            // hold it. The batch may still have reached the disk, so remember the first boot with such a
-            // failure. It does not show what became of an earlier arrival, so `unanswered` stays as it is.
+            // No intact record is known to hold the mail, so this batch tried to put it into custody. A
+            // failed batch may still reach the disk, where a later boot would find it. Remember the first
+            // boot with such a failure.
+            //
+            // The failure does not show what became of an earlier arrival, so `unanswered` stays as it is.
             Answer::FailedBatch if !self.dispatched || self.memory != RecordState::Kept => {
                 self.failed_in = self.failed_in.or(Some(life))
             }
@@ -134,8 +137,8 @@ impl Delivery {
 #[derive(Debug, Default)]
 pub struct ReferenceCustody {
     nodes: PerNode<FxHashMap<TransactionNumber, Delivery>>,
-    /// Whether each transaction has also arrived by a path other than the inbox, and so may have been
-    /// admitted without custody.
+    /// Whether each transaction has also arrived by a path other than the inbox. Such a copy is admitted
+    /// without entering custody, so the node may then refuse the mail as a replay.
     pub other_way: DenseMap<TransactionNumber, bool>,
 }
 

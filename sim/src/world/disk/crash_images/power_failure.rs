@@ -1,5 +1,13 @@
-//! Enumerates the images that a power failure can leave. For each outcome of the pending name changes, it
-//! combines the contents that each file can have.
+//! Enumerates the disk images that a power failure can leave. For each outcome of the pending name changes,
+//! it combines the contents that each file can have.
+//!
+//! A *choice* is a pending change that survives or is lost as a unit. A *branch* is a partly decided image,
+//! together with the indices of the choices that it has `kept`, which are its *survivors*. Branches that give
+//! the same result are merged, and the one with the fewest survivors remains.
+//!
+//! On the `ordered` profile, a surviving rename over a file *forces* the earlier writes to the renamed file
+//! to survive too. A name is *unread* if the next boot deletes it without reading it, as it does a temporary
+//! file. Images that differ only in the contents of such files count as one.
 //!
 //! An image is identified by its [`State`], which is a sum with one hash, or *term*, per name. The terms of
 //! the names without pending writes are therefore computed once, and each further file adds its own.

@@ -57,7 +57,8 @@ pub(super) const fn refuses(message: u32, reason: &'static str) -> Step {
     Refuses { message, age_s: 0, reason }
 }
 
-/// A plan with two nodes.
+/// A plan with two nodes, from which the invariants read their settings. It is never run, so its load and its
+/// share of seeds do not matter.
 pub fn plan() -> Plan {
     let scenario = Scenario {
         name: "test".to_owned(),
@@ -102,6 +103,7 @@ pub(super) fn check_history(effect: Option<Effect>, steps: &[Step]) -> Findings 
             // Steps are 1 ms apart.
             now = now.plus_ns(1_000_000);
             let life = Life(incarnation);
+            // Every arrival is labelled as the original packet (copy 0), even if the history repeats it.
             let copy = 0;
             let id = |ordinal| MessageId { action: ActionId(0), ordinal };
             let mut observe = |event: &dyn Observation| emit(now, &Event::Seen { event });
@@ -143,6 +145,7 @@ pub(super) fn check_history(effect: Option<Effect>, steps: &[Step]) -> Findings 
                         node: RECEIVER,
                         life,
                         copy,
+                        // `true` would claim that the packet is new and that no later one has arrived.
                         in_order: false,
                         why,
                     });

@@ -1,10 +1,14 @@
 //! Passing and violating histories for each invariant of receipts.
 //!
 //! A history is a list of events between one sender and one receiver, each with its time in milliseconds.
-//! Unless a test states otherwise, the events concern the first attempt of message 0, and the timing has its
-//! defaults: windows of 10 s and 5 s, and retry delays of 2 s and 5 s. A window is the time for which the
-//! sender waits for a receipt. Three attempts therefore take at most 37.4 s: three windows of 10 s, both
-//! delays, and 0.2 s of jitter for each delay.
+//! Unless a test states otherwise, the events concern the first attempt of message 0.
+//!
+//! A *copy* is one arrival of an attempt, so a duplicate is a second copy. The field `TestAttempt::copy`,
+//! however, is the number of the attempt, counted from 0.
+//!
+//! The timing has its defaults. The sender waits for a receipt for a *window* of 10 s or 5 s, and the retry
+//! delays are 2 s and 5 s. Three attempts therefore take at most 37.4 s: three windows of 10 s, both delays,
+//! and 0.2 s of jitter for each delay.
 
 mod harness;
 
@@ -22,7 +26,13 @@ use harness::{
     assert_satisfies, assert_violates, count_violations, first_attempt_of,
 };
 
-/// The receiver accepts a copy of an attempt.
+/// The reason for dropping a message that did not arrive on a connection of its claimed sender.
+const UNAUTHENTICATED: &str = "not-bound";
+
+/// The reason for abandoning a deferred message whose sender was not introduced in time.
+const DEFERRAL_EXPIRED: &str = "held-too-long";
+
+/// The receiver's engine accepts a copy of an attempt instead of dropping it, and notes this as `TAKEN`.
 const fn accepts(attempt: TestAttempt) -> TestEvent {
     ReceiverNotes(note::TAKEN, attempt)
 }
@@ -33,7 +43,7 @@ const ACCEPTED: TestEvent = accepts(FIRST);
 const ANSWERED: TestEvent = ReceiverNotes(note::ANSWERED, FIRST);
 const HANDLED: TestEvent = StartsHandler(FIRST);
 const DUPLICATE: TestEvent = Refuses(note::DUPLICATE, FIRST);
-const DROPPED: TestEvent = Refuses("not-bound", FIRST);
+const DROPPED: TestEvent = Refuses(UNAUTHENTICATED, FIRST);
 
 #[test]
 fn the_receipt_precedes_the_handler() {
@@ -60,6 +70,7 @@ fn a_dropped_copy_gets_no_receipt() {
 #[test]
 fn a_crash_between_the_receipt_and_the_end_of_the_handler_is_tolerated() {
     let mut invariant = judged(AnsweredFirst::default());
+    // `NONE_GIVEN_UP` is a view in which the counter of abandoned messages is 0.
     let crash_in_handler = [(0, ACCEPTED), (1, ANSWERED), (1, HANDLED), (2, ReceiverCrashes)];
     count_violations(&mut *invariant, &NONE_GIVEN_UP, &crash_in_handler);
     let mut deviations = std::collections::BTreeMap::new();
@@ -172,6 +183,7 @@ fn five_retries(gap_ms: fn(u32) -> u64) -> Vec<TimedEvent> {
 
 #[test]
 fn the_first_retry_follows_two_seconds_after_either_window() {
+    // The windows of 10 s and 5 s give gaps of 12 s and 7 s. Adding the ordinal supplies the jitter.
     assert_satisfies(Retries::default(), &five_retries(|ordinal| 12_000 + u64::from(ordinal)));
     assert_satisfies(Retries::default(), &five_retries(|ordinal| 7_000 + u64::from(ordinal)));
     assert_violates(Retries::default(), &five_retries(|ordinal| 9_000 + u64::from(ordinal)));
@@ -195,7 +207,7 @@ fn the_last_retry_follows_five_seconds_after_the_window() {
 
 #[test]
 fn abandoned_messages_are_counted() {
-    let abandonment = [(0, Refuses("held-too-long", FIRST))];
+    let abandonment = [(0, Refuses(DEFERRAL_EXPIRED, FIRST))];
     let violations_if_counter_is = |given_up| {
         count_violations(&mut *judged(AbandonedCounted::default()), &StubView { given_up }, &abandonment)
     };
@@ -207,8 +219,8 @@ fn abandoned_messages_are_counted() {
 fn only_a_replay_may_be_dropped_as_unauthenticated() {
     let replay = TestAttempt { ordinal: 0, copy: crate::world::network::REPLAYED };
     assert_violates(FirstContact, &[(0, DROPPED)]);
-    assert_satisfies(FirstContact, &[(0, Refuses("not-bound", replay))]);
-    assert_satisfies(FirstContact, &[(0, Refuses("held-too-long", FIRST))]);
+    assert_satisfies(FirstContact, &[(0, Refuses(UNAUTHENTICATED, replay))]);
+    assert_satisfies(FirstContact, &[(0, Refuses(DEFERRAL_EXPIRED, FIRST))]);
 }
 
 /// A backlog of 20 messages when the faults end. Then, each second for 100 s, `copies_per_s` attempts of one

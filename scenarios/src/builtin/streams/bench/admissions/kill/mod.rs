@@ -1,10 +1,12 @@
 //! `groundhog bench admissions --kill`: repeatedly kills and restarts a worker process on one real store.
 //!
-//! Each worker is first given earlier transactions again, as replays. It prints a line for each action, which
-//! the [`KillChecker`] checks. The parent reads every complete line of a worker, and waits for it to exit
-//! before starting the next. A last worker gets all earlier transactions and is not killed.
+//! A worker is both the sender and the receiver. It is first given earlier transactions again, as replays,
+//! and then signs and admits new ones. It prints a line for each such action, which the [`KillChecker`]
+//! checks. The parent reads every complete line of a worker, and waits for it to exit before starting the
+//! next. A last worker gets all earlier transactions and is not killed.
 //!
-//! The checker's `exposed` list holds every transaction that a worker has signed and sent.
+//! The checker's `exposed` list holds every transaction that a worker has signed and sent. Each worker is one
+//! boot of the node, called an *incarnation*, and `--life` gives it its number.
 
 mod checker;
 pub mod worker;

@@ -1,7 +1,11 @@
 //! Predicts the decisions of the receiver table: admissions, retirements, and takes of mail from custody.
 //!
-//! Each call is applied to the model's own tables, which yields the expected `Ruling`. The model also notes
-//! the records that the ruling *depends on*, which must be durable before the engine releases its result.
+//! A *call* is an admission or a take, and a *transition* is the engine's handling of one call. Transitions
+//! are numbered in order. Each call is applied to the model's own tables, which yields the expected `Ruling`.
+//!
+//! The model also notes the records that the ruling *depends on*, which must be durable before the engine
+//! releases its result. `dependencies.require` notes one record, and `depend_on` does so only if the record
+//! exists.
 
 use super::ruling::Ruling;
 use super::{Call, Model, UNREQUESTED};
@@ -19,6 +23,8 @@ use groundhog_engine::streams::slots::CapacityLimit;
 const MAX_RETIREMENTS: u32 = 64;
 
 impl Model {
+    /// Checks that the current admission may retire the stream of `record`, and removes it from the model.
+    /// The stream must exist and be spent.
     pub(super) fn check_retirement(&mut self, record: RecordName) -> Result<(), String> {
         let call = self.current_call()?;
         call.retirements += 1;
@@ -43,7 +49,8 @@ impl Model {
         decision: Decision,
         now: &Now<'_>,
     ) -> Result<(), String> {
-        // Usage is reported after a transition, so an omitted report shows only at the next one.
+        // The *usage* is how full the table, its shares and custody are. The engine reports it after a
+        // transition, so an omitted report shows only at the next one.
         self.check_usage()?;
         let call = self.call.take().ok_or(UNREQUESTED)?;
         let expired = self.expire_custody(call.wall);
@@ -52,12 +59,14 @@ impl Model {
         }
         self.check_no_spent_stream_remains(&call)?;
         if let Some(record) = record {
+            // Only an admission has an introducer.
             let expected = match call.introducer {
                 Some(introducer) => self.admit(&call, record, introducer, decision, now),
                 None => self.take(call.mail(record)),
             };
             Ruling::from_decision(decision, call.limit_met).check_equals(expected)?;
         }
+        // Recompute the expected usage only if custody or the streams of an introducer have changed.
         if self.usage_version != self.contents.usage_version {
             self.usage_version = self.contents.usage_version;
             self.expected_usage = shares::usage(&self.contents, &now.limits);
@@ -123,6 +132,8 @@ impl Model {
         if existing.is_some() {
             self.dependencies.require(self.transition, record);
         } else if let Some(limit) = self.exceeded_limit(introducer, call.wall, now) {
+            // There would be room if the newest stream were rolled back, so the refusal depends on its
+            // record.
             self.depend_on_size(Table::Receiver);
             return Ruling::OverLimit(limit);
         }
@@ -143,6 +154,7 @@ impl Model {
         if existing.is_some() {
             return Ruling::KnownStream;
         }
+        // Later refusals for lack of room depend on this record.
         self.newest_records[Table::Receiver as usize] = Some(record);
         Ruling::NewStream
     }
