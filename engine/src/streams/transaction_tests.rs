@@ -49,8 +49,8 @@ struct PostcardTransaction<'a> {
     seal: PostcardSeal,
 }
 
-/// A delegation and a signature. Signatures are split in halves, because serde supports arrays of at most 32
-/// elements.
+/// A *seal* is a signature, with the delegation that authorises its key. Signatures are split in halves,
+/// because serde supports arrays of at most 32 elements.
 #[derive(Serialize)]
 struct PostcardSeal {
     delegator: [u8; 32],
@@ -122,12 +122,13 @@ proptest! {
         prop_assert_eq!(decoded.encoded(), payload.encoded());
     }
 
+    // A payload has only one encoding: altered bytes either do not decode, or decode to something else.
     #[test]
-    fn a_flipped_bit_never_decodes_to_the_same_payload(offset in 0usize..600, bit in 0u8..8) {
+    fn a_flipped_bit_never_decodes_to_the_same_payload(any_offset in 0usize..600, bit in 0u8..8) {
         let transaction = Transaction::sign(&draft(&[KNOWN_KIND; 40]), &origin(), NETWORK, CRYPTO).unwrap();
         let payload = Payload::sign(transaction, &hop(), NETWORK, CRYPTO);
         let mut bytes = payload.encoded().to_vec();
-        let offset = offset % bytes.len();
+        let offset = any_offset % bytes.len();
         bytes[offset] ^= 1 << bit;
         if let Ok(decoded) = Payload::decode(Bytes::from(bytes.clone())) {
             prop_assert_eq!(decoded.encoded(), &bytes);

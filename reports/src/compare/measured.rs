@@ -3,7 +3,8 @@
 //! A run provides every metric of its summary except real time and derived values. A baseline keeps a subset.
 //!
 //! The nested JSON of a summary is flattened into one map. Each key is the path of a value, joined with
-//! spaces, such as `latency control p99_ns`.
+//! spaces, such as `latency control p99_ns`. That map is `Measured::figures`. It holds the summary's own
+//! `figures` field, and also the summary's other counts.
 
 use super::key::{MetricKey, UNCORRECTED};
 use crate::compat::summary_format_1;
@@ -226,8 +227,9 @@ fn insert_metric(id: &str, figure: &Value, metrics: &mut Map<String, Value>) {
     }
 }
 
-/// Inserts the percentiles of each message class. Latencies from the actual send time are labelled
-/// uncorrected, as in the histogram files.
+/// Inserts the percentiles of each message class. A *corrected* latency starts at the intended send time, so
+/// it includes any delay in sending. One from the actual send time is labelled uncorrected, as in the
+/// histogram files.
 fn insert_latencies(id: &str, latencies: &Value, metrics: &mut Map<String, Value>) {
     for (class, latency) in fields_of(latencies) {
         let corrected_key = format!("{id} {class}");

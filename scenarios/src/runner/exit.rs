@@ -19,8 +19,8 @@ use std::time::Duration;
 /// The maximum number of write errors to list.
 const MAX_LISTED: usize = 3;
 
-/// Prints the failure block and returns the exit status. The block goes to standard error if the output is
-/// JSON, or if a write to standard output has failed.
+/// Prints the failure block and returns the exit status. The block goes to standard error if it would corrupt
+/// JSON output, or if a write to standard output has failed.
 pub fn print_failures(failures: &[Failure], json: bool) -> Exit {
     let block = block(failures, text::width(), text::colour());
     if json || text::stdout_failed() {
@@ -42,7 +42,8 @@ pub fn print_with_statistics(failures: &[Failure], json: bool, print_statistics:
         for (index, violation) in violations.iter().rev().enumerate() {
             text::out(&(block(std::slice::from_ref(violation), text::width(), text::colour()) + "\n"));
             let is_worst = index == 0;
-            // `story` is the sequence diagram of the violation, and `picture` renders it as text.
+            // `story` is the sequence diagram of the violation, and `picture` renders it as text. It is left
+            // out if its columns are too wide for the output.
             if is_worst
                 && let Some(diagram) = &violation.story
                 && fits(diagram, text::width())
@@ -91,8 +92,9 @@ pub fn exit_on_interrupt_within<T>(memory_bytes: u64, repeat: &str, work: impl F
     let on_forced_exit = || {
         let failure = match monitor.reason() {
             Some(reason @ Reason::Memory { .. }) => {
-                let (subject, description) =
-                    reason.describe("part of the run", /* scenario_name */ |_| "");
+                let progress = "part of the run";
+                // The description of a memory failure names no scenario.
+                let (subject, description) = reason.describe(progress, |_| "");
                 Failure::new(Exit::Incomplete, subject, description)
             }
             _ => interrupted("before completion"),
@@ -113,7 +115,8 @@ pub fn is_within(folder: &Path, out: &Path) -> bool {
     canonical(folder).zip(canonical(out)).is_some_and(|(folder, out)| folder.starts_with(out))
 }
 
-/// Locks an output folder. Its contents are archived, unless `resume_file` is among them.
+/// Locks an output folder. Its earlier contents are archived. If `resume_file` is among them, an interrupted
+/// run is being continued, so they stay.
 pub fn claim_folder(folder: &Path, resume_file: Option<&str>) -> Result<RunFolder> {
     RunFolder::begin(folder, &folder_timestamp(), resume_file)
         .map_err(|error| format!("--out: {error}").into())

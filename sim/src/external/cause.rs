@@ -1,12 +1,17 @@
 //! Writes the `cause` lines of a failure report: the crashes behind a violation and what each of them lost.
 //!
-//! [`history`](super::history) selects the crashes. This module orders them and their losses by how
-//! likely they are to be the cause. If the violation is a repeated action, such as accepting a message twice,
-//! the best evidence is a lost write of the *first request*, which is the request that performed the action
-//! the first time.
+//! The simulator sends requests to an external program, which answers each one. If the violation is a
+//! repeated action, such as accepting a message twice, the best evidence is a lost write of the *first
+//! request*: the request that performed the action the first time.
 //!
-//! A [`Loss`] is one kind of change to one file that did not survive. It is *mapped* if the change went
-//! through a memory mapping that is never flushed.
+//! A [`Loss`] is one kind of change to one file that did not survive. The simulated disk numbers its
+//! operations, so a loss can be matched with the request whose operation it undid. A loss is *mapped* if the
+//! change went through a memory mapping that is never flushed. It is *unavoidable* if no program could have
+//! prevented it, as with a restored backup.
+//!
+//! [`history`](super::history) selects the crashes. This module orders them and their losses by how likely
+//! they are to be the cause, and produces two lists. [`Diagnosis::crashes`] is a short *summary*, and
+//! [`Diagnosis::lost`] lists every loss.
 
 use super::diagnosis::Diagnosis;
 use super::directory::Directory;
@@ -17,8 +22,7 @@ use crate::units::{NodeId, SimTime};
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-/// The summary in [`Diagnosis::crashes`] shows this many crashes. This limit and the next do not apply to
-/// [`Diagnosis::lost`], which lists every loss.
+/// The number of crashes that the summary shows.
 const MAX_CRASHES: usize = 2;
 /// The number of losses that the summary shows for each crash.
 const MAX_LOSSES: usize = 4;
@@ -30,7 +34,7 @@ pub struct Crash {
     description: String,
     /// True for an injected crash, and false if the program ended by itself.
     is_fault: bool,
-    /// The operations that had begun since the last answer.
+    /// The file operations that the program had begun since it last answered a request.
     interrupted: Vec<Operation>,
     pub losses: Arc<[Loss]>,
     /// What the next boot found.
@@ -48,7 +52,7 @@ pub struct FirstRequest {
 /// How a loss is related to a [`FirstRequest`], closest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Relation {
-    /// It is damage to a file of that request which no fsync would have prevented.
+    /// It is unavoidable, and hit a file that the request changed or a directory above one.
     UnavoidableDamage,
     /// It undid an operation of that request.
     OwnOperation,
@@ -81,7 +85,7 @@ impl Loss {
         let is_same_file = work.changed.iter().any(|path| is_within(path, &self.path));
         if is_same_file && self.is_unavoidable {
             Relation::UnavoidableDamage
-        } else if self.operations.iter().any(|number| work.operations.contains(number)) {
+        } else if self.operations.iter().any(|undone| work.operations.contains(undone)) {
             Relation::OwnOperation
         } else if is_same_file {
             Relation::SameFile
@@ -251,7 +255,7 @@ mod tests {
         let first_line =
             |changed| describe_crashes(&crashes, Some(&first_request(changed))).crashes.remove(0);
         assert_eq!(first_line(&[]), "the request that first acted wrote nothing before its answer");
-        // The lost file `log` is only a prefix of the name `logs`, so the two are unrelated.
+        // Paths are compared by whole components, so the loss of `log` is unrelated to a change of `logs`.
         assert_eq!(first_line(&["logs"]), "no write of the request that first acted was lost");
     }
 }

@@ -15,7 +15,8 @@ pub struct Lines {
     bytes: Vec<u8>,
     /// The index of the first byte that has not been consumed.
     start: usize,
-    /// The number of bytes from `start` that are known to contain no newline.
+    /// The number of bytes from `start` that are known to contain no newline. A long line that arrives in
+    /// pieces is therefore searched only once.
     searched: usize,
 }
 
@@ -102,7 +103,8 @@ fn real_time() -> Duration {
     clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
 }
 
-/// Waits for at most `wait`, then reads once from each pipe that is ready. Returns whether any was.
+/// Waits for at most `wait`, then reads once from each pipe that is ready. Returns whether any was. The pipes
+/// carry a program's system call trace, standard output and standard error.
 pub fn read_ready(pipes: [&mut Pipe; 3], deadline: &mut Deadline, wait: Duration) -> io::Result<bool> {
     let open: Vec<&mut Pipe> = pipes.into_iter().filter(|pipe| pipe.reader.is_some()).collect();
     let mut polled: Vec<PollFd<'_>> =

@@ -45,8 +45,8 @@ impl Program for Proxy {
     const SECTIONS: &'static [Section] = &[Exec::SECTION];
     const OPTIONAL_SECTIONS: &'static [Section] = &[Timing::SECTION];
 
-    /// A plan does not depend on the program, so it has every attack. Those that the program does not declare
-    /// have no effect.
+    /// A plan does not depend on the program, so it has every attack. An attack has no effect unless the
+    /// program declares the matching ability, such as `authenticates`.
     fn abilities(&self) -> Abilities {
         Abilities::new().authenticates(wire::forged).retries().number_bits(NUMBER_BITS)
     }
@@ -74,8 +74,8 @@ impl Program for Proxy {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         let mut invariants = default_invariants();
-        // The list is ordered by severity, and only its first entry, `program/acted-once`, is more severe
-        // than these. A reused number also causes refusals, so it must outrank their invariants.
+        // The list is ordered by severity. Insert these after its first entry, `program/acted-once`. A reused
+        // number also causes refusals, so it must outrank their invariants.
         invariants.splice(1..1, [judged(NumberOnce::default()), judged(NoExit::default())]);
         invariants
     }
@@ -104,6 +104,7 @@ impl Protection for Supervised {
         // Move each crash that waits for a trigger into a burst that its node receives.
         crash_times::spread(draft);
         let timed_boots: u8 = settings::sample(draft, &TIMING.timed_boots);
+        // Unless the scenario gives boots a duration, the load and the faults wait until a node is ready.
         // `own` holds the fields that a protection adds to a plan.
         draft.own.change(|fields: &mut PlanFields| fields.instant_boots = timed_boots == 0);
     }
@@ -119,7 +120,7 @@ impl Protection for Supervised {
         PlanFields::of(plan).server
     }
 
-    /// Describes a fault for reports.
+    /// Describes a fault for reports. `json` holds the fields that only the protection interprets.
     fn told_fault(&self, plan: &Plan, fault: &Fault, json: &Entry) -> FaultDescription {
         faults::describe(plan, json).unwrap_or_else(|| self.inner.told_fault(plan, fault, json))
     }

@@ -6,7 +6,10 @@
 //! Batches are numbered from 1 and transitions from 0. `take_commit_events` drains the commit events so far.
 //!
 //! A batch writes and flushes a temporary file per record, renames each into place and flushes the directory.
-//! Its error has `landed` set if a rename may have happened.
+//! Its error has `landed` set if a rename may have happened. Its records are then *uncertain*: the disk may
+//! hold values that were undone in memory.
+//!
+//! The event `Closed` marks the start of a batch's write, and `Released` the return of a transition's result.
 //!
 //! `machine.fail` makes the next such operation on a matching path fail. `on_disk` returns the value in a
 //! key's file and the batch that wrote it. A `KeyUndo` restores the `previous` value of a key, and `undo_log`
@@ -121,14 +124,15 @@ async fn uncertain_records_are_rewritten_before_a_result_depends_on_them() {
 }
 
 #[tokio::test]
-async fn a_failure_before_the_renames_leaves_nothing_unknown() {
+async fn a_failure_before_the_renames_leaves_no_record_uncertain() {
     for (operation, kind) in
         [("create", DiskErrorKind::Io), ("write", DiskErrorKind::NoSpace), ("flush", DiskErrorKind::Io)]
     {
         let node = Node::start().await;
         node.set(KEY_A, 10).await.expect("durable");
         node.machine.fail(operation, TEMPORARY_FILE, kind);
-        let tickets: Vec<_> = (1..50).map(|key| node.set(key, 11)).collect();
+        let many_keys = 1..50;
+        let tickets: Vec<_> = many_keys.map(|key| node.set(key, 11)).collect();
         for ticket in tickets {
             assert!(!batch_error(ticket.await).landed, "no file was renamed into place");
         }

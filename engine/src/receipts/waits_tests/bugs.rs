@@ -3,6 +3,9 @@
 //! A message is named by one byte. `begin` adds its send, and `waits.receipt` returns that byte if the
 //! receipt ends the send. `waits.due` closes a send's window or begins its next attempt. Without a receipt,
 //! the first window closes at 10 s, the second attempt begins at 12 s, and the send fails at 37 s.
+//!
+//! `receipt_for(message, attempt)` builds a receipt. `ONE_SLOT` is the capacity of a table that holds one
+//! send. `run_unanswered` runs a send that gets no receipt for at most 5 attempts, and returns its schedule.
 
 use super::{DEADLINES_MS, MESSAGE, ONE_SLOT, UNTIL_SECOND_ATTEMPT_MS};
 use super::{at_ms, begin, key, receipt_for, run_unanswered};
@@ -76,7 +79,9 @@ fn waits_that_are_kept_after_their_timeout_refuse_for_ever() {
         for due_ms in DEADLINES_MS {
             waits.due(key(MESSAGE), at_ms(due_ms)).unwrap();
         }
-        begin(&mut waits, 2, at_ms(1_000_000_000)).is_err()
+        let next_message = 2;
+        let much_later = at_ms(1_000_000_000);
+        begin(&mut waits, next_message, much_later).is_err()
     });
     assert_eq!(refused, [true, false]);
 }

@@ -42,14 +42,16 @@ impl NativeNode {
         // Alice signs as the last hop, regardless of the origin.
         let payload = Payload::sign(transaction, &signer_of(ALICE), fixtures::NETWORK, fixtures::CRYPTO);
         let mut verifier = Verifier::new(fixtures::NETWORK, fixtures::CRYPTO, Bugs::NONE);
-        // The `witness` is the key that signs the evidence of a fork.
+        // The transaction uses no connection, so its stream is charged to the node's own share. The `witness`
+        // is the key that signs the evidence of a fork.
         let arrival = Arrival { introducer: Introducer::Own, link: None, witness: &receiver() };
         self.streams.admit(&verifier.verify(payload, now).unwrap(), arrival)
     }
 
     /// Reserves one sequence of an outgoing stream.
     async fn next_sequence(&self) -> u64 {
-        let reserving = self.streams.reserve(&signer_of(ALICE), REMOTE_NODE, Class::E2e, NonZeroU64::MIN);
+        let one_sequence = NonZeroU64::MIN;
+        let reserving = self.streams.reserve(&signer_of(ALICE), REMOTE_NODE, Class::E2e, one_sequence);
         reserving.await.unwrap().first.0
     }
 }

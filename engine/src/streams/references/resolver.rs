@@ -1,8 +1,10 @@
 //! Resolves the delegation references in the frames that a node receives, with one table per connection.
 //!
-//! A *link frame* may carry the digest of a delegation that was sent earlier on its connection. The resolver
-//! turns such a frame back into a plain payload. If the delegation is not in the table, the reference
-//! *misses* and the frame is dropped. A *generation* numbers the successive connections to one peer.
+//! A *link frame* may carry the digest of a delegation that was sent earlier on its connection. It has two
+//! such fields, one for the origin's delegation and one for the last hop's. Each is a `Slot`, which is
+//! unrelated to connection slots. The resolver turns such a frame back into a plain payload. If the
+//! delegation is not in the table, the reference *misses* and the frame is dropped. A *generation* numbers
+//! the successive connections to one peer.
 //!
 //! For each delegation that arrives in full, the resolver also returns an [`Answer`], from which the peer
 //! learns whether it may send the digest next time.
@@ -42,7 +44,8 @@ struct ConnectionTable<Tag> {
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Resolution {
-    /// The bytes to queue in the lane. If `None`, a reference missed: drop the frame and return its credit.
+    /// The bytes to queue in the lane. If `None`, a reference missed: drop the frame, and return its
+    /// flow-control credit to the peer.
     pub payload: Option<Bytes>,
     /// Answers to send back over the same connection.
     pub answers: SmallVec<[Answer; 2]>,

@@ -17,16 +17,16 @@ impl Results<'_> {
     /// The HTML report, which plots each metric against the varied key.
     pub(super) fn html_report(&self) -> SearchReport {
         let Experiment { name, varied, .. } = self.experiment;
-        let mut report_page = SearchReport::new(
+        let mut search_report = SearchReport::new(
             &format!("Sizing {name}"),
             &self.answer(),
             varied.path(),
             &current_command_line(),
         );
-        report_page.by = self.by_keys();
-        report_page.metrics = self.columns.iter().map(|column| self.chart_metric(column)).collect();
+        search_report.by = self.by_keys();
+        search_report.metrics = self.columns.iter().map(|column| self.chart_metric(column)).collect();
         for Failure { exit, what: subject, saw: message, .. } in &self.failures {
-            report_page.notes.push(format!("{} {subject}: {message}", exit.verdict()));
+            search_report.notes.push(format!("{} {subject}: {message}", exit.verdict()));
         }
         for (search, answer) in &self.searches {
             let by_suffix = if search.by_settings.is_empty() {
@@ -34,17 +34,18 @@ impl Results<'_> {
             } else {
                 format!(" ({})", assignments(&search.by_settings))
             };
-            report_page
+            search_report
                 .notes
                 .extend(answer.details().iter().map(|(label, text)| format!("{label}{by_suffix}: {text}")));
-            report_page.searches.push(self.chart(search, answer));
+            search_report.searches.push(self.chart(search, answer));
         }
-        report_page
+        search_report
     }
 
     /// The points and the boundary of one search.
     fn chart(&self, search: &SearchTrials, answer: &Answer) -> report::Search {
         let varied = self.experiment.varied;
+        // A scenario stores each value as an integer. The chart shows the number that `--set` accepts.
         let x_coordinate = |value| varied.number(value).as_f64().unwrap_or_default();
         let mut chart = report::Search::new(&search.by_values().unwrap_or_default());
         // The boundary is the pair of a passing and a failing value at which the search ended.

@@ -55,7 +55,7 @@ crate::section! {
     }
 }
 
-/// The values of the `[receipts]` keys in a plan.
+/// The values of the `[receipts]` keys in a plan, including those that `timing` and `faults` declare.
 #[derive(Clone, Copy, Debug, Deserialize)]
 struct Config {
     handler_ms: u64,

@@ -1,10 +1,11 @@
 //! The table of open files and directory locks. Handles are never reused, so a closed or stale one cannot
-//! refer to another file.
+//! refer to another file. Each handle holds a reference to its inode, so a removed file lasts until it is
+//! closed.
 
 use super::{Disk, InodeId};
 use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskPath, FileHandle};
 
-/// The maximum number of open handles.
+/// A program that leaks handles gets an error at this many, instead of growing the table without bound.
 const OPEN_HANDLES_MAX: usize = 65_536;
 
 /// What a handle may be used for.
@@ -66,7 +67,7 @@ impl Disk {
         open.map(|open| open.inode).ok_or(DiskErrorKind::BadHandle)
     }
 
-    /// The visible length of an open file.
+    /// The length of an open file as a reader sees it, including unflushed changes.
     pub(crate) fn length(&self, file: FileHandle) -> Result<u64, DiskErrorKind> {
         Ok(self.content(self.inode_of_handle(file)?).visible.len() as u64)
     }

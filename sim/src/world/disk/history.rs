@@ -4,9 +4,12 @@
 //! consequence of a fault is an [`Effect`]: its cause, the version of the file that was `lost`, and the
 //! version that is `left`.
 //!
-//! A *false promise* marks a pending change that the program has reason to think is durable. A flush that
-//! lies makes one. So does restoring a backup that holds pending changes, because the program may have
-//! flushed them after the backup was taken.
+//! A file or a directory entry has a `visible` state, which readers see, and a `durable` one, which is
+//! certain to survive a power failure. Its `changes` are *pending*: they are visible but not yet durable.
+//!
+//! A *false promise* marks a pending change whose loss would not be the program's fault. There are two
+//! sources. A lying flush reports the change as durable. A restored backup can make a change pending again,
+//! although the program may have flushed it after the backup was taken.
 //!
 //! Damage belongs to a file rather than to its name, so it follows renames and ends with a durable rewrite.
 //! This state is part of the disk, so a backup carries it. It never influences what the disk does.
@@ -186,7 +189,7 @@ impl Disk {
         std::mem::take(&mut self.history.uncollected_effects)
     }
 
-    /// Whether any fault has had an effect on this disk.
+    /// Whether any fault has had an effect on this disk, or has made a false promise.
     pub(crate) const fn has_effects(&self) -> bool {
         self.history.last_effect_number > 0
     }
@@ -238,11 +241,12 @@ impl Disk {
         let is_flushed = inode.file.as_ref().is_none_or(|content| content.changes.is_empty());
         let damages = self.history.damage.get(&inode.number).into_iter().flatten();
         let is_repaired = |damage: &FileDamage| damage.is_overwritten && is_flushed;
-        let lasting = damages.filter(|damage| !is_repaired(damage));
-        lasting.map(|damage| Effect { path: path.clone(), ..damage.effect.clone() }).collect()
+        let unrepaired = damages.filter(|damage| !is_repaired(damage));
+        unrepaired.map(|damage| Effect { path: path.clone(), ..damage.effect.clone() }).collect()
     }
 
-    /// The unavoidable effects that reading the path would encounter now.
+    /// The damage that reading the path would encounter now. If the path has no file, this is the effect that
+    /// removed it, if any.
     pub(crate) fn visible_damage(&self, path: &DiskPath) -> Vec<Effect> {
         match self.inode_at(path) {
             Some(inode) => self.damage_of(inode, path),
@@ -256,7 +260,7 @@ impl Disk {
         paths.flat_map(|path| self.visible_damage(path)).collect()
     }
 
-    /// The unavoidable effects that a listing of the directory shows: files that a fault has removed or
+    /// The damage that a listing of the directory shows: files that a fault has removed or
     /// brought back.
     pub(crate) fn listed_damage(&self, directory: &DiskPath) -> Vec<Effect> {
         let is_inside = |path: &&DiskPath| parent_path(path.as_str()) == directory.as_str();
@@ -269,7 +273,8 @@ impl Disk {
         removed.chain(brought_back).collect()
     }
 
-    /// The unavoidable effects on anything that the path holds now or could hold after a power failure.
+    /// The effects that still apply to a path: the damage of each file that it holds now or could hold after
+    /// a power failure, and a false promise if there is one.
     pub(crate) fn lasting_effects(&self, path: &DiskPath) -> Vec<Effect> {
         let mut effects = self.visible_damage(path);
         let Some(entry) = self.entry_id(path.as_str()) else { return effects };

@@ -2,8 +2,7 @@
 //!
 //! An [`Effect`] is one thing that a fault did to one file, such as losing a write or flipping a bit. Each
 //! disk reports its effects, and this module collects them by node. The submodules record clock errors,
-//! delays, and what each boot read. An incarnation (`Life`) is the time from one boot of a node to its next
-//! crash.
+//! delays, and what each boot read. A boot (`Life`) is the time from one start of a node to its next crash.
 //!
 //! The record is independent of the protection and emits no events, so it does not affect a run or its
 //! fingerprint.
@@ -31,10 +30,10 @@ use reads::Reads;
 #[derive(Debug)]
 struct LoggedEffect {
     effect: Effect,
-    /// The last boot to which the effect is relevant. Invariants ask for the effects since some boot, and
-    /// get this one if that boot is no later. Normally it is the boot in which the effect happened. If
-    /// another fault replaces the damaged file in a later boot, the damage lasted until then, so it is that
-    /// later boot.
+    /// A query for the effects since boot N returns this effect if N is at most this boot.
+    ///
+    /// Normally it is the boot in which the effect happened. Suppose instead that a file is damaged in boot 1
+    /// and replaced by another fault in boot 3. The damage lasted until boot 3, so that is the value.
     last_relevant_boot: Life,
 }
 
@@ -63,8 +62,9 @@ impl NodeRecord {
         }
     }
 
-    /// Logs an effect. Effects are numbered in the order in which they happen, and are kept in that order. An
-    /// effect that is logged again only stays relevant for longer.
+    /// Logs an effect. Effects are numbered in the order in which they happen, and are kept in that order.
+    /// The same effect can be logged again, for example when a boot reads the damage. It then keeps the later
+    /// of the two boots.
     fn add(&mut self, effect: Effect, last_relevant_boot: Life) {
         let logged = self.effects.entry(effect.path.clone()).or_default();
         match logged.binary_search_by_key(&effect.number, |known| known.effect.number) {
@@ -91,7 +91,7 @@ fn relevant_since(logged: &[LoggedEffect], since: Life) -> impl Iterator<Item = 
 }
 
 impl World {
-    /// The node's latest incarnation that has booted.
+    /// The node's current boot, or its previous one while it is down.
     fn latest_boot(&self, node: NodeId) -> Life {
         let state = &self.nodes[node.index()];
         // While a node is down, `life` is already the number of its next boot.
@@ -107,7 +107,7 @@ impl World {
         effects
     }
 
-    /// The time, incarnation and fault with which a disk labels the effects that happen now.
+    /// The time, boot and fault with which a disk labels the effects that happen now.
     pub(super) fn effect_origin(&self, node: NodeId, fault: Option<FaultId>) -> EffectOrigin {
         EffectOrigin { at: self.now(), life: self.latest_boot(node), fault }
     }
@@ -140,7 +140,7 @@ impl World {
         fault: Option<FaultId>,
         edit: impl FnOnce(&mut Disk) -> T,
     ) -> T {
-        // A crash sweep caches the states of the disk, which is about to change.
+        // The probe cache holds the states that a crash could leave. The edit makes them out of date.
         self.invalidate_probe_cache();
         self.with_effects(node, self.effect_origin(node, fault), |disk| disk.record_tampering(edit))
     }
@@ -153,12 +153,14 @@ impl World {
         // data, even if the file that first held it has been replaced.
         let inherited: Vec<Effect> =
             self.nodes[from.index()].fault_record.effects(Life(0)).cloned().collect();
-        // The effects happened in another node's boots, so the new owner logs them under its own first boot.
+        // The boot numbers of `from` mean nothing at `to`. There the effects precede every boot, so they are
+        // logged under the first one.
         let first_boot = Life(0);
         for effect in inherited {
             self.nodes[to.index()].fault_record.add(effect, first_boot);
         }
-        // A power failure in which no unflushed change survives leaves exactly the durable data.
+        // A power failure in which no unflushed change survives leaves exactly the durable data. `heal` then
+        // makes the bad sectors readable.
         self.with_effects(to, self.origin_without_fault(to), |disk| {
             disk.record_power_failure(|disk| disk.power_failure(&mut |_| false));
             disk.heal();

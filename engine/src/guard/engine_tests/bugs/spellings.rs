@@ -5,6 +5,9 @@
 //! `verdict` converts the result of a direct call to the guard to the same strings. `HORIZON_MS` is the
 //! longest time for which a message stays fresh, and a quarantine lasts 1 ms longer. `config.semantics` is
 //! the record version that a boot writes and expects; `SEMANTICS` is the current one.
+//!
+//! A *migration* is a peer's change of regime, from an in-memory counter to a durable one. The sequences of
+//! the two counters are unrelated, so the guard quarantines the peer.
 
 use super::*;
 
@@ -19,7 +22,7 @@ enum Case {
 struct SpelledMessage {
     case: Case,
     sequence: u64,
-    /// The kind of counter that its connection declares.
+    /// The kind of counter that its connection declares. `Unproven` means that it declares no durable one.
     shown: Shown,
     semantics: u32,
 }
@@ -45,6 +48,7 @@ async fn receive_spelled(node: &Node, message: SpelledMessage) -> &'static str {
     if case == Case::Upper {
         envelope.from = upper_case(&envelope.from).into();
     }
+    // A guard that does not ask for counters gets no declaration.
     let shown = node.asks_for_counter.then_some(shown);
     let connection = Connection { peer: alice().public().did(), shown };
     verdict(&node.guard.receive(&envelope, connection).await)
@@ -52,7 +56,8 @@ async fn receive_spelled(node: &Node, message: SpelledMessage) -> &'static str {
 
 /// Returns a node whose store holds two records of one peer, written by boots that kept one per spelling.
 async fn node_with_two_records(bugs: Bugs, records: [SpelledMessage; 2]) -> Node {
-    // Two bugs imitate those boots: one keeps the spellings apart, and one skips the migration's quarantine.
+    // Two bugs imitate those boots: one keeps the spellings apart, and one accepts a new peer with a durable
+    // counter without a quarantine.
     let by_spelling = Bugs::NONE.with(Bug::KeyedBySpelling).with(Bug::NewPeerProven);
     let mut node = start_asking_for_counter(by_spelling).await;
     for record in records {
@@ -80,7 +85,8 @@ async fn keyed_by_spelling_accepts_a_replay_under_another_spelling() {
 #[tokio::test]
 async fn keeping_only_the_last_record_lowers_the_floor() {
     let peer = alice().public().did();
-    // Sequence 5 is below the merged floor of 40. With the bug, one of the two orders restores 4 instead.
+    // Sequence 5 is below the merged floor of 40. With the bug, only the record that is read last counts. The
+    // two nodes swap the spellings, so exactly one of them reads the floor of 4 last.
     let replays_accepted = async |bugs| {
         let floor_in_lower_case =
             node_with_two_records(bugs, [spelled(Case::Lower, 40), spelled(Case::Upper, 4)]).await;
@@ -96,7 +102,8 @@ async fn keeping_only_the_last_record_lowers_the_floor() {
 #[tokio::test]
 async fn mixing_two_counters_skips_the_migration() {
     let peer = alice().public().did();
-    // Records of both kinds of counter mean a migration. The bug instead takes the higher floor, 10.
+    // Records of both kinds of counter mean that the peer is migrating, so it must be quarantined. The bug
+    // instead takes the higher floor, 10.
     let records_of_both_counters = async |bugs| {
         let durable = SpelledMessage { shown: Shown::Durable, ..spelled(Case::Upper, 3) };
         let node = node_with_two_records(bugs, [spelled(Case::Lower, 10), durable]).await;
@@ -113,7 +120,8 @@ async fn mixing_two_counters_skips_the_migration() {
 #[tokio::test]
 async fn resetting_the_floor_after_a_quarantine_admits_a_replay() {
     let peer = alice().public().did();
-    // The legacy record causes a quarantine, after which the current record's floor of 7 must still hold.
+    // The legacy record, which predates record versions, causes a quarantine, after which the current
+    // record's floor of 7 must still hold.
     let legacy_and_current_records = async |bugs| {
         let mut node = node_with_two_records(
             bugs,

@@ -59,10 +59,11 @@ fn parse_envelope(payload: &Payload) -> Result<Envelope, NoEnvelope> {
 /// A message with `data_bytes` bytes after its kind, and the envelopes of its chunks.
 fn chunked_message(id: u8, data_bytes: usize, chunk_bytes: usize) -> (Payload, Vec<Envelope>) {
     let mut data = vec![MessageKind::Custom as u8];
-    // The content varies with the offset and the id.
+    // The content is an arbitrary pattern that varies with the offset and the id.
     data.extend((0..data_bytes).map(|offset| (offset * 31 + usize::from(id)) as u8));
     let original = signed(&draft(id, MESSAGE_SEQUENCE, &data));
-    let envelopes = cut(&original, chunk_bytes).unwrap().map(|chunk| {
+    let chunks = cut(&original, chunk_bytes).unwrap();
+    let envelopes = chunks.map(|chunk| {
         let encoded = chunk.encode();
         parse_envelope(&signed(&draft(id, MESSAGE_SEQUENCE, &encoded))).unwrap()
     });

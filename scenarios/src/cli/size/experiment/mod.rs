@@ -2,7 +2,7 @@
 //!
 //! The *question* is `--vary`, `--by`, `--require` and the related options. An `Axis` is one key with its
 //! range or list of values. A `Draw` is a key's value in a scenario, which is either fixed or sampled for
-//! each seed.
+//! each seed. A `Target` is what a run takes as input: a loaded scenario with its settings, or a fixed plan.
 
 mod keys;
 mod question;
@@ -25,7 +25,7 @@ use question::combined_question;
 /// The key that bounds the share of new messages that a protection may refuse.
 const REFUSAL_BOUND: &str = "guarantee.max_refused_percent";
 
-/// The values to try, as the scenario stores them.
+/// The values to try. A scenario stores each value as an integer, without the unit that it was written with.
 pub enum Values {
     Range { low: i64, high: i64 },
     List(Vec<i64>),
@@ -43,6 +43,7 @@ pub struct Experiment<'a> {
     /// The metrics to report besides the required ones.
     pub show: Vec<String>,
     pub sampling: Sampling,
+    /// The precision of the search, and whether a confirmation follows it.
     pub options: Options,
     /// Whether trials raise the scenario's bound on refusals to 100 %, because it has become a requirement.
     lifts_refusal_bound: bool,
@@ -142,7 +143,8 @@ fn check_keys_are_distinct(plan_options: &PlanOptions, vary: &Axis, by: &[Axis])
 /// The varied key and its values as the scenario stores them. Every combination with the `--by` values is
 /// loaded, so that an invalid one is reported before anything runs.
 fn read_values(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> Result<(VariedKey, Values)> {
-    // Every combination gives the same key and values, so those of the last one are returned.
+    // Every combination gives the same key and values, so those of the last one are returned. `Nodes` is only
+    // a placeholder, which the loop overwrites.
     let mut varied = VariedKey::Nodes;
     let mut values = Vec::new();
     for by_settings in by_combinations(by) {
@@ -211,6 +213,8 @@ fn target_with(name: &str, plan_options: &PlanOptions, settings: &[Setting], see
         .map_err(|error| format!("trial with {}: {error}", assignments(settings)).into())
 }
 
+/// The scenario of a trial. Every trial sets the varied key, and a fixed plan fails to load with any setting,
+/// so the target is never a plan.
 pub fn scenario_of(target: &Target) -> &Scenario {
     target.as_scenario().expect("a plan accepts no settings")
 }

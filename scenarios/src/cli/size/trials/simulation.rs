@@ -4,6 +4,9 @@
 //! them through the `Oracle` trait. A trial starts with a few seeds and doubles them while its verdict is in
 //! doubt. If there is a confirmation phase, its longer trials are *decisive*: the answer rests on them, and
 //! the trials of the search phase only guide the bisection.
+//!
+//! A `Check` is a requirement whose metric has been looked up in the first results. `Exit::Wrong` is the
+//! status for invalid input.
 
 use super::{Measurements, SearchTrials, Trial};
 use crate::cli::size::confirmation;
@@ -110,6 +113,7 @@ impl Simulation<'_> {
         let scenario = scenario_of(&target).clone();
         let mut length_settings = Vec::new();
         if phase == Phase::Confirm {
+            // A confirmation overrides the keys that set the length of the run.
             length_settings = confirmation::length_settings(&scenario, &settings, &self.measurements.checks);
             settings.extend_from_slice(&length_settings);
             target = self.experiment.target(&settings)?;
@@ -148,7 +152,7 @@ impl Simulation<'_> {
         if !trial.needs_more_seeds(range) {
             return trial.seeds..trial.seeds;
         }
-        // Double the number of seeds, but add at most one batch at a time.
+        // Start with `range.first` seeds and then double their number, but add at most one batch at a time.
         let doubled = (2 * trial.seeds).clamp(range.first, range.max);
         trial.seeds..doubled.clamp(trial.seeds, trial.seeds + BATCH_SEEDS)
     }
@@ -271,7 +275,8 @@ impl Oracle for Simulation<'_> {
         let limit_follows_key = |name: &str| trials.iter().all(|trial| limit_equals_value(trial, name));
         let trial = trials.iter().find(|trial| trial.value == value)?;
         let gauges = trial.metrics.gauges().filter(|(name, _)| limit_follows_key(name));
-        gauges.map(|(_, used)| used.most.cast_signed()).max()
+        let peaks = gauges.map(|(_, used)| used.most.cast_signed());
+        peaks.max()
     }
 
     /// Whether `value` fails by more than noise can explain. Runs a trial unless an earlier one shows that.

@@ -12,7 +12,7 @@ pub use crate::compat::renamed::streams::deviations::*;
 use crate::invariants::Deviation;
 
 /// Sequences were signed twice, or transactions dispatched twice, because of a second runtime or a restored
-/// backup.
+/// backup. An *allocator* is the state from which a sender takes its sequences.
 pub const TWO_ALLOCATORS: &str = "forks-by-two-allocators";
 // The `deviations!` table below explains these ids.
 pub(super) const ROLLED_BACK: &str = "rolled-back-by-lying-flush";
@@ -24,7 +24,8 @@ pub(super) const STORE_REMOVED: &str = "store-removed";
 pub(super) use super::at_most_once::CLEARED_RECEIVER;
 pub(super) use super::delivered::CLEARED_SENDER;
 
-/// The kind of effect that leads to a deviation.
+/// The kind of effect that leads to a deviation. It only classifies the entries of `DEVIATIONS`, and does not
+/// decide what is excused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DeviationCause {
     /// A flush reported success without making a change durable.
@@ -51,7 +52,7 @@ macro_rules! deviations {
         /// single one.
         pub const DEVIATIONS: &[(Option<DeviationCause>, Deviation)] = &[$(
             (
-                // The cause if the entry has one, and otherwise `None`.
+                // The array is `[Some(cause), None]` if the entry has a cause, and otherwise `[None]`.
                 [$(Some(DeviationCause::$cause),)? None][0],
                 Deviation { id: $id, means: $means, invariants: &[$($invariant),+] },
             ),

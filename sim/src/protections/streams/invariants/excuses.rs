@@ -2,14 +2,15 @@
 //! about.
 //!
 //! Each function returns the tolerated deviation that the violation counts as, or `None` if nothing excuses
-//! it.
-//!
-//! The `Subject` of a violation is a record of one node, with the first boot (`since`) whose faults matter.
-//! `Now` gives access to the shared models, and its `view` to what faults have done to the disks.
+//! it. The `Subject` of a violation is a record of one node, with the first boot (`since`) whose faults
+//! matter. `Now` gives access to the shared models, and its `view` to what faults have done to the disks.
 //!
 //! An *effect* is the simulator's note of what a fault did to a file. It is *unavoidable* if even a correct
-//! engine loses data to it. An *image* is one version of a record's file. A *second runtime* is another node
-//! that runs with the same account and a copy of the disk.
+//! engine loses data to it. An *image* is one version of a record's file. The *evidence* is a fact that the
+//! record should hold, such as "sequence 7 was accepted". The caller passes `has_evidence`, which tests an
+//! image for it.
+//!
+//! A *second runtime* is another node that runs with the same account and a copy of the disk.
 
 use super::deviations::{
     CHANGED_EXTERNALLY, CLEARED_RECEIVER, CLEARED_SENDER, DAMAGED_RECORD, ROLLED_BACK, STORE_REMOVED,
@@ -21,8 +22,7 @@ use crate::invariants::{Effect, EffectCause, FileId};
 /// The id of a tolerated deviation, if one applies.
 pub(super) type Excuse = Option<&'static str>;
 
-/// Excuses a record that lacks something, if a fault destroyed a version that had it. `has_evidence` tests
-/// whether a version has it.
+/// Excuses a record that lacks the evidence, if a fault destroyed a version that had it.
 pub(super) fn lost_evidence(
     subject: Subject,
     now: &Now<'_>,
@@ -33,9 +33,9 @@ pub(super) fn lost_evidence(
     Some(deviation_for(effect, subject.node, now))
 }
 
-/// Excuses a node that has forgotten something, if `has_evidence` finds it in a version of the record that
-/// was rolled back or cleared. Damage alone is no excuse, since a damaged record must make its stream
-/// unavailable.
+/// Excuses a node that acts as if the evidence had never been recorded, if a version that had it was rolled
+/// back or cleared. Corruption alone is no excuse: the engine must detect it and refuse the stream, instead
+/// of continuing without the evidence.
 pub(super) fn rolled_back_or_cleared(
     subject: Subject,
     now: &Now<'_>,
@@ -44,9 +44,12 @@ pub(super) fn rolled_back_or_cleared(
     let effects = now.view.effects_on(subject.node, FileId::Record(subject.record), subject.since);
     let loss_index = effects.iter().position(|effect| destroyed(effect, subject, &has_evidence))?;
     // The latest fault from the loss onwards that removed or replaced the record decides the deviation.
+    // `effects_on` also returns older damage that still lasts, but only faults from boot `since` onwards
+    // count here.
     let since_loss = effects[loss_index..].iter().filter(|effect| effect.life >= subject.since);
     since_loss.rev().find_map(|effect| match effect.cause {
         EffectCause::LyingFlush => Some(ROLLED_BACK),
+        // A restored backup has the same deviation as a second runtime: both continue from an old state.
         EffectCause::Backup => Some(TWO_ALLOCATORS),
         EffectCause::Operator => Some(clearing_deviation(subject, now)),
         _ => None,
@@ -71,15 +74,16 @@ pub(super) fn reused_sequence(sent: &Transaction, since: Life, now: &Now<'_>) ->
 }
 
 /// Excuses a record without a marker, or a marker without a record. A fault must have created or removed one
-/// of the two files in boot `first_life` or later.
-pub(super) fn marker_or_record_changed(subject: Subject, now: &Now<'_>, first_life: Life) -> Excuse {
+/// of the two files in boot `excusable_from` or later. `subject.since` alone would not ensure that, because
+/// `effects_on` also returns older damage that still lasts.
+pub(super) fn marker_or_record_changed(subject: Subject, now: &Now<'_>, excusable_from: Life) -> Excuse {
     let files = [FileId::Record(subject.record), FileId::Marker(subject.record)];
     let effects = files.into_iter().flat_map(|file| now.view.effects_on(subject.node, file, subject.since));
     let is_created_or_removed = |effect: &Effect| {
         // `lost` is the file before the fault, and `left` the file after it.
         let was_absent = effect.lost.record() == RecordImage::Absent;
         let is_absent = effect.left.record() == RecordImage::Absent;
-        effect.cause.is_unavoidable() && effect.life >= first_life && was_absent != is_absent
+        effect.cause.is_unavoidable() && effect.life >= excusable_from && was_absent != is_absent
     };
     let effect = effects.filter(is_created_or_removed).max_by_key(|effect| effect.number)?;
     Some(deviation_for(&effect, subject.node, now))

@@ -20,6 +20,9 @@ pub const FEWEST_NODES: u16 = 2 * NEIGHBOURS_PER_SIDE + 1;
 /// fill but no backlog grows, whose memory would distort the measurement.
 const DENSE_EVERY_US: u64 = 400;
 
+/// Traffic starts at this time, by which every store is open.
+const OPEN_US: u64 = 100_000;
+
 /// The time allowed per message for a lane to drain after the last send.
 const DRAIN_US_PER_MESSAGE: u64 = 5_000;
 
@@ -46,8 +49,8 @@ pub fn admissions(nodes: u16, messages_per_stream: u32, crypto: Crypto) -> Plan 
     plan
 }
 
-/// A plan that measures the network alone. Every node sends a message every `every_us`, to its next four
-/// neighbours in turn.
+/// A plan that measures the network alone, if `run_transport_alone` runs it. Every node sends a message every
+/// `every_us`, to its next four neighbours in turn.
 ///
 /// # Panics
 /// With fewer than nine nodes, or when `every_us` is 0.
@@ -80,9 +83,6 @@ fn add_burst(plan: &mut Plan, at_us: u64, sender: NodeId, burst: Burst) {
     let id = ActionId(u32::try_from(plan.actions.len()).expect("a node has at most 16 actions"));
     plan.actions.push(Action { id, at_us, node: sender, act: Act::Send(burst).into() });
 }
-
-/// The time by which every store is open.
-const OPEN_US: u64 = 100_000;
 
 /// How long a run continues after its traffic.
 const SETTLE_US: u64 = 1_000_000;
@@ -138,6 +138,7 @@ fn plan_without_actions(nodes: u16, crypto: Crypto) -> Plan {
             disk_ignores_case: false,
         },
         protection: Streams.into(),
+        // Only a minimal case has this field, which names the invariant that it violates.
         shows: None,
         regression: None,
         config: Entry::of(&Config { delegation_lifetime_ms: 86_400_000, ..Config::default() }),
@@ -153,6 +154,7 @@ fn plan_without_actions(nodes: u16, crypto: Crypto) -> Plan {
         end_us: 0,
         deviations: BTreeMap::new(),
         swarm: Default::default(),
+        // The protection adds no fields of its own to this plan.
         own: Entry::default(),
     }
 }

@@ -33,7 +33,8 @@ const KEYS_IGNORED_ON_RING: &[&str] = &[
     "peers.namespace_relayed_per_mille",
 ];
 
-/// Each entry's `keys` are ignored unless a key in its `any_of` is above its minimum.
+/// Each entry's `keys` are ignored unless a key in its `any_of` is enabled, which means that it can be above
+/// its minimum.
 const DEPENDENCIES: &[Dependency] = &[
     Dependency { keys: &["config.quota_*"], any_of: &["config.quota_messages_per_s"] },
     Dependency {

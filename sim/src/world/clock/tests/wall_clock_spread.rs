@@ -86,6 +86,7 @@ fn behind_at_boot_counts_only_if_a_power_failure_reboots_the_machine() {
     let power =
         FaultKind::Crash { node: NodeId(FAULTY_NODE), death: Death::Power, down_us: 1, survivors: None };
     let crash = Fault { id: FaultId(2), at: UNTIMED, until_us: None, kind: power };
+    // The clock is now between 50 ms ahead and 850 ms behind.
     assert_spread_ms(offset(50), &[behind, crash], 900);
 }
 
@@ -118,7 +119,8 @@ proptest! {
     }
 }
 
-/// A node's clock error at `moment`, computed from its timed faults independently of `spread`.
+/// A node's clock error at `moment` in whole nanoseconds, rounded down. It is computed from its timed faults
+/// independently of `spread`.
 fn replayed_error_ns(plan: &NodePlan, faults: &[Fault], moment: SimTime) -> i128 {
     let mut clock = booted(plan.clock);
     // Each change has its time, the fault that begins or `None` for an end, and the fault's id.
@@ -144,6 +146,7 @@ fn replayed_error_ns(plan: &NodePlan, faults: &[Fault], moment: SimTime) -> i128
             None => clock.end_fault(at, id),
         };
     }
+    // This has no effect if the correction is not due yet.
     let _ = clock.correct(moment);
     clock.floored_error_ns(moment)
 }

@@ -1,8 +1,15 @@
 //! Enumerates which of the pending creations, removals and renames survive a power failure.
 //!
-//! An entry is *unread* if the next boot deletes it without reading it, like a temporary file. After its last
-//! pending change, such an entry matters only because it keeps its directory from being empty. The
-//! enumeration then forgets the entry, so that more outcomes are equal and can be merged.
+//! An *entry* is one name in one directory. It is *unread* if the next boot deletes it without reading it,
+//! like a temporary file. `scope.read` holds the other entries, and `scope.relevant` adds the unread ones
+//! that can still affect that boot.
+//!
+//! A *branch* is one outcome, together with the changes that were kept to reach it. `SurvivorIndices` lists
+//! those changes by their indices among the disk's choices. `merge` adds a branch. If the outcome is already
+//! known, it keeps the branch with fewer survivors.
+//!
+//! After its last pending change, an unread entry matters only because it keeps its directory from being
+//! empty. The enumeration then forgets the entry, so that more outcomes are equal and can be merged.
 
 use super::SurvivorIndices;
 use super::power_failure::PowerFailureWalk;
@@ -26,7 +33,7 @@ pub(super) struct NameOutcome {
 }
 
 impl NameOutcome {
-    /// Applies a surviving change, unless it no longer applies.
+    /// Applies a surviving change, unless it depends on an earlier change that this outcome has lost.
     fn apply(&mut self, change: &NameChange) {
         if change.is_applicable(|entry| self.targets.get(&entry).copied()) {
             for (entry, target) in change.entry_updates() {
@@ -55,7 +62,8 @@ impl PowerFailureWalk<'_> {
         }
     }
 
-    /// The last operation that changes each entry, for the entries that can affect the next boot.
+    /// The last operation that changes each entry, for the entries that can affect the next boot. Operations
+    /// are identified by their numbers.
     fn last_change_by_entry(&self) -> SortedMap<EntryId, u64> {
         let mut last_change = SortedMap::new();
         for (operation, change) in &self.disk.name_changes {
@@ -100,18 +108,18 @@ impl PowerFailureWalk<'_> {
                 continue;
             }
             let mut next = SortedMap::new();
-            for (names, kept) in branches {
+            for (outcome, kept) in branches {
                 for survives in [false, true] {
-                    let mut names = names.clone();
+                    let mut outcome = outcome.clone();
                     let mut kept = kept.clone();
                     if survives {
                         kept.push(self.choice_indices[&Choice::Name { operation: *operation }]);
-                        names.apply(change);
+                        outcome.apply(change);
                     }
                     // Forget each unread entry after its last change, so that branches which differ only in
                     // that entry can merge.
-                    self.forget_unread(&mut names, |entry| last_change[entry] == *operation);
-                    self.merge(&mut next, names, kept);
+                    self.forget_unread(&mut outcome, |entry| last_change[entry] == *operation);
+                    self.merge(&mut next, outcome, kept);
                 }
             }
             branches = next;
@@ -121,36 +129,36 @@ impl PowerFailureWalk<'_> {
 
     /// Stops tracking the unread entries that no later change involves. Such an entry can only keep its
     /// directory from being empty, which `dirs_with_unread_names` records.
-    fn forget_unread(&self, names: &mut NameOutcome, has_no_later_change: impl Fn(&EntryId) -> bool) {
+    fn forget_unread(&self, outcome: &mut NameOutcome, has_no_later_change: impl Fn(&EntryId) -> bool) {
         let is_obsolete = |entry: &EntryId| has_no_later_change(entry) && !self.scope.read.contains(entry);
-        let obsolete: Vec<EntryId> = names.targets.keys().copied().filter(is_obsolete).collect();
+        let obsolete: Vec<EntryId> = outcome.targets.keys().copied().filter(is_obsolete).collect();
         for entry in obsolete {
             let directory = self.disk.entries[entry].directory;
-            let name_exists = names.targets.remove(&entry).flatten().is_some();
+            let name_exists = outcome.targets.remove(&entry).flatten().is_some();
             if name_exists && !self.scope.dirs_with_read_names.contains(&directory) {
-                names.dirs_with_unread_names.insert(directory);
+                outcome.dirs_with_unread_names.insert(directory);
             }
         }
     }
 
     /// Enumerates the `ordered` profile, in which a prefix of the changes survives.
     fn enumerate_prefixes(&mut self, initial: NameOutcome) -> SortedMap<NameOutcome, SurvivorIndices> {
-        let mut names = initial;
+        let mut outcome = initial;
         let mut kept = SurvivorIndices::new();
         let mut branches = SortedMap::new();
         let mut changes = self.disk.name_changes.iter();
         loop {
             // Record the current prefix as an outcome, starting with the empty one. Then extend it by one
             // change.
-            let mut prefix = names.clone();
+            let mut prefix = outcome.clone();
             self.forget_unread(&mut prefix, |_| true);
             self.merge(&mut branches, prefix, kept.clone());
             let Some((operation, change)) = changes.next() else { return branches };
             kept.push(self.choice_indices[&Choice::Name { operation: *operation }]);
-            names.apply(change);
+            outcome.apply(change);
             // On this profile, a rename over a file survives only with the content written before it.
             if change.replaces {
-                names.forced_writes.insert(change.inode, *operation);
+                outcome.forced_writes.insert(change.inode, *operation);
             }
         }
     }

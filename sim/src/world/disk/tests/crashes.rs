@@ -93,6 +93,8 @@ fn nothing_is_pending_after_a_power_failure() {
     }
 }
 
+/// A new disk has `page_prefixes` off. With that crash rule on, the write leaves a prefix of whole pages
+/// instead.
 #[test]
 fn an_interrupted_write_leaves_any_subset_of_its_sectors() {
     let mut disk = new_disk(DiskProfile::Strict);

@@ -9,6 +9,9 @@ use super::*;
 /// Enough temporary files that enumerating their subsets would be infeasible.
 const MANY_TEMPORARIES: usize = 40;
 
+/// The length of a temporary file that is never renamed. It covers three sectors.
+const TEMPORARY_LEN: usize = 1_500;
+
 /// The length of a file that is renamed into place. It covers three sectors.
 const RENAMED_LEN: usize = 1_100;
 
@@ -23,6 +26,7 @@ fn is_temporary(path: &DiskPath) -> bool {
 /// The images that a power failure now could leave. `complete` is false if `max_images` cut the list short.
 fn crash_images(disk: &Disk, max_images: usize) -> Images {
     let mut disk = disk.clone();
+    // `images` requires that no handle is open. A process crash closes them and loses no data.
     disk.process_crash();
     disk.images(&is_temporary, max_images)
 }
@@ -64,7 +68,7 @@ fn pending_changes_to_temporary_files_add_no_images() {
         let mut disk = with_temporaries(profile, &["a"]);
         for temporary in 0..MANY_TEMPORARIES {
             let file = disk.create(&format!("d/{temporary}.tmp"));
-            disk.write(file, record(THIRD_GEN, 1_500));
+            disk.write(file, record(THIRD_GEN, TEMPORARY_LEN));
         }
         // Each pending choice is an unflushed change that a power failure can keep or lose.
         assert!(disk.pending_choices().len() > MANY_TEMPORARIES);
@@ -116,8 +120,8 @@ fn a_rename_survives_only_with_the_creation_of_its_source() {
 #[test]
 fn equal_bytes_under_one_name_are_one_image() {
     let mut disk = with_temporaries(DiskProfile::Strict, &[]);
-    // An empty file replaces an empty file. The creation and the rename are pending, but neither changes what
-    // a boot reads.
+    // An empty file, such as a record's marker, replaces an empty file. The creation and the rename are
+    // pending, but neither changes what a boot reads.
     disk.create_durable("d/a.p", Bytes::new());
     disk.create("d/a.p.tmp");
     disk.rename("d/a.p.tmp", "d/a.p");
@@ -138,6 +142,7 @@ fn reaching_the_limit_marks_the_images_as_incomplete() {
     assert!(!limited.complete && limited.images.len() <= limit);
 }
 
+/// `Disk::state` is a digest of what the next boot could find, by which equivalent disks are recognised.
 #[test]
 fn the_state_digest_covers_pending_changes_but_not_history() {
     // Creating and removing a temporary file changes only the numbers of later operations and inodes.

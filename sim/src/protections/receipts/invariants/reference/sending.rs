@@ -3,6 +3,9 @@
 //! A send always has exactly one expected [`SendStep`]: the write of its next attempt, or the return of its
 //! result. Each write schedules what must happen if no receipt arrives, and a receipt replaces that with an
 //! immediate result. The *wait table* holds the sends that are waiting for a receipt.
+//!
+//! If the engine departs from the model, a method returns the description of the violation as its error. A
+//! send that expects no receipt ends as `Sent` (the manual's `unproven`), or as `NotSent` if its write fails.
 
 use super::super::{MAX_JITTER, RETRY_DELAYS};
 use super::{
@@ -126,7 +129,8 @@ impl SenderModel {
         now: Duration,
     ) -> Result<(), String> {
         self.check_no_refusal_pending()?;
-        // The message that opens an introduction is confirmed by a separate notice, not by a receipt.
+        // The message that opens an introduction gets an arrival notice instead of a receipt, so its send
+        // does not wait.
         let needs_wait_table = self.reads_receipts && message.kind != Kind::Opening;
         let send = ActiveSend {
             message: message.clone(),

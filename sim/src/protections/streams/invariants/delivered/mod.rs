@@ -6,8 +6,8 @@
 //! typed refusal or, on a relayed route, a window that other transactions of its stream have advanced.
 //! `is_permitted` has the full list.
 //!
-//! The event `Quiesced` marks the end of all faults, and `Intended` the moment at which the workload asks a
-//! node to send a message.
+//! `reads!` lists the events that this invariant receives. `Quiesced` marks the end of all faults, and
+//! `Intended` the moment at which the workload asks a node to send a message.
 
 mod doomed_batches;
 mod rejections;
@@ -47,6 +47,7 @@ pub struct Delivered {
     due: Vec<DueMessage>,
     /// Messages that failed while their node's store was at its byte budget.
     over_budget: SortedSet<MessageId>,
+    /// Tracks the batches that met a disk error. Such a batch can fail long after the faults have ended.
     doomed_batches: DoomedBatches,
     /// Messages that a window refused because a fault had made their sender reuse the sequence, with that
     /// deviation.
@@ -81,6 +82,7 @@ impl Monitor for Delivered {
             Event::Seen(Observed::Unverified { message: Some(message), reason, .. }) => {
                 self.rejections.insert(*message, Rejection { at: now.at, reason });
             }
+            // A full store can fail the receiver's admission, or the sender's reservation of a sequence.
             Event::Seen(Observed::Answered {
                 message: Some(message),
                 node,
@@ -118,6 +120,8 @@ impl Monitor for Delivered {
 impl Delivered {
     /// Checks that the message was dispatched, or was lost for a reason that the guarantee allows.
     fn check_outcome(&self, due: &DueMessage, now: &Now<'_>, findings: &mut Found) {
+        // `fates` is the shared model of deliveries. `NotIntended` means that it never saw the message
+        // offered.
         let status = now.fates.ending(due.message);
         if status == DeliveryStatus::Lost(LossCause::FAILED_BATCH) && self.is_batch_failure_explained(due) {
             return findings.skipped();
@@ -158,8 +162,8 @@ impl Delivered {
     }
 }
 
-/// How long after the end of all faults messages become due. A ring also needs time for every member to
-/// refresh its view.
+/// How long after the end of all faults messages become due. A member of a ring refreshes its view once per
+/// maintenance period, by its own clock. Waiting two periods leaves every member time to do so.
 fn settling_time_ns(plan: &Plan) -> u64 {
     let view_refresh_ns = plan.ring.as_ref().map_or(0, |ring| 2 * ring.maintenance_ms * 1_000_000);
     SETTLING_NS.max(view_refresh_ns)
@@ -173,6 +177,7 @@ fn is_permitted(due: &DueMessage, cause: LossCause, plan: &Plan) -> bool {
         LossCause::CALLER_GONE | LossCause::REFUSED | LossCause::LANE_FULL => true,
         // A handler's bounded mailbox drops messages when it is full.
         LossCause::DROP_AFTER_ADMISSION => plan.config.links.mailbox_messages > 0,
+        // The message may have been relayed, so any lossy link of either end counts.
         LossCause::LINK_LOSS => {
             let mut links = plan.links.iter().filter(|link| is_end(link.a) || is_end(link.b));
             let on_ring = plan.ring.as_ref().is_some_and(|ring| ring.links.loss_per_mille > 0);

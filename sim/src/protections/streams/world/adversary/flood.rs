@@ -1,9 +1,9 @@
 //! Floods a node with transactions from newly generated accounts: as frames, as mail, or as out-of-band
 //! signalling.
 //!
-//! A *party* is one attacker's set of accounts, and [`Flood::keys`] is its number. The accounts are derived
-//! from the plan's seed. `ordinal` counts the repetitions of an action from 0, and each repetition uses the
-//! party's next account.
+//! A *party* is one attacker's set of accounts, and [`Flood::keys`] is the number that identifies it. The
+//! accounts are derived from the plan's seed. `ordinal` counts the repetitions of an action from 0, and each
+//! repetition uses the party's next account.
 //!
 //! The origin in a [`FrameName`] must be a node. A generated account has no node, so the name of a flood
 //! frame contains the action's node instead.
@@ -101,7 +101,8 @@ impl StreamsWorld<'_> {
         self.send_as_adversary(action, via.unwrap_or(to), class, tag, Some(bytes));
     }
 
-    /// Hands one mail of a flood to a carrier, which cannot tell whether the destination is absent.
+    /// Sends one mail of a flood to the action's node. A carrier admits it as its holder, because a carrier
+    /// cannot tell whether the destination is absent.
     pub fn flood_with_mail(&mut self, action: &Action, ordinal: u32) {
         let to = action.node;
         let class = Class::Application;

@@ -3,10 +3,12 @@
 //! Each repetition of a hostile action queues one request. The task then has the action's peer generate mail
 //! for the node's current clock, and runs a pass of the engine over an inbox that holds only this mail.
 //!
-//! The *oracle* is an independent implementation of verification, and `compare(subject, actual, expected)`
-//! reports a violation if the two values differ.
+//! The *oracle* is an independent implementation of verification. An *auditor* reports violations of one
+//! component's invariant, such as that of framing (the encoding and decoding of messages). Its
+//! `compare(subject, actual, expected)` reports one if the two values differ.
 //!
-//! The engine *defers* a mail by leaving it in the inbox for a later pass. An [`Application`] receives the
+//! The engine *defers* a mail by leaving it in the inbox for a later pass. It does so if the *hold time*,
+//! which the mail's holder has stamped on it, is too far ahead of the clock. An [`Application`] receives the
 //! steps and the dispatches of a pass, each with a tag that the caller has attached to the mail.
 
 use super::Process;
@@ -32,7 +34,7 @@ pub(super) async fn drain(process: Arc<Process>) {
     loop {
         let action = process.wait_for(|world, waker| world.volatile(node).hostile_mail.pop(waker)).await;
         if process.plan.hostilities[&action] == Hostility::MailFields {
-            drain_mail_with_odd_fields(&process, action).await;
+            drain_mail_with_altered_fields(&process, action).await;
         } else {
             drain_invalid_mail(&process, action).await;
         }
@@ -69,7 +71,7 @@ async fn drain_invalid_mail(process: &Process, action: ActionId) {
 /// Runs a pass over mail with altered fields. Some of that mail is still valid, and a pass would admit it.
 /// That must not happen, because no carrier of the simulation knows it. Valid mail is therefore left out of
 /// the pass, and only verified.
-async fn drain_mail_with_odd_fields(process: &Process, action: ActionId) {
+async fn drain_mail_with_altered_fields(process: &Process, action: ActionId) {
     let mut inbox = Vec::new();
     for _ in 0..MAILS_PER_PASS {
         let (now, bytes) = process.with_world(|world| {

@@ -5,6 +5,8 @@
 //! deletes it from the carriers.
 //!
 //! `if_alive` accesses the simulated world unless the node has crashed, and `life` is the number of its boot.
+//! `world.volatile(node)` is the state that the node loses in a crash. Its `untaken` queue passes dispatched
+//! mail from the first task to the second.
 
 use super::Process;
 use super::events::Admission;
@@ -51,7 +53,7 @@ struct MailApplication<'a> {
     process: &'a Process,
     /// Reports a violation of the relay inbox's invariant if a compared value differs from the expected one.
     auditor: Auditor,
-    /// Admissions minus dispatches.
+    /// Admissions minus dispatches. It must be 0 after each pass, because every admitted mail is dispatched.
     undispatched: AtomicI32,
 }
 
@@ -139,7 +141,8 @@ pub(super) async fn take(process: Arc<Process>) {
         process.if_alive(|world| world.volatile(node).unfinished_mail_calls += 1);
         let result = process.engine.take_mail(&stream, sequence, &digest).await;
         process.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1);
-        // `drain_checked` adds each dispatched mail to this set, and checks later passes against it.
+        // This set is separate from the `untaken` queue. `drain_checked` adds each dispatched mail to it, and
+        // checks later passes against it.
         process.untaken_mail().remove(&digest);
         process.if_alive(|world| match result {
             Ok(()) => {

@@ -13,10 +13,11 @@ const SHORT_DELEGATION_MS: u64 = 20;
 /// The limit at which a transaction's times are placed.
 #[derive(Clone, Copy)]
 enum LifetimeEdge {
+    /// The issue time is as far in the future as the clock tolerance allows.
     LatestIssue,
     Expiry,
     LongestLifetime,
-    /// A time that is valid only if it is truncated or wraps around.
+    /// A huge time, which a faulty check accepts if its arithmetic truncates or wraps around.
     IntegerOverflow,
 }
 
@@ -30,6 +31,7 @@ const LIFETIME_EDGES: &[(LifetimeEdge, u32)] = &[
 /// The limit at which a delegation's times are placed.
 #[derive(Clone, Copy)]
 enum DelegationEdge {
+    /// The issue time is as far in the future as the clock tolerance allows.
     LatestIssue,
     Expiry,
     ExpiryWhileCached,
