@@ -50,14 +50,14 @@ crate::named! {
 }
 
 /// Why [`Receipts::receive_within`](super::Receipts::receive_within) did not take a frame. Nothing is sent
-/// back.
+/// back. It adds a full backlog to the reasons in `Dropped`, which is released and cannot gain variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotTaken {
     /// The protocol drops it.
     #[error(transparent)]
     Dropped(#[from] Dropped),
-    /// It is a message, and the backlog is at its limit.
+    /// The frame is a message, and the backlog of messages that wait for their receipt or handler is full.
     #[error("too many messages are waiting for their receipt or their handler")]
     Busy,
 }
@@ -76,6 +76,6 @@ impl NotTaken {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the connection accepted no data for {} s", window.as_secs_f64())]
 pub struct Stalled {
-    /// The timeout.
+    /// The timeout. It is as long as the window in which a sender waits for a receipt.
     pub window: Duration,
 }

@@ -1,11 +1,12 @@
 //! The wait table: the sends that wait for a receipt, and their retry schedule.
 //!
-//! A send occupies one slot from its first attempt until it ends. It ends exactly once: when its current
+//! A send occupies one entry from its first attempt until it ends. It ends exactly once: when its current
 //! attempt is acknowledged, its last window closes, or its caller cancels it. A full table refuses new sends
 //! and never evicts one.
 //!
-//! A send alternates between the *window* of an attempt, in which its receipt counts, and the delay before
-//! the next attempt. The table has no timers: the sender calls `Waits::due` when the current one ends.
+//! A send alternates between the *window* of an attempt, in which its receipt counts, and the *delay* before
+//! the next attempt. The table has no timers: the sender calls `Waits::due` at the end of each window and
+//! delay.
 
 use super::frame::{Attempt, MessageId};
 use crate::bugs::{Bug, Bugs};
@@ -25,8 +26,8 @@ pub const ATTEMPTS: NonZeroU32 = NonZeroU32::new(RETRY_DELAYS.len() as u32 + 1).
 /// The longest jitter.
 pub const MAX_JITTER: Duration = Duration::from_millis(200);
 
-/// A random number for each retry, so that devices do not retry in lockstep. 0 adds no delay and `u16::MAX`
-/// adds 200 ms.
+/// A random number for each retry, so that devices do not retry in lockstep. It lengthens the delay in
+/// proportion: 0 adds nothing, and `u16::MAX` adds 200 ms.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Jitter(pub [u16; RETRY_DELAYS.len()]);
 
@@ -150,8 +151,8 @@ impl<T> Waits<T> {
         Ok(Begins { number, closes })
     }
 
-    /// Ends the send that waits for this receipt and returns its handle, or `None` if no send is waiting for
-    /// it.
+    /// Ends the send that waits for this receipt, and returns its notifier. Returns `None` unless the receipt
+    /// is for a send's current attempt and arrives within that attempt's window.
     pub fn receipt(&mut self, receipt: Attempt, now: MonotonicNs) -> Option<T> {
         let Entry::Occupied(wait) = self.waits.entry((receipt.peer, receipt.message)) else { return None };
         let WaitingSend { number, is_window_open, deadline, .. } = *wait.get();

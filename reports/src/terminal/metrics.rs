@@ -12,8 +12,8 @@ use groundhog_sim::plan::Crypto;
 use std::collections::BTreeMap;
 
 impl SummaryWriter {
-    /// The description, overview and tables of one scenario. `size_suffix` is appended to the `simulated`
-    /// line.
+    /// Writes the description, main results and tables of one scenario. `descriptions` maps the names of
+    /// scenarios to their descriptions. `size_suffix` is appended to the `simulated` line.
     pub(super) fn scenario_metrics(
         &mut self,
         totals: &Totals,
@@ -29,6 +29,7 @@ impl SummaryWriter {
             let bugs: Vec<&str> = totals.bugs.iter().map(String::as_str).collect();
             self.item("injected bugs", &bugs.join(", "));
         }
+        // Metrics that list periods of time, such as stalls.
         for (label, text) in overview::period_lines(totals) {
             self.item(&label, &text);
         }
@@ -38,9 +39,11 @@ impl SummaryWriter {
         for (label, text) in overview::load_lines(totals) {
             self.item(label, &text);
         }
+        // Keys for which the plan uses another value than the scenario requested.
         for line in adjustment_lines(&totals.adjustments()) {
             self.item("adjusted", &line);
         }
+        // A case is one occasion on which an invariant applied.
         if let Some(cases) = cases::summary(totals) {
             self.item("cases", &cases);
         }
@@ -54,8 +57,8 @@ impl SummaryWriter {
     fn metric_sections(&mut self, totals: &Totals) {
         let (inline, mut tables): (Vec<_>, Vec<_>) =
             sections(totals).into_iter().partition(Section::is_inline);
-        // The steady latency comes first, and verbose-only tables come last. The tables that are specific to
-        // a scenario come before the latency that every scenario has.
+        // `false` sorts first. The latency under steady traffic leads, and verbose-only tables come last. The
+        // tables that are specific to a scenario come before the latency that every scenario has.
         tables.sort_by_key(|table| {
             let is_steady_latency = table.id == STEADY_LATENCY;
             let is_verbose_only = !table.is_shown_by_default;

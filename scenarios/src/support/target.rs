@@ -21,7 +21,7 @@ pub struct Target {
     /// The name or path, as given on the command line.
     pub argument: String,
     pub source: Source,
-    /// Whether this is an unmodified catalogue scenario.
+    /// Whether this is a built-in scenario without any setting changed on the command line.
     pub pristine: bool,
     /// Whether swarm testing is on: each seed sets each fault kind to off, light or heavy.
     pub swarm: bool,
@@ -120,7 +120,8 @@ impl Target {
     }
 }
 
-/// An error message for an unknown name, with a suggestion.
+/// An error message for an unknown `name`, which suggests the nearest of `names`. `kind` is the noun for what
+/// was expected, such as `bug`.
 pub fn unknown_name_error<'n>(kind: &str, name: &str, names: impl Iterator<Item = &'n str>) -> String {
     unknown_name_error_in("list", kind, name, names)
 }
@@ -225,6 +226,7 @@ fn scenario_source(file: &str, text: &str, settings: &[Setting]) -> Result<Sourc
 fn plan_target(name: &str, text: &str, settings: &[Setting]) -> Result<Target, String> {
     let plan = compat::side_files::parse_plan(Path::new(name), text)?;
     let target = Target::new(name, Source::Plan(Box::new(plan)));
+    // `--profile` arrives as one of the settings. Check it first, so that the error names the right option.
     let has_profile = settings.iter().any(|setting| setting.key == scenario_file::profile::KEY);
     target.check_scenario_option("--profile", has_profile)?;
     target.check_scenario_option("--set", !settings.is_empty())?;
@@ -240,7 +242,8 @@ pub fn with_swarm(mut targets: Vec<Target>, swarm: bool) -> Result<Vec<Target>, 
     Ok(targets)
 }
 
-/// Reads a file, or its archived copy if a later run moved it.
+/// Reads a file. A later run with the same output folder archives earlier output, so if the file was moved
+/// that way, this reads it from its new place and prints a note.
 pub fn read_current_or_archived(path: &Path) -> Result<String, String> {
     let text = read_text(path).or_else(|error| {
         let moved = groundhog_reports::moved(path).ok_or(error)?;

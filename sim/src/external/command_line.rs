@@ -17,7 +17,8 @@ pub(super) struct CommandLine {
 }
 
 impl CommandLine {
-    /// Fails with `name` if that is not an executable.
+    /// Looks up the executable `name` and resolves the arguments. If there is no such executable, the error
+    /// is `name` itself.
     pub fn new(name: &OsStr, arguments: &[OsString]) -> Result<Self, OsString> {
         let executable = find_executable(name).ok_or(name)?;
         Ok(Self {
@@ -26,7 +27,7 @@ impl CommandLine {
         })
     }
 
-    /// Whether an argument contains `{port}`.
+    /// Whether an argument contains `{port}`, the placeholder for a free loopback port.
     pub fn has_port(&self) -> bool {
         self.arguments
             .iter()
@@ -87,7 +88,8 @@ fn find_executable(name: &OsStr) -> Option<PathBuf> {
 
 /// Makes an argument, or the value in `NAME=VALUE`, absolute if it names an existing path.
 fn resolve_argument(argument: &OsStr) -> OsString {
-    // A bare word such as `test` or `.` is more likely a subcommand, or a directory on the node's disk.
+    // A directory counts only if it is written with a slash. A bare word such as `test` or `.` is more likely
+    // a subcommand, or a directory on the node's disk.
     let resolve = |word: &OsStr| {
         let path = Path::new(word);
         let is_path = path.is_file() || (has_slash(word) && path.exists());

@@ -2,6 +2,8 @@
 //!
 //! They appear in the timeline and in the sequence diagram. The invariants of `exec` and the diagnosis of a
 //! failure read them.
+//!
+//! With `--server`, one node runs a server, such as Redis. The nodes that run the program are its *replicas*.
 
 use super::directory::Directory;
 use super::losses::{Loss, RequestWork};
@@ -27,7 +29,8 @@ pub enum Step {
     Answered(Arc<RequestWork>),
     /// The program chose the sequence number of a packet that it sends.
     Numbered { to: NodeId, number: u64 },
-    /// The program exited instead of answering.
+    /// The program exited instead of answering. `was_ready` is whether it had already reported that it was
+    /// ready.
     Exited { status: ExitStatus, was_ready: bool, stderr: Vec<String> },
     /// The server takes calls from now on.
     Listening,
@@ -43,7 +46,8 @@ pub enum Step {
     Disconnected,
 }
 
-/// The printable ASCII characters of a call or a reply, with one space for each run of other bytes.
+/// Shortens a call or a reply to one line: its printable ASCII characters, with one space for each run of
+/// other bytes. A long text is truncated. If nothing is printable, the result is the size, as in `(3 B)`.
 pub fn printable(bytes: &[u8]) -> String {
     const MAX_CHARACTERS: usize = 120;
     let mut text = String::new();
@@ -95,8 +99,8 @@ impl ProgramEvent {
     }
 }
 
-/// File names, file contents, packet numbers and the bytes of calls may be random, so they stay out of the
-/// fingerprint.
+/// Encodes the event for the fingerprint. File names, file contents, packet numbers and the bytes of calls
+/// may be random, so only the node and the boot are included.
 impl Encode for ProgramEvent {
     fn encode(&self, out: &mut Vec<u8>) {
         (self.node.0, self.life.0).encode(out);

@@ -17,6 +17,7 @@ struct ImageEntry {
     bytes: Option<Bytes>,
 }
 
+/// A copy in memory of the files and directories below the directory of `--image`.
 #[derive(Debug, Default)]
 pub struct Image {
     /// A directory precedes its contents.
@@ -36,6 +37,7 @@ impl Image {
         let unreadable = |path: &Path, error| format!("cannot read {}: {error}", file_name::encode(path));
         let entries = fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>);
         let mut entries = entries.map_err(|error| unreadable(directory, error))?;
+        // The order of a real listing varies between machines, but runs must not.
         entries.sort_by_key(fs::DirEntry::file_name);
         for entry in entries {
             let real_path = entry.path();
@@ -63,6 +65,7 @@ impl Image {
         Ok(())
     }
 
+    /// Adds every file and directory to a node's disk, as already durable.
     pub fn copy_to(&self, disk: &mut Disk) {
         for ImageEntry { path, bytes } in &self.entries {
             disk.add_durable(path, bytes.clone());

@@ -1,4 +1,10 @@
-//! Scenarios and their keys. Each key is declared once, next to the code that samples it.
+//! Scenarios and their keys.
+//!
+//! A scenario describes a family of runs. Its *keys* are integer settings, which are grouped into *sections*.
+//! It gives each key a fixed value or a distribution, and a seed samples these to generate a plan. Each key
+//! is declared once, next to the code that samples it.
+//!
+//! *Swarm testing* varies the faults from seed to seed, by setting each kind of fault to off, light or heavy.
 
 use super::check::MAX_WAIT_US;
 use super::dice::{Dice, Draw};
@@ -33,7 +39,7 @@ pub struct Kind {
     pub about: &'static str,
     /// The factor by which a heavy seed multiplies it.
     pub heavy: u32,
-    /// The paths of the keys that it depends on, of which one must be enabled. Empty if it depends on none.
+    /// The paths of other keys, of which one must be enabled for this fault to occur. Empty if it needs none.
     pub with: &'static [&'static str],
 }
 
@@ -73,8 +79,8 @@ pub struct Scenario {
     pub protection: Protected,
     /// The number of nodes.
     pub nodes: u32,
-    /// The number of nodes for which the scenario's counts of bursts, hubs, chords and faults were written.
-    /// If `nodes` differs from it, those counts are scaled in proportion.
+    /// The number of nodes for which the scenario's counts were written, such as those of bursts, extra links
+    /// and faults. If `nodes` differs from it, those counts are scaled in proportion.
     pub counts_for: u32,
     /// Signature schemes, with weights.
     pub crypto: Vec<(Crypto, u32)>,
@@ -86,12 +92,13 @@ pub struct Scenario {
     pub seeds_per_thousand: u32,
     /// How often each tolerated deviation may occur in one run.
     pub deviations: BTreeMap<String, u64>,
-    /// The allowed latency increase between versions, by percentile. It does not affect runs.
+    /// The latency increase, in percent and by percentile, that a comparison of two versions of the code
+    /// allows. It does not affect runs.
     pub may_rise_percent: BTreeMap<String, u64>,
 }
 
 impl Scenario {
-    /// Creates a scenario with default keys, strict disks and the fast signature substitute.
+    /// Creates a scenario with default keys, strict disks and a keyed hash in place of signatures.
     pub fn new(name: &str, protection: Protected, nodes: u32) -> Self {
         Self {
             name: name.to_owned(),
@@ -142,6 +149,7 @@ pub(crate) const TIME_MS: RangeInclusive<i64> = 0..=604_800_000;
 pub(crate) const TIME_US: RangeInclusive<i64> = 0..=604_800_000_000;
 /// The range of the latency of one frame or one disk operation.
 pub(crate) const WAIT_US: RangeInclusive<i64> = 0..=MAX_WAIT_US as i64;
+/// The range of a size that has no upper limit.
 pub(crate) const SIZE: RangeInclusive<i64> = 0..=i64::MAX;
 
 /// Declares a section of scenario keys, each with a one-line description, a default and a range.

@@ -32,6 +32,8 @@ async fn no_result_is_returned_before_its_batch_is_durable() {
     let events = node.machine.take_commit_events();
     let batch = BatchNumber(1);
     let transition_count = 1;
+    // The batch writes one record, with the length of its value. The result depends on that record as this
+    // batch wrote it.
     let records = vec![(name_of_key(KEY_A), Some(VALUE_BYTES))];
     let dependencies = vec![(name_of_key(KEY_A), batch)];
     let closed = index_of(&events, &RecordedCommitEvent::Closed { batch, records, transition_count });
@@ -55,8 +57,9 @@ async fn a_read_only_result_waits_for_the_latest_pending_batch() {
     let _first = node.set(KEY_A, 10);
     run_until_idle().await;
 
-    // One read runs while only batch 1 is pending, and another once batch 2 is gathering too. Each `set` and
-    // `read_key` takes the next transition number.
+    // One read runs while only batch 1 is pending, and another once batch 2 is gathering too. The second read
+    // waits for batch 2, although its key was written by batch 1.
+    // Each `set` and `read_key` takes the next transition number, and the calls above took 0 and 1.
     let transition_behind_first = TransitionNumber(2);
     let transition_behind_second = TransitionNumber(4);
     let mut read_behind_first = node.read_key(KEY_A);

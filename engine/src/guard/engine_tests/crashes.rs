@@ -1,5 +1,5 @@
-//! Tests a crash and a failure at each disk operation: accepted messages are never accepted again, and no
-//! peer is penalised.
+//! Tests a crash and a failure at each disk operation: an accepted message is never accepted again, and new
+//! messages are still accepted.
 //!
 //! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
 //! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
@@ -27,9 +27,9 @@ async fn the_floor_after_a_restart_is_the_highest_accepted_sequence_exactly() {
     assert_eq!(node.receive(ALICE, 11).await, "accept");
 }
 
-/// If the crash comes after the rename, the message is refused after the restart although it was never
-/// reported as accepted. The sender is not penalised, because the guard cannot distinguish this from a
-/// replay.
+/// A process crash keeps the page cache, so the new record survives once it is renamed. The message is then
+/// refused after the restart, although it was never reported as accepted. The guard cannot distinguish this
+/// from a replay.
 #[tokio::test]
 async fn a_message_is_accepted_only_after_its_record_is_durable() {
     // The disk operation during which the node crashes, and the verdict on the same message afterwards.
@@ -168,6 +168,7 @@ async fn open_fails_while_the_store_is_unreadable() {
     let mut node = Node::start().await;
     node.receive(ALICE, 5).await;
     node.machine.crash();
+    // The next listing of the store fails, so only the first attempt to open it does.
     node.machine.fail("list", STORE_DIRECTORY, DiskErrorKind::Io);
     let opened = Guard::open(&node.machine.host(), store_root(), node.config).await;
     assert!(matches!(opened, Err(OpenError::Store(_))));

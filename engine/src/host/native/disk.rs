@@ -1,7 +1,11 @@
 //! Performs disk requests on the real file system, for [`NativeMachine`](super::NativeMachine).
 //!
-//! [`Files`] resolves each [`DiskPath`] below a base directory and keeps the table of open handles. A
-//! directory lock is a handle to the directory's lock file. Every function here blocks.
+//! [`Files`] resolves each [`DiskPath`] below a base directory and keeps the table of open handles. It serves
+//! two kinds of request: a `DiskRequest` is a basic operation on a file or directory, and a `FileRequest` is
+//! an additional one for updating or reading part of a file. Every function here blocks.
+//!
+//! A process locks a directory by locking a hidden *lock file* in it. The lock is held through a handle in
+//! the same table, which is registered under the directory's path.
 
 use super::lock::{self, LOCK_FILE};
 use crate::host::disk::{
@@ -26,8 +30,11 @@ const TOO_MANY_OPEN_FILES: [i32; 2] = [libc::ENFILE, libc::EMFILE];
 pub(super) struct Files {
     base: PathBuf,
     handles: Mutex<Handles>,
-    /// Serializes appends. A file's inode number selects its lock. `O_APPEND` cannot be used instead, because
-    /// on Linux it also redirects the handle's positional writes to the end.
+    /// Serializes the appends to each file. A file's inode number selects its lock, so all handles of one
+    /// file share it. The number of locks affects only how often unrelated files wait for each other.
+    ///
+    /// `O_APPEND` cannot be used instead, because on Linux it also redirects the handle's positional writes
+    /// to the end.
     append_locks: [Mutex<()>; 32],
     /// Whether the machine only inspects the disk, and so must not create even a lock file.
     read_only: bool,
@@ -46,11 +53,13 @@ struct OpenFile {
     path: DiskPath,
 }
 
-/// Creates `base`, and flushes it and its ancestors, deepest first. It stops after the mount point, or at the
-/// first directory that this process may not open. An error comes with the path that caused it.
+/// Creates `base`, and flushes it and its ancestors, deepest first, so that its name survives a power
+/// failure. It stops after the mount point, or at the first directory that this process may not open. An
+/// error comes with the path that caused it.
 ///
-/// An existing `base` belongs to the operator, so it is never recreated. That leaves one gap: if an earlier
-/// call created `base` and then failed to flush it, this call trusts a name that may not be durable.
+/// One gap remains. If an earlier call created `base` and then failed to flush it, the name may not be
+/// durable even after a successful flush. Removing and recreating `base` would close the gap, but an existing
+/// `base` belongs to the operator.
 pub(super) fn prepare_base(base: &Path) -> Result<(), (PathBuf, io::Error)> {
     fs::create_dir_all(base).map_err(|error| (base.to_owned(), error))?;
     let base = base.canonicalize().map_err(|error| (base.to_owned(), error))?;
@@ -156,7 +165,8 @@ impl Files {
         Ok(answer)
     }
 
-    /// Removes an empty directory. Its lock file is removed first, or the directory would not be empty.
+    /// Removes an empty directory, after its lock file. Fails with `WrongKind` if `path` is the root, a mount
+    /// point, not a directory or not empty.
     fn remove_directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
         let directory = self.real_path(path);
         let is_directory = fs::symlink_metadata(&directory)?.is_dir();
@@ -202,7 +212,8 @@ impl Files {
         Some(FileHandle(*number))
     }
 
-    /// Restores the lock of an empty directory that could not be removed, because its owner goes on using it.
+    /// Restores the lock of an empty directory that could not be removed. Its owner goes on using the
+    /// directory, so the new lock file is registered under the owner's old `handle`.
     fn lock_again(&self, handle: FileHandle, path: &DiskPath) -> Result<(), DiskErrorKind> {
         let directory = self.real_path(path);
         let file = Arc::new(lock::exclusive(&directory)?);
@@ -288,6 +299,7 @@ fn read_at(file: &File, offset: u64, length: usize) -> io::Result<Bytes> {
     }
 }
 
+/// Reads the whole file.
 fn read(mut file: &File) -> io::Result<Bytes> {
     file.seek(SeekFrom::Start(0))?;
     let mut bytes = Vec::new();

@@ -91,8 +91,8 @@ async fn only_an_introduction_needs_no_proof_of_its_sender() {
 
 const ATTACKER: Did = Did([3; 20]);
 
-/// Delivers an opening every 25 ms, without end. By default the limit on introductions gains one token every
-/// 125 ms, so the flood takes each token soon after it appears.
+/// Delivers a new attempt of an opening every 25 ms, without end. By default the limit on introductions gains
+/// one token every 125 ms, so the flood takes each token soon after it appears.
 async fn flood_with_openings(world: &World, device: &Receipts) {
     for attempt in 0.. {
         let _ = device.take_frame(Sender::Claimed(ATTACKER), &frame(message(Kind::Opening, 9), attempt));
@@ -140,6 +140,7 @@ async fn a_failed_receipt_is_counted_and_the_message_is_handled() {
     for (wire, handler_start_ms) in [(Wire::Fails, 0), (Wire::Stalls, 10_000)] {
         let world = World::new();
         let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
+        // Every write to a connection fails or stalls from now on.
         world.set_wire_policy(move |_| wire);
         deliver_reply(&bob, FIRST_ATTEMPT).unwrap();
         world.advance_ms(20_000).await;

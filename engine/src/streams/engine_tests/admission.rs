@@ -76,7 +76,7 @@ async fn a_fork_gives_evidence_that_anybody_can_verify() {
     let fork = evidence.verify(NETWORK, fixtures::CRYPTO).unwrap();
     assert_eq!(fork.stream, stream);
     assert_eq!((fork.accepted, fork.incoming), (accepted.digest(), incoming.digest()));
-    // Together with the accepted transaction, the origin's own two signatures prove the fork.
+    // `complete` also takes the accepted transaction, so that the origin's own two signatures prove the fork.
     assert_eq!(evidence.complete(&accepted, NETWORK, fixtures::CRYPTO), Ok(fork));
     let on_other_network = evidence.verify(NetworkId(2), fixtures::CRYPTO);
     assert!(matches!(on_other_network, Err(EvidenceError::Incoming(_))));
@@ -154,7 +154,7 @@ async fn calls_are_reported_in_order_with_their_decision_and_whether_they_wrote(
         .collect();
     let digest = transaction_from(ALICE, 1).digest();
     let verdict = |verdict| Decision::Verdict { verdict, sequence: Sequence(1), digest };
-    // The first reservation leases 64 sequences.
+    // The first reservation leases the 64 sequences from 0 to 63.
     let reserved = Decision::Reserved { first: Sequence(0), last: Sequence(1), lease: Sequence(63) };
     let expected = [
         CallReport { number: 0, decision: verdict(VerdictKind::First), writes_record: true },
@@ -199,6 +199,7 @@ async fn a_stream_is_spent_when_its_longest_lived_transaction_is() {
 #[tokio::test]
 async fn a_full_receiver_table_refuses_new_streams_but_serves_existing_ones() {
     let node = TestNode::start_with(StreamsConfig { capacity: 2, ..fixtures::config(Bugs::NONE) }).await;
+    // The key seed of an account that is neither Alice's nor Bob's.
     let second_origin = 2;
     assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "first");
     assert_eq!(node.verdict(transaction_from(second_origin, 1)).await, "first");

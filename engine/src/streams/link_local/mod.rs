@@ -121,7 +121,8 @@ impl Namespaces {
             return Treatment { link_local, limit: MessageLimit::Enforced };
         }
 
-        // Checks are delegated only if the transaction comes directly from its origin.
+        // Checks are delegated only if the transaction comes directly from its origin. The injected bug
+        // delegates them for relayed copies too.
         let bug_accepts_relays = bugs.has(Bug::VolatileWindowForRelayedCopies);
         let direct_link = link.filter(|link| link.peer == stream.origin || bug_accepts_relays);
         let delegates =
@@ -153,9 +154,11 @@ pub struct Treatment<'a> {
     pub limit: MessageLimit,
 }
 
-/// An authenticated connection, with its volatile window. A peer that reconnects gets a new link. One window
-/// is enough, because origin, destination and class are fixed. The window is dropped with this value, which
-/// must not outlive the connection.
+/// An authenticated connection, with its volatile window. A peer that reconnects gets a new link. The window
+/// is dropped with this value, which must not outlive the connection.
+///
+/// One window is enough, because all link-local traffic of a connection is one stream: application messages
+/// from the peer to this node.
 #[derive(Debug)]
 pub struct Link {
     peer: Did,

@@ -1,5 +1,8 @@
 //! The text that accompanies a sequence diagram: the plan in words, and notes that explain the names in the
 //! diagram and what it leaves out.
+//!
+//! `Diagram` collects the events of a run, and its `rows` also hold the names of the run's messages and
+//! records. A `SequenceDiagram` is the part of the run that is finally drawn.
 
 use super::Diagram;
 use crate::format::{count, first_of};
@@ -26,6 +29,7 @@ impl Diagram {
         }
         notes.extend(node_list_note("Disk operations not shown", hidden_disks));
         notes.extend(node_list_note("Nodes not shown", nodes_without_column));
+        // `events_added` counts the events up to the end of the diagram.
         let later_events = outcome.events.saturating_sub(self.events_added);
         if later_events > 0 {
             notes.push(format!("Events after this point: {}.", count(later_events)));
@@ -49,7 +53,9 @@ impl Diagram {
             // An action numbers its messages from 0, so this one sent several.
             (Some(last), _) if last.ordinal > 0 => {
                 let first = MessageId { ordinal: 0, ..last };
-                // A message that was never signed has another kind of name, which would not form a range.
+                // A message without a unique name, such as one that was never signed, is named by its id. A
+                // range needs the same kind of name at both ends, so if the kinds differ, only the unique
+                // name is given.
                 match (names.unique_name(first), names.unique_name(last)) {
                     (Some(name), None) | (None, Some(name)) => format!(" (including {name})"),
                     _ => format!(" ({} to {})", names.name(first), names.name(last)),
@@ -60,7 +66,8 @@ impl Diagram {
         }
     }
 
-    /// Explains the names of records, and the ambiguous ids, that appear in `diagram`.
+    /// Explains the short names of records in `diagram`, and each id in it that stands for several messages
+    /// at one node.
     fn legend(&self, diagram: &SequenceDiagram) -> Vec<String> {
         let mut sentences = Vec::new();
         for (record, content) in &self.rows.records {

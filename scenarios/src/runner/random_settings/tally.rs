@@ -41,7 +41,7 @@ impl std::fmt::Display for Verdict {
 
 /// Runs by result.
 #[derive(Clone, Default, Serialize, Deserialize)]
-// The tally holds `&'static str` ids, which can only be borrowed from input that is never freed.
+// The tally holds `&'static str` ids. They borrow from the saved results, which the reader leaks.
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct RandomTally {
     pub runs: u64,
@@ -101,7 +101,7 @@ impl RandomTally {
         self.runs > self.nothing_checked + self.contradictory + self.stopped_at_work_limit
     }
 
-    /// The first failure of each cause, and one for runs that were not done.
+    /// The failure with the lowest seed for each violated invariant, and one more if some runs were not done.
     pub fn failures(&self) -> Vec<Failure> {
         let first_failure = |by_seed: &BTreeMap<u64, Failure>| {
             let runs =

@@ -1,7 +1,10 @@
-//! The history file: one line of JSON per nightly run.
+//! The history file of `--history`: one line of JSON, or *entry*, per nightly run.
 //!
 //! Writers hold a lock and only append. An entry that a crash truncated stays in the file, and readers skip
 //! it.
+//!
+//! A run that is resumed, or merged again with more shards, has several *attempts*. Each appends an entry,
+//! and readers ignore an incomplete one that a later attempt has continued.
 
 use crate::runner::backlog::Backlog;
 use crate::support::print::text;
@@ -32,8 +35,9 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Whether this entry continues the incomplete attempt `earlier`, and so replaces it. Its seeds would
-    /// otherwise be counted twice.
+    /// Whether this entry continues the incomplete attempt `earlier`, and so replaces it. The seeds of
+    /// `earlier` would otherwise be counted twice. `next_seed` is the first seed that an attempt has not
+    /// used, so this one must have got at least as far.
     fn supersedes(&self, earlier: &Self) -> bool {
         self.run_id.is_some()
             && self.run_id == earlier.run_id
@@ -76,8 +80,8 @@ impl History {
             }
             // After a power failure, the unwritten end of a file can read as zeros.
             let line = line.trim_end_matches('\0');
-            // A fragment shorter than `ENTRY_START` counts only if earlier entries show that this is a
-            // history.
+            // A truncated entry starts with `ENTRY_START` or is a prefix of it. Such a short prefix could
+            // also be in some other file, so it counts only after a valid entry.
             let starts_like_entry = line.starts_with(ENTRY_START)
                 || (!history.entries.is_empty() && ENTRY_START.starts_with(line));
             match serde_json::from_str(line) {
@@ -105,7 +109,8 @@ impl History {
         self.ends_truncated = false;
     }
 
-    /// Whether the same results are already recorded, apart from their times.
+    /// Whether the same results are already recorded, apart from their date and duration. `merge` uses this
+    /// to add only one entry if the same shards are merged twice.
     pub fn contains(&self, night: &NightlyRun) -> bool {
         let with_same_times = |entry: &Entry| NightlyRun {
             at: night.at.clone(),
@@ -178,8 +183,8 @@ impl HistoryWriter {
     /// Appends an entry and flushes it to disk.
     ///
     /// # Errors
-    /// Fails if the write or the flush fails. The entry is then removed, because its verdict no longer
-    /// matches the exit code.
+    /// Fails if the write or the flush fails. That error can change the command's exit code, which the
+    /// entry's verdict would contradict. The entry is therefore removed, provided that the file is locked.
     pub fn append(mut self, entry: &Entry) -> Result<(), String> {
         let separator = if self.needs_newline { "\n" } else { "" };
         let line = format!("{separator}{}\n", serde_json::to_string(entry).expect("all keys are strings"));

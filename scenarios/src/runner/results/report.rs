@@ -1,11 +1,14 @@
 //! Builds the one `Report` from which all outputs are rendered.
 //!
-//! Most of the work is listing the command's failures. A [`Cause`] is a group of failing runs that probably
-//! show the same bug. The [`Tally`] holds the results of the seeds, and [`OtherResults`] holds everything
-//! else, such as minimal cases and the results of other phases.
+//! Most of the work is listing the command's failures. A `Failure` is any reason why the command does not
+//! pass, including work that it did not finish. A [`Cause`] is a group of failing runs that probably show the
+//! same bug. The [`Tally`] holds the results of the seeds, and [`OtherResults`] holds everything else, such
+//! as minimal cases and the results of other phases.
 //!
 //! A *target* is a scenario or plan that the command runs, and is identified by its index in `self.targets`.
 //! `(self.repeat)(target, seed)` builds the command line that runs one of its seeds again.
+//!
+//! A nightly run can be split into *shards*. The results cover one shard, or several after a merge.
 
 use super::causes::Cause;
 use super::failures::{self, ShrinkResult};
@@ -30,8 +33,7 @@ pub(super) struct ReportContents {
 }
 
 impl Results<'_> {
-    /// The results of each scenario that has run a seed, or should have. A nightly run can be split into
-    /// *shards*, and a scenario is expected only in the shard that has its first seed.
+    /// The results of each scenario that has run a seed, or whose first seed belongs to these shards.
     fn scenarios(&self, state: State<'_>) -> Vec<ScenarioFacts> {
         let tally = self.tally();
         let mut scenarios = Vec::new();
@@ -119,6 +121,8 @@ impl Results<'_> {
         if let Some(details) = other_results.diagnoses.get(&violation_key) {
             failure.details.extend_from_slice(details);
         }
+        // An explanation holds the timeline of a violation. It is stored here if the violation has no minimal
+        // case, and otherwise with that case.
         let unshrunk_explanation = other_results.explanations.get(&violation_key);
         if let Some(explanation) = unshrunk_explanation {
             failure = explanation.add_to(failure);
@@ -207,6 +211,7 @@ impl Results<'_> {
     }
 
     /// The names of the scenarios whose first seed belongs to these shards but did not run.
+    /// A scenario whose run ended in an error did start, so it is not listed.
     fn scenarios_not_started<'t>(&self, tally: &'t Tally) -> Vec<&'t str> {
         let mut names = Vec::new();
         for (target, results) in tally.by_target.iter().enumerate() {

@@ -19,7 +19,7 @@ use crate::support::target::{self, Target};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
 
-/// Determines the runs, identically on every machine.
+/// Everything that determines the runs of a nightly run. Each shard derives the same list of runs from it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NightlySpec {
     /// The first seed, which every scenario runs.
@@ -66,6 +66,7 @@ impl NightlySpec {
         let mut targets = found.collect::<Result<Vec<_>, _>>()?.concat();
         // Only unmodified (`pristine`) built-in scenarios switch to the keyed hash. A user's scenario or
         // program runs with the signatures that it asks for.
+        // `REGISTERED` is set if the command runs a third party's protection or an external program.
         let is_third_party = REGISTERED.get().is_some();
         if !is_third_party {
             for target in targets.iter_mut().filter(|target| target.pristine) {
@@ -76,7 +77,7 @@ impl NightlySpec {
         target::with_swarm(targets, swarm)
     }
 
-    /// The runs of one shard, each as a seed and a scenario index.
+    /// The runs of one shard, each as a seed and the index of a scenario in `shares`.
     pub fn runs(&self, shard: Shard) -> impl Iterator<Item = (u64, usize)> + Send + use<> {
         let shares: Vec<u64> = self.shares.iter().map(|(_, share)| *share).collect();
         let first = self.first_seed;

@@ -1,4 +1,5 @@
-//! The handler of the [`Recorder`] for `open` and its variants.
+//! Handles `open` and its variants for the [`Recorder`], which turns a program's strace output into
+//! operations on the simulated disk.
 //!
 //! Opening a file on the node's disk may create or truncate it, which becomes an [`Operation`]. For a file
 //! elsewhere, the handler only checks that the program may change it. Either way, the calling thread (the
@@ -56,7 +57,7 @@ impl Recorder {
             appends: call.has_flag("O_APPEND").into(),
             is_synchronous: call.has_flag("O_SYNC") || call.has_flag("O_DSYNC"),
         });
-        // The weak reference shows when the last descriptor of the file is closed.
+        // `remove_closed_unnamed_files` sees from this weak reference when the last descriptor is closed.
         if flags.is_unnamed
             && let Some(path) = path
         {
@@ -89,7 +90,8 @@ impl Recorder {
         Ok(None)
     }
 
-    /// Records the change, if any, that opening a file on the node's disk makes to it.
+    /// Records the change, if any, that opening a file on the node's disk makes to it. `self.directory` holds
+    /// the files that exist according to the trace so far.
     fn create_or_truncate(&mut self, path: String, flags: &OpenFlags) -> Result<(), String> {
         match self.directory.file(&path) {
             None if flags.creates || flags.is_unnamed => self.push(Operation::Create(path)),

@@ -1,5 +1,8 @@
-//! The imaginary senders of the guard's probes, their sequences, and their *inherited* records. An inherited
-//! record is one that is already in the store when the probed node first starts.
+//! The imaginary senders of the guard's probes, their sequences, and their inherited records.
+//!
+//! A *probe* is a call that a node makes directly to its own guard, with input that honest nodes rarely
+//! produce. A sender's *name* is its `Did`, and a *lookalike* is a name that differs from another in one bit.
+//! An *inherited* record is already in the store when the probed node first starts.
 //!
 //! In a `match` on `dice.below(N)`, the width of an arm's range is its probability out of N.
 
@@ -16,6 +19,7 @@ use groundhog_engine::identity::signing::KeyPair;
 use groundhog_engine::store::Record;
 use groundhog_engine::units::MonotonicNs;
 
+/// The number of imaginary senders that have a key pair.
 const SIGNING_SENDERS: u8 = 4;
 
 /// The most senders that a guard can learn from probes. Besides the signing senders, there are two groups of
@@ -42,7 +46,8 @@ fn signing_keys() -> impl Iterator<Item = KeyPair> {
     (0..SIGNING_SENDERS).map(|number| derive_key(&[b"groundhog guard probe", &[number]]))
 }
 
-/// `name` with its first and with its last byte changed.
+/// `name` with one bit flipped in its first byte, and in its last. They expose a guard that compares only a
+/// part of a name.
 fn lookalikes(name: Did) -> [Did; 2] {
     [0, name.0.len() - 1].map(|index| {
         let mut lookalike = name;
@@ -61,7 +66,8 @@ pub(in crate::protections::guard) fn sender_names() -> impl Iterator<Item = Did>
     signing_keys().map(|keys| keys.public().did()).chain(keyless_names())
 }
 
-/// All senders of probes, including the node itself and peers whose names resemble its own.
+/// All senders of probes. The node's own name appears twice, with its key and without, so that probes under
+/// that name are made both with and without the signature check.
 pub(super) fn all(node: &Peer) -> Vec<Sender> {
     let own_name = node.account_of(node.id());
     let signing = signing_keys().chain([node.key_pair()]).map(|keys| (keys.public().did(), Some(keys)));
@@ -111,11 +117,13 @@ impl Sender {
 }
 
 /// Generates the records with which the probed node's store starts: a lease that ends near an integer width,
-/// and peer records whose fields are valid, next to valid values, or equal to them after a narrowing cast.
+/// and records of peers. Some of those are valid. Others have the wrong number of fields, or a field that is
+/// just out of range or would look valid after a narrowing cast.
 pub(in crate::protections::guard) fn inherited_records(node: &Peer) -> Vec<Record> {
     const LEGACY: u64 = format::LEGACY_VERSION as u64;
     const CURRENT: u64 = format::CURRENT_VERSION as u64;
-    // Valid regimes are numbered from 0, so this is also the first invalid one.
+    // A *regime* is what the guard knows about the kind of a peer's counter. Valid regimes are numbered from
+    // 0, so this is also the first invalid one.
     const REGIMES: u64 = 3;
     let dice = &mut probes::boot_dice(node, "inherited records");
     let lease_version = dice.below(CURRENT + 1);

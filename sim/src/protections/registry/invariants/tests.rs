@@ -42,7 +42,7 @@ struct Submission {
     refused: Option<&'static str>,
 }
 
-/// All messages expire at this second.
+/// The expiry time of all messages. A message is valid until the end of that second.
 const EXPIRES_AT_S: u32 = 110;
 const LAST_VALID_S: u64 = EXPIRES_AT_S as u64;
 const EXPIRED_S: u64 = LAST_VALID_S + 1;
@@ -192,6 +192,7 @@ fn only_unexpired_authentic_messages_are_handled() {
 fn a_full_registry_handles_another_message_only_after_its_ids_expire() {
     let invariant = "registry/limit";
     assert_violates(invariant, Keep, &[FIRST, SECOND, Submits(handled(2))]);
+    // This message has itself expired, but only `registry/valid` checks that.
     let handled_after_expiry = Submits(Submission { now_s: EXPIRED_S, ..handled(3) });
     assert_satisfies(invariant, Keep, &[FIRST, SECOND, refused(2, "full"), handled_after_expiry]);
 }
@@ -245,7 +246,8 @@ fn a_submission_gets_exactly_one_answer() {
 #[test]
 fn handling_again_after_a_restart_clock_step_or_release_is_tolerated() {
     let first_after_restart = Submits(Submission { life: 1, ..handled(0) });
-    // The clock passes the expiry. The step after this one shows the earlier time again.
+    // This submission shows the clock past the expiry. The `FIRST` that follows it shows the earlier time
+    // again, as if the clock had been set back.
     let clock_ahead = Submits(Submission { now_s: EXPIRED_S, refused: Some("expired"), ..handled(1) });
     for (deviation, policy, steps) in [
         ("handled-again-after-restart", Keep, vec![FIRST, FIRST_ACCEPTED, first_after_restart]),

@@ -21,6 +21,7 @@ impl Monitor for Conservation {
 
     fn end(&mut self, now: &Now<'_>, findings: &mut Found) {
         let mut unexplained = Vec::new();
+        // This covers every message of the plan, including those that the workload never asked to send.
         for (message, status) in now.fates.endings() {
             if status != DeliveryStatus::NotIntended {
                 findings.checked();

@@ -1,12 +1,12 @@
-//! `streams/quota-charges`: the inputs of the quota are those of the transaction. `streams/quota` checks its
-//! arithmetic.
+//! `streams/quota-charges`: the engine charges each admitted transaction to the right stream, for the right
+//! size and at the right time, and charges no other transaction. A separate invariant, `streams/quota`,
+//! checks whether the quota then had to refuse the charge.
 //!
-//! The simulated world derives from each frame what its admission must be charged (a `DueCharge`). This
-//! monitor compares that with the charge that the engine reports, and checks that exactly the admitted
-//! transactions are charged.
+//! Before each admission, the simulated node works out the expected charge (a `DueCharge`) independently of
+//! the engine. This monitor compares it with the charge that the engine reports.
 //!
-//! A quota limits both messages and bytes. The message limit is *delegated* for a namespace that applies the
-//! limit itself.
+//! A quota limits both messages and bytes. The message limit is *delegated*, and the engine skips it, if the
+//! transaction's namespace applies that limit itself.
 
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::DueCharge;
@@ -59,6 +59,8 @@ impl Monitor for QuotaCharges {
                 *self.at(node) = true;
                 check_charge(node, &stream, &charge, now)
             }
+            // A stream's durable window reports its verdict in `Transition`, and a connection's window in
+            // `LinkLocal`.
             EngineEvent::Transition { stream, decision: Decision::Verdict { verdict, .. }, .. }
             | EngineEvent::LinkLocal { stream, decision: Decision::Verdict { verdict, .. }, .. } => {
                 // The verdict ends the admission. Any charge was reported before it.

@@ -22,8 +22,7 @@ pub struct Commits {
     durable_batches: Vec<u64>,
     /// The number of records in those batches.
     durable_records: Vec<u64>,
-    // Peaks over all nodes. Their limits come from the plan, and are filled in at the
-    // end.
+    // Each of these is a peak over all nodes. `figures` adds the limit to compare it with.
     unfinished_batches: LimitUse,
     store_bytes: LimitUse,
     store_records: LimitUse,
@@ -105,7 +104,7 @@ impl Monitor for Commits {
         };
         let config = &now.plan.config;
         let budget = config.store_budget_bytes;
-        // A store holds both the sender table and the receiver table.
+        // A store holds the sender table and the receiver table, and each can have `stream_capacity` records.
         let max_records = 2 * u64::from(config.stream_capacity);
         let batches_by_size = Shape::Sizes(take(&mut self.batches_by_size));
         vec![

@@ -1,7 +1,8 @@
 //! Counts the outcomes of mail, and measures custody stalls.
 //!
-//! It uses only events. A stall lasts from the first refusal due to full custody until the node next admits a
-//! mail, or until the end of the run.
+//! An admitted mail is in *custody* until the application takes it, and custody has a limited size. A *stall*
+//! lasts from the first refusal due to full custody until the node next admits a mail, or until the end of
+//! the run.
 
 use super::*;
 use crate::figures::Span;

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::units::WallMs;
 
-/// The reason for leaving a mail whose holder's clock is too far ahead.
+/// The defect of a mail whose hold time is too far ahead of the node's clock. Such a mail stays in the inbox.
 const HELD_AHEAD: &str = "held-ahead";
 
 /// Whether a mail must wait, because its hold time is too far after `now`.
@@ -28,8 +28,11 @@ impl Oracle {
         self.predict_mail(bytes).is_ok()
     }
 
-    /// Checks the engine's verdict on a mail: what it verified, or the id of its error. `now` is the latest
-    /// that the node's clock can have shown, or `None` if that is unknown.
+    /// Checks the engine's verdict on a mail, and reports any difference to `auditor`. `verdict` is what the
+    /// engine verified, or the id of its error.
+    ///
+    /// `now` is the latest time that the node's clock can have shown, or `None` if that is unknown. A mail
+    /// that is held ahead of even this time must not be admitted.
     pub fn check_mail(
         &mut self,
         bytes: &Bytes,

@@ -1,8 +1,11 @@
-//! A fake `View` whose disk contents are set by the tests of the invariants.
+//! A fake `View`, through which the invariants read the disks and counters that a test has set.
 //!
 //! A test sets what a read of each record returns (its *visible* version) and what a power failure could
-//! leave (its *surviving* versions). A record's *generation* is the number of the batch that wrote it. An
-//! *effect* is the note of what a fault did to a file.
+//! leave (its *surviving* versions). It describes each version as an `Image`. A record's *generation* is the
+//! number of the batch that wrote it. A *tag* is the byte from which a fake digest is built.
+//!
+//! A test can also damage a file. The view then keeps an *effect*, a note of what the fault did, which
+//! invariants consult to excuse a violation.
 
 use super::fake::stream;
 use crate::invariants::{
@@ -23,7 +26,7 @@ use groundhog_engine::units::{Sequence, WallMs};
 use std::any::Any;
 use std::collections::BTreeMap;
 
-/// The spent time of the transactions from `fake::short_lived`.
+/// The wall time after which a transaction from `fake::short_lived` is spent, so its stream can be retired.
 pub const SHORT_LIVED_SPENT_MS: u64 = 4_000;
 
 /// The origin and the destination of a stream, as node numbers.
@@ -45,7 +48,8 @@ pub enum Image {
     Absent,
     /// An incomplete file.
     Torn,
-    /// A complete file of this generation, with an undecodable value.
+    /// A complete file of this generation, for tests that need no content. Its value is empty and does not
+    /// decode.
     Generation(u64),
     /// A sender's lease for the application stream between two nodes.
     Lease { generation: u64, ends: Ends, lease_end: u64 },
@@ -75,7 +79,8 @@ impl Image {
     }
 }
 
-/// Converts an image to the form in which an effect stores a version of a file.
+/// Converts an image to the raw file that an effect stores. A torn record becomes an empty file. A whole one
+/// is encoded with placeholders for its storage key and its last durable batch.
 fn file_version(image: RecordImage) -> FileVersion {
     match image {
         RecordImage::Absent => FileVersion::Absent,
@@ -88,6 +93,7 @@ fn file_version(image: RecordImage) -> FileVersion {
     }
 }
 
+/// The path of a record or of the store's directory. This view has no other files.
 fn path_of(file: FileId<'_>) -> Option<DiskPath> {
     match file {
         FileId::Record(record) => Some(record_path(&DiskPath::root(), record)),
@@ -130,7 +136,7 @@ pub struct FakeView {
     pub store_use: StoreUse,
     /// Each node's counters.
     pub counters: BTreeMap<NodeId, Counters>,
-    /// The result of `delayed_until` for all nodes.
+    /// The time until which a crash or a fault holds up work, for every pair of nodes.
     pub delayed_until: Option<SimTime>,
     effects: Vec<(NodeId, Effect)>,
     /// What each node read at its latest boot.
@@ -154,8 +160,9 @@ impl FakeView {
         self.set_visible(node, record, image, Marker::Present);
     }
 
-    /// Applies and records a fault at time `at` in boot `life`. It replaces a record with `left`, or removes
-    /// the store's directory.
+    /// Applies a fault at time `at` in boot `life`, and records its effect. If `file` is a record, `left`
+    /// durably replaces it. If it is the store's directory, only the effect is recorded, and no record
+    /// changes.
     pub(super) fn apply_fault(
         &mut self,
         node: u16,
@@ -179,7 +186,7 @@ impl FakeView {
         self.effects.push((NodeId(node), effect));
     }
 
-    /// A boot reads the node's store.
+    /// Simulates a boot: saves the node's visible records as those that it has loaded.
     pub(super) fn open(&mut self, node: NodeId) {
         let mut loaded = load_visible_records(self, node);
         for record in &mut loaded {
@@ -212,6 +219,7 @@ impl View for FakeView {
         self.visible.get(&(node, record)).map_or(RecordImage::Absent, |(image, _)| image.encode())
     }
 
+    /// Each existing record of the node, and whether it has its marker.
     fn visible_records(&self, node: NodeId) -> Vec<(RecordName, bool)> {
         let existing = self
             .visible

@@ -1,4 +1,4 @@
-//! Tests of `streams/verdict`.
+//! Tests of `streams/verdict`, which checks each verdict against the window that earlier arrivals imply.
 //!
 //! Each test feeds scripted events to the invariant through a fake `Ledger`, whose `finish` returns the
 //! violations. A transaction *arrives* when it is submitted for admission, and is *answered* when the result
@@ -48,6 +48,7 @@ fn record_with_sequence_5() -> Image {
     Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 6)] }
 }
 
+/// A flush fails at the receiver, so a batch may have been rolled back.
 fn disk_error(ledger: &mut Ledger) {
     let node = NodeId(RECEIVER);
     let life = ledger.life(RECEIVER);
@@ -180,8 +181,9 @@ fn after_a_restart_the_window_is_the_one_on_disk() {
     }
 }
 
-/// A short-lived stream admits sequence 5. The node reads `clocks_ms` at later admissions, and
-/// at the last one gives `verdict` to the long-lived sequence 6. Returns the number of violations.
+/// Returns the number of violations in this history. A short-lived stream admits sequence 5. The receiver's
+/// clock then shows each of `clocks_ms` in turn. At the last reading, the long-lived sequence 6 gets
+/// `verdict`, and the earlier readings are made for another stream.
 fn violations_after_clock_readings(clocks_ms: &[u64], verdict: VerdictKind) -> usize {
     let mut ledger = ledger();
     ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 5), RETRANSMITTED, VerdictKind::First);

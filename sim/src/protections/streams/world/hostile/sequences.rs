@@ -13,8 +13,8 @@ use groundhog_engine::identity::delegation::Delegation;
 use groundhog_engine::units::WallMs;
 use std::collections::VecDeque;
 
-/// The sequences of a new account start shortly before one of these values, where an integer type or an
-/// encoding overflows.
+/// The sequences of a new account start at or shortly before one of these values. They are 0, and the points
+/// at which an integer type or an encoding overflows.
 const INTEGER_EDGES: &[u64] =
     &[0, 1 << 7, 1 << 8, 1 << 15, 1 << 16, 1 << 31, 1 << 32, 1 << 53, 1 << 63, u64::MAX];
 
@@ -103,7 +103,8 @@ const CHANGES: &[(Change, u32)] = &[
 ];
 
 impl HostilePeer {
-    /// Returns a new transaction, a replay or a fork. All of them are well formed.
+    /// Returns the frame of a new transaction, a replay or a fork. `Form` names a frame's defect, and these
+    /// have none.
     pub(super) fn frame_with_odd_sequence(&mut self, now: WallMs) -> (Bytes, Form) {
         let mut stream = self.edge_stream.take().unwrap_or_else(|| EdgeStream {
             delegation: *self.signer.delegation(),
@@ -152,6 +153,8 @@ impl HostilePeer {
         }
     }
 
+    /// Signs a new transaction of the stream. A step ahead can wrap around past `u64::MAX`, which gives a low
+    /// sequence.
     fn next_in_stream(&mut self, stream: &mut EdgeStream, now: WallMs) -> WirePayload {
         let distance = self.pick(DISTANCES);
         let weighted_steps = [(SequenceStep::Next, 3), (SequenceStep::Ahead, 2), (SequenceStep::Behind, 3)];

@@ -13,11 +13,11 @@ use groundhog_engine::streams::transaction::Seal;
 use groundhog_engine::units::WallMs;
 
 /// Data lengths: the shortest, those around 128, where the length prefix grows to two bytes, and the longest.
-/// Each is capped at the action's message size.
+/// Each is capped at the message size of the plan's action that this peer carries out.
 const DATA_BYTES: &[usize] = &[1, 2, 127, 128, usize::MAX];
 
 impl HostilePeer {
-    /// The network and signature scheme that the victim accepts.
+    /// The network and signature scheme of the victim, which is the node that this peer attacks.
     pub(super) const fn domain(&self) -> Domain {
         Domain { network_id: self.network_id, crypto: self.crypto }
     }
@@ -44,8 +44,8 @@ impl HostilePeer {
         Seal { delegation: *self.signer.delegation(), signature: Signature([0; 64]) }
     }
 
-    /// An unsigned message to the victim, with a new id and sequence number. `kind` is the first byte of its
-    /// data.
+    /// An unsigned message to the victim, with a new id and sequence number. `kind` is the message kind,
+    /// which is stored as the first byte of the data.
     pub(super) fn next_payload(&mut self, kind: u8, now: WallMs) -> WirePayload {
         let draft = self.next_draft(now);
         let data_bytes = self.pick(DATA_BYTES).min(self.message_bytes);

@@ -1,6 +1,10 @@
-//! The random steps of the property tests, and the strategies that generate them.
+//! The random steps of the disk's property tests, and the strategies that generate them.
 //!
-//! A *record* is file content that reveals its version, or *generation*, and whether it is complete.
+//! Some tests compare the disk with a simpler *reference model*, which supports only the *plain* actions. A
+//! *record* is file content that reveals its version, or *generation*, and whether it is complete.
+//!
+//! Some actions make only a part of a change take effect. `disk_pair::coin` derives from the action's `bits`
+//! whether each piece is kept.
 
 use crate::plan::DiskFault;
 use crate::world::disk::OpFault;
@@ -13,21 +17,26 @@ pub(super) const NAMES: [&str; 6] = ["d/a", "d/b", "d/t", "d/e/x", "d/e/y", "d/e
 /// Directories that are created and removed, the second below the first.
 pub(super) const DIRECTORIES: [&str; 2] = ["d/e", "d/e/f"];
 
-/// The number of distinct indices into the open files that actions use.
+/// An action's `file` is below this number. It is taken modulo the number of open files.
 const FILE_INDICES: usize = 4;
 
-/// Generations for records that are written outside [`Action::Record`], which uses 1 to 3. Each use has its
-/// own, so that the records cannot be confused.
+// `Action::Record` writes generations 1 to 3. Every other write of a record has its own generation, so that
+// the records cannot be confused.
+
+/// A file that exists before the actions, which never touch it.
 pub(super) const UNTOUCHED_GEN: u8 = 5;
+/// A file that a test makes durable between two series of actions.
 pub(super) const FLUSHED_GEN: u8 = 7;
+/// A write of `Action::Fault`.
 pub(super) const FAULTY_GEN: u8 = 8;
+/// The write of `Action::InterruptedWrite`.
 pub(super) const INTERRUPTED_GEN: u8 = 9;
 
 /// The length of an interrupted write. It ends within the third sector.
 pub(super) const INTERRUPTED_LEN: usize = 1_100;
 
 /// One step of a test. `name`, `from` and `to` index [`NAMES`], `directory` indexes [`DIRECTORIES`], and
-/// `file` selects an open file. `bits` decides, through `coin`, which pending changes an action applies.
+/// `file` selects an open file.
 #[derive(Clone, Debug)]
 pub(super) enum Action {
     Create { name: usize },
@@ -70,6 +79,7 @@ pub(super) fn plain_action() -> impl Strategy<Value = Action> {
     ]
 }
 
+/// The plain actions, and less often faults, partial writes and process crashes. The numbers are weights.
 pub(super) fn any_action() -> impl Strategy<Value = Action> {
     let fault = prop_oneof![
         Just(DiskFault::Error.into()),
@@ -90,8 +100,9 @@ pub(super) fn any_action() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// Actions that do not use `coin`. A disk numbers its operations and `coin` depends on those numbers, so it
-/// would treat two disks differently if one of them had performed extra operations.
+/// Actions for a test that compares two disks, one of which has performed extra operations. `coin` depends on
+/// the numbers of operations, so it would treat those disks differently. Each action that uses it is
+/// therefore replaced with a process crash.
 pub(super) fn deterministic_action() -> impl Strategy<Value = Action> {
     any_action().prop_map(|action| {
         if let Action::WriteBack { .. } | Action::InterruptedWrite { .. } = action {
