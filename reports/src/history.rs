@@ -67,7 +67,7 @@ pub struct RecordedFailure {
 }
 
 impl NightlyRun {
-    /// The failures of the code under test. Entries that only report unfinished work are left out.
+    /// The failures of the code under test. Time limits, interruptions and lost shards are left out.
     pub fn findings(&self) -> impl Iterator<Item = &RecordedFailure> {
         self.failures.iter().filter(|failure| !failure.is_unfinished_work())
     }
@@ -89,7 +89,7 @@ impl NightlyRun {
         Self { verdict: exit.verdict().to_owned(), scenarios, coverage, failures, ..self }
     }
 
-    /// The failure with this name.
+    /// The failure whose `what` is `name`, if this run had it.
     pub fn saw(&self, name: &str) -> Option<&RecordedFailure> {
         self.failures.iter().find(|failure| failure.what == name)
     }
@@ -108,7 +108,8 @@ impl NightlyRun {
     }
 }
 
-/// How often each coverage point was reached, summed over the scenarios that have a target for it.
+/// How often each coverage point was reached, summed over the scenarios that have a target for it: a
+/// minimum rate at which they must reach it.
 fn count_targeted_points(scenarios: &[ScenarioFacts]) -> BTreeMap<String, u64> {
     let mut times_reached = BTreeMap::new();
     for point in scenarios.iter().flat_map(ScenarioFacts::point_rates) {

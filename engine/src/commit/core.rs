@@ -55,7 +55,7 @@ pub(super) struct PendingBatch<S: State> {
     /// The undo log of its transitions, oldest entry first.
     pub(super) undo: Vec<(TransitionNumber, S::Undo)>,
     transition_count: u32,
-    /// Whether the writer delays this batch, which only an injected bug requests.
+    /// Whether the writer delays this batch like a write-behind cache. Only an injected bug requests that.
     pub(super) is_buffered: bool,
     /// Records that the batch removes; known once it is closed.
     removed: Vec<RecordName>,
@@ -97,7 +97,7 @@ pub(super) struct Rollback {
     /// The failed batch, followed by the gathering batch if that was rolled back too.
     pub(super) batches: SmallVec<[Arc<Batch>; 2]>,
     pub(super) transition_count: u32,
-    /// The digest of the tables after the rollback.
+    /// The digest of the tables after the rollback, with which an observer can check that it was exact.
     pub(super) state_digest: [u8; 32],
 }
 
@@ -289,8 +289,8 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// Undoes the `cancelled` transitions of the batch in flight, and stops tracking that batch. Only for an
-    /// injected bug.
+    /// Undoes the transitions of the batch in flight whose callers have `cancelled` their wait, and stops
+    /// tracking that batch. Only for an injected bug.
     #[cfg(feature = "bugs")]
     pub(super) fn roll_back_cancelled(&mut self, cancelled: &[TransitionNumber]) {
         let in_flight = self.in_flight.take().expect("a batch is in flight");

@@ -1,19 +1,21 @@
 //! The guard's committed state: the peer table and this node's sequence counter.
 //!
-//! `Guard` calls these methods under the lock of its group commit. Each call is a *transition*: it either
-//! changes memory and stages the change, or changes nothing. `staging.stage` queues a record for the next
-//! batch write, with an `Undo` that reverts the change exactly if the write fails. `staging.depend_on` delays
-//! the result until any pending write of a record is durable.
+//! `Guard` calls these methods under the lock of its group commit. Each call is a *transition*, which changes
+//! memory at once and tells `staging` what its result must wait for. `stage` queues a record for the next
+//! batch write, with an `Undo` that reverts the change if the write fails. `depend_on` delays the result
+//! until any pending write of a record is durable.
 //!
-//! After a restart, a peer's floor is exactly the highest sequence in its records. An unusable record still
-//! proves that the peer existed, so that peer alone is quarantined. A peer is also quarantined when it
-//! *migrates*: it changes its regime from an in-memory counter to a durable one.
+//! A peer's *window* refuses the sequences that it has recently accepted, and all up to its *floor*. After a
+//! restart, the floor is exactly the highest sequence in the peer's records. If a record is damaged, that
+//! sequence is unknown, so the peer is *quarantined*: refused until all its earlier messages are stale. A
+//! peer is also quarantined when it *migrates*: it changes its *regime* from an in-memory counter to a
+//! durable one. An idle peer with a durable counter becomes *dormant*, and keeps only its regime.
 //!
-//! A peer's *canonical* record is stored under the current spelling of its name (DID). Its *aliases* are
-//! records that earlier releases stored under other spellings. They are deleted when the canonical record is
-//! written.
+//! A record's name is derived from its *storage key*, which for a peer contains its account id (DID). The
+//! peer's *canonical* record uses the current spelling of the DID. Its *aliases* are records that earlier
+//! releases stored under other spellings. They are deleted when the canonical record is written.
 //!
-//! `config.semantics` is the version that records are written with.
+//! `config.semantics` is the format version that records are written with.
 
 use super::events::{Decision, GuardEvent, Hold};
 use super::peer::{Admission, MergedRecords, Peer, PeerUndo};
@@ -98,7 +100,7 @@ impl Peers {
     }
 
     /// Starts the counter after `lease`, which was unreadable when the guard opened and has now been read.
-    /// Does nothing if another call has already started it.
+    /// Does nothing if a concurrent send has read the lease too and already started the counter.
     pub(super) fn resume_lease(&mut self, lease: u64, count: NonZeroU64) -> Result<(), IssueError> {
         if self.own_counter.is_none() {
             // The reservation of `count` sequences follows in the same transition. Check now that it cannot
@@ -147,7 +149,7 @@ impl Peers {
         // Even a refusal may rest on a write of this record that is not durable yet.
         staging.depend_on(name);
         self.apply_injected_bugs(name, arriving, staging);
-        // Only the injected bug `WallClockBarrier` sets a barrier.
+        // Only the injected bug `WallClockBarrier` sets a barrier. It refuses as if by the floor.
         if self.barrier.is_some_and(|barrier| stamped < barrier) {
             return Err(Seen::Floor { floor: sequence }.into());
         }
@@ -277,7 +279,7 @@ impl Peers {
     }
 
     /// Reserves this node's next `count` sequences. `covered` is the last sequence of a lease that is known
-    /// to be durable. Sequences up to `covered` are released without waiting for a commit.
+    /// to be durable. Sequences up to `covered` are returned without waiting for a commit.
     pub(super) fn reserve(
         &mut self,
         count: NonZeroU64,
@@ -374,8 +376,8 @@ impl State for Peers {
     }
 
     /// Hashes the peers and the lease, so that an observer can check that a failed batch has restored them.
-    /// The counter's position is left out, because a reservation within the lease has no undo. If such a
-    /// reservation fails, its sequences are skipped.
+    /// The counter's next sequence is left out, because a reservation within the lease has no undo. If the
+    /// batch that it waits for fails, its sequences are skipped.
     fn digest(&self) -> [u8; 32] {
         let mut hasher = Sha256Hasher(Sha256::new());
         self.peers.hash(&mut hasher);
@@ -457,7 +459,7 @@ fn scanned_records(scan: &Scan) -> impl Iterator<Item = ScannedRecord<'_>> {
         value: Some(&stored.record.value[..]),
     });
     let bad = scan.bad.iter().map(|bad| {
-        // The key inside a misfiled record does not identify the peer whose record it overwrote.
+        // A misfiled record is stored under another record's name, so its key identifies the wrong peer.
         let stored_key = if bad.reason == BadReason::Misfiled { None } else { bad.storage_key.as_ref() };
         ScannedRecord { name: bad.name, stored_key, value: None }
     });
@@ -488,6 +490,7 @@ fn merge_records(
             Some(_) if storage_key.is_none() => Some(Row::Unsupported),
             Some(value) => record::decode(value, config.semantics, config.bugs),
         };
+        // A record that reveals no peer is treated as a peer of its own, under the record's name.
         let canonical_name = storage_key.as_deref().map_or(name, record_name);
         let merged = by_peer.entry(canonical_name).or_default();
         if let Some(storage_key) = storage_key {

@@ -2,8 +2,8 @@
 //!
 //! Each record starts with a *semantics* version, which states what its sequence means. A sequence stored
 //! under another version is never treated as current, and an unknown or damaged record is never treated as
-//! absent. The functions take the guard's own version as `semantics`, so that a simulation can play another
-//! release. A *legacy* record has version 0. Values are encoded with postcard.
+//! absent. The functions take the guard's own version as `semantics`, so that a simulated node can act as
+//! another release. A *legacy* record has version 0. Values are encoded with postcard.
 //!
 //! A peer's value decodes to a [`Row`], and the rows of one peer are merged into a [`Remembered`].
 //!
@@ -50,7 +50,7 @@ pub fn filed_for(storage_key: &str) -> Option<Did> {
 pub enum Row {
     /// The highest accepted sequence, and the kind of counter that it came from.
     Current { regime: Regime, highest: Sequence },
-    /// A legacy record, which proves only that the peer existed.
+    /// A legacy record. Its sequence cannot be trusted, so it proves only that the peer existed.
     Earlier,
     /// A record with an unknown version or regime.
     Unsupported,

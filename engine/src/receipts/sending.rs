@@ -44,8 +44,8 @@ pub enum Delivery {
 
 impl Receipts {
     /// Sends a message, by default with up to three attempts until a receipt arrives. `jitter` adds a random
-    /// delay to each retry. Openings, and devices that cannot receive receipts, do not wait. Dropping the
-    /// future cancels the send.
+    /// delay to each retry. An opening does not wait for a receipt, and no message does if this device cannot
+    /// read receipts. Dropping the future cancels the send.
     ///
     /// # Errors
     /// See [`SendError`].
@@ -157,7 +157,8 @@ impl Inner {
                     notified.expect("removing a wait from the table notifies its sender");
                     return Ok(Delivery::Acknowledged { attempt: number });
                 }
-                // The write's result is ignored: a failed write is treated like a lost frame.
+                // The write's result is ignored: a failed write is treated like a lost frame. The future is
+                // fused, so it is not selected again.
                 _ = writing => continue,
                 () = self.sleep_until(deadline).fuse() => {}
             }
@@ -202,6 +203,7 @@ impl Inner {
         Some(due)
     }
 
+    /// Sleeps until the monotonic clock has reached `instant`, even if a sleep ends early.
     async fn sleep_until(&self, instant: MonotonicNs) {
         while self.host.monotonic_now() < instant {
             self.host.sleep(instant.since(self.host.monotonic_now())).await;

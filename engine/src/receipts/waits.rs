@@ -81,7 +81,7 @@ struct WaitingSend<T> {
     notifier: T,
 }
 
-/// The wait table. `T` is the handle that notifies a sender of its receipt.
+/// The wait table. `T` is the handle that wakes a send when its receipt arrives.
 #[derive(Debug)]
 pub struct Waits<T> {
     limit: usize,
@@ -120,7 +120,7 @@ impl<T> Waits<T> {
     /// The table keeps `notifier` until [`Self::receipt`] returns it.
     ///
     /// # Errors
-    /// [`NoPlace`].
+    /// [`NoPlace`] if the table is full or already holds this send.
     pub fn begin(
         &mut self,
         (peer, message): (Did, MessageId),
@@ -186,6 +186,7 @@ impl<T> Waits<T> {
                 wait.is_window_open = false;
                 wait.deadline = next;
             }
+            // This injected bug leaks the entry: it stays in the table and is never due again.
             None if self.bugs.has(Bug::WaitKeptAfterTimeout) => wait.deadline = MonotonicNs(u64::MAX),
             None => drop(entry.remove()),
         }

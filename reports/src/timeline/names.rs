@@ -1,10 +1,12 @@
-//! Gives each message a single name in events and violations.
+//! Gives each message one name in events and violations, so that a reader can follow it through a report.
 //!
-//! The workload, the engine and the checkers may each have their own name for a message. The run declares
-//! these as aliases. An alias that refers to several messages is not replaced.
+//! The workload identifies a message by its *id*: `2#0` is the first message of action 2. The engine and the
+//! checkers may use other names, which the run declares as *aliases*. A *preferred name*, such as
+//! `n0->n1/control#4`, is an alias that holds at every node. A *local alias*, such as an id on the wire,
+//! holds at one node.
 //!
-//! A message's canonical name is its preferred alias, such as `n0->n1/control#4`, if no other message has the
-//! same one. Otherwise it is the workload's id, `message 2#0`: the first message of action 2.
+//! A message's *canonical name* is its preferred name if no other message has the same one, and otherwise its
+//! id, as in `message 2#0`. An alias that refers to several messages is not replaced.
 
 use super::listing::shorten_digests;
 use crate::format::first_of;
@@ -17,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const MESSAGE_NOUN: &str = "message";
 
-/// The number of messages that a note names for one id.
+/// The maximum number of messages that `explain_shared_ids` lists for one alias.
 const MAX_MESSAGES_PER_NOTE: usize = 3;
 
 /// The names of the messages of one run.
@@ -109,7 +111,7 @@ impl MessageNames {
         self.last_by_action.get(&action).copied()
     }
 
-    /// A sentence for each wire id that satisfies `is_visible` and refers to several messages at one node.
+    /// A sentence for each local alias that satisfies `is_visible` and refers to several messages.
     pub(super) fn explain_shared_ids(&self, is_visible: impl Fn(NodeId, &str) -> bool) -> Vec<String> {
         let mut sentences = Vec::new();
         for (node, aliases) in &self.local_aliases {
@@ -153,6 +155,7 @@ impl MessageNames {
         let mut messages = BTreeSet::new();
         let mut preferred_names_in_text = BTreeSet::new();
         for word in text.split(' ') {
+            // A name can be in parentheses or end a clause.
             let bare_word = word.trim_start_matches('(').trim_end_matches([',', ':', ';', '.', ')']);
 
             let mut message = self.sent_message_with_id(bare_word);
@@ -175,7 +178,7 @@ impl MessageNames {
             // Replace the word, without repeating a preceding "message".
             let follows_noun = words.last().is_some_and(|last| last.trim_start_matches('(') == MESSAGE_NOUN);
             let name = match self.unique_name(message) {
-                // The text has both names, as in `NAME (message ID)`, so drop the second.
+                // The text has both names, as in `NAME (message ID)`. Drop `(message` and this word.
                 Some(name) if follows_noun && preferred_names_in_text.contains(name) => {
                     words.pop();
                     continue;

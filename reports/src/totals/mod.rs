@@ -49,7 +49,7 @@ pub struct Cause {
     pub broken: BTreeMap<&'static str, InvariantViolations>,
 }
 
-/// The runs that one limit stopped early.
+/// The runs that were stopped early for one reason, such as the limit on task polls.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CutTotal {
     /// The limit's id, such as `polls`.
@@ -87,7 +87,7 @@ pub struct FigureTotal {
     /// longest one. Other metrics are summed.
     #[serde(flatten)]
     pub figure: Figure,
-    /// The lowest seed with that peak or span.
+    /// The lowest seed with that peak or span. A summed metric has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
 }
@@ -146,7 +146,7 @@ pub struct Totals {
     /// The tolerated deviations that occurred, by id.
     #[serde(serialize_with = "serialize_as_list")]
     pub deviations: BTreeMap<&'static str, DeviationUse>,
-    /// Coverage points reached.
+    /// How often each coverage point was reached.
     pub coverage: BTreeMap<&'static str, u64>,
     /// Messages lost, by cause.
     pub losses: BTreeMap<&'static str, u64>,
@@ -157,7 +157,7 @@ pub struct Totals {
     pub figures: ByName<FigureTotal>,
 }
 
-/// Serialises a map as a list in JSON, since each value contains its key.
+/// Serialises a map as a list in JSON, since each value contains its key. Binary formats keep the map.
 fn serialize_as_list<T: Serialize, S: Serializer>(
     map: &BTreeMap<&str, T>,
     serializer: S,

@@ -42,7 +42,8 @@ impl Unit {
     pub const PERCENT: Self = Self::Fraction(10_000);
     pub const PER_MILLE: Self = Self::Fraction(1_000);
 
-    /// The unit that a name such as `links.latency_us`, `loss_per_mille` or `MIB` specifies.
+    /// The unit that the end of a name specifies. The name is a key, such as `links.latency_us`, or the
+    /// placeholder of a flag's value, such as `MIB`.
     pub fn of(name: &str) -> Self {
         let name = name.rsplit('.').next().unwrap_or(name).to_ascii_lowercase();
         match name.split('_').collect::<Vec<_>>()[..] {
@@ -200,6 +201,7 @@ fn take_radix(text: &mut &str) -> u32 {
     16
 }
 
+/// Returns the digits without their `_` separators.
 fn take_digits(text: &mut &str, radix: u32) -> String {
     let length = text.find(|c: char| !c.is_digit(radix) && c != '_').unwrap_or(text.len());
     let (digits, rest) = text.split_at(length);

@@ -91,7 +91,7 @@ impl Promise {
         Self::with_memory(Memory::Capacity(n, full))
     }
 
-    /// A promise with none of the optional properties.
+    /// A promise with the default range of numbers and none of the optional properties.
     const fn with_memory(memory: Memory) -> Self {
         Self {
             memory,
@@ -244,10 +244,11 @@ impl Promise {
         Item { position, number: self.item(position).number, ..item }
     }
 
-    /// The start time. It is far from zero, like a real clock, so that a filter can subtract a lifetime from
-    /// it.
+    /// The start time. It is far from zero, like a real clock, so that a filter can subtract a lifetime or
+    /// the allowance for future timestamps from it.
     pub(crate) fn start_ms(&self) -> u64 {
-        self.lifetime.map_or(0, |Lifetime { ms, .. }| ms.max(self.future_ms) * 1_000)
+        const HEADROOM_FACTOR: u64 = 1_000;
+        self.lifetime.map_or(0, |Lifetime { ms, .. }| ms.max(self.future_ms) * HEADROOM_FACTOR)
     }
 
     /// Whether a sender's first item can have this position.
@@ -258,7 +259,8 @@ impl Promise {
         skipped <= self.max_lag() && is_within_jump_limit
     }
 
-    /// How far above the highest accepted position the next may be.
+    /// How far above the highest accepted position the next may be. If numbers wrap, the quarter of the range
+    /// in `max_lag` limits both directions.
     pub(crate) fn longest_jump(&self) -> u64 {
         self.ahead.min(self.max_lag())
     }

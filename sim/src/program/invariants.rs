@@ -121,8 +121,8 @@ impl Found<'_> {
         self.declarations.abilities.get(&node).is_some_and(|abilities| abilities.expects_refusal(reason))
     }
 
-    /// Tells the author of an external program how to declare a refusal as expected. Returns `None` for a
-    /// Rust program.
+    /// Tells the author of an external program how to declare a refusal as expected, in its answer to the
+    /// `open` request. Returns `None` for a Rust program.
     pub(crate) fn external_refusal_hint(&self, reason: &str) -> Option<String> {
         let reason = serde_json::Value::from(reason);
         self.declarations
@@ -161,8 +161,8 @@ impl Found<'_> {
     }
 
     /// Like [`did_wrong`](Self::did_wrong), and names the `subject` of the violation, such as
-    /// `the log of node 1`. Reports show the latest of the `effects` as its cause. Get them from
-    /// [`View::effects_on`].
+    /// `the log of node 1`. The `effects` are what faults did to the subject's files; get them from
+    /// [`View::effects_on`]. Reports show the latest as the cause.
     pub fn did_wrong_to(
         &mut self,
         node: NodeId,

@@ -6,7 +6,7 @@
 //! transaction is charged only for its bytes.
 //!
 //! `verdict_on` and `admit_on` admit over a connection. `TestNode::verdict` and `TestNode::admit` admit
-//! without one, so they always use the durable window.
+//! without one, so they always use the *durable window*: the stream's ordinary one, which is stored on disk.
 
 use super::*;
 use crate::streams::fixtures::{CRYPTO, NETWORK, NOW};
@@ -22,7 +22,9 @@ const EPOCH: Epoch = Epoch([5; 16]);
 
 const PAYLOAD_CONTENT: &[u8] = b"cell";
 
-/// Builds the namespace's payloads, each with a new number.
+const CLASS_COUNT: usize = 4;
+
+/// A sender in its first boot (`incarnation`). It gives each payload of the namespace a new number.
 fn namespace_sender() -> ReferenceSender {
     let incarnation = 0;
     ReferenceSender::open(NAMESPACE, incarnation).unwrap()
@@ -138,7 +140,7 @@ async fn a_namespace_acts_once_on_a_payload_that_the_engine_dispatches_many_time
     let payload = namespace_sender().payload(EPOCH, PAYLOAD_CONTENT);
     let mut acted = 0;
     let mut dispatched = 0;
-    // Replaces a node's dispatch. If the engine has admitted the transaction, its payload goes to the
+    // Acts as a node's dispatch. If the engine has admitted the transaction, its payload goes to the
     // namespace, whose `act` refuses a payload that it has seen before.
     let mut deliver = |namespace: &mut ReferenceNamespace, result: Result<VerdictKind, AdmitError>| {
         dispatched += u32::from(result.is_ok());
@@ -171,7 +173,7 @@ async fn a_namespace_acts_once_on_a_payload_that_the_engine_dispatches_many_time
 async fn a_delegated_limit_applies_only_on_the_origins_link_and_only_to_the_message_bucket() {
     let limits =
         LaneQuota { message_burst: 2, byte_burst: 5 * DELEGATED_MIN_CHARGE_BYTES, ..LaneQuota::DEFAULT };
-    let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
+    let quota = Some(QuotaConfig::new([limits; CLASS_COUNT]).unwrap());
     let node = start_node(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
     let alice = signer_of(ALICE);
     let bob = signer_of(BOB);
@@ -205,7 +207,7 @@ async fn a_refusal_leaves_a_links_window_as_it_was() {
         bytes_per_s: DELEGATED_MIN_CHARGE_BYTES,
         ..LaneQuota::DEFAULT
     };
-    let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
+    let quota = Some(QuotaConfig::new([limits; CLASS_COUNT]).unwrap());
     let node = start_node(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
     let alice = signer_of(ALICE);
     let mut sender = namespace_sender();

@@ -1,8 +1,10 @@
 //! Decides the verdict of a sweep and prints its result.
 //!
-//! A sweep first runs the unmodified plan to list its crash *points*. For each point it predicts the disk
-//! states (*images*) that a crash can leave, and runs the plan once with each. It passes only if no run
-//! violates an invariant (a *finding*), and nothing left the sweep incomplete.
+//! A sweep first runs the unmodified plan to list its crash *points* (the `survey`). For each point it
+//! predicts the disk states (*images*) that a crash can leave, runs the plan once with each, and adds the
+//! results to its `tally`. A *journal* file saves the progress, so that a stopped sweep can resume.
+//!
+//! The sweep passes only if no run violates an invariant (a *finding*), and nothing left it incomplete.
 
 use super::findings::describe_crashes;
 use super::{Sweep, SweepState};
@@ -17,9 +19,11 @@ use groundhog_sim::explore::sweep::{SweepError, SweepFinding};
 use groundhog_sim::tested::Caller;
 
 impl Sweep<'_> {
-    /// Writes the failing plans, prints the result and returns the verdict. `reason` is why the monitor
-    /// stopped the sweep. The plans are shrunk only if `shrink_with` is set. It holds the callback that runs
-    /// before the process exits, if shrinking does not stop when it is asked to.
+    /// Writes the failing plans, prints the result and returns the verdict. `reason` is set if the sweep was
+    /// stopped from outside, for example by an interrupt.
+    ///
+    /// Pass `None` as `shrink_with` to write the plans without shrinking them. Otherwise, its callback
+    /// reports the partial results if shrinking ignores a request to stop and the process must exit.
     pub fn finish(&self, reason: Option<&Reason>, shrink_with: Option<OnForcedExit<'_>>) -> Exit {
         let state = self.state().clone();
         let mut write_errors = WriteErrors::default();
@@ -68,12 +72,12 @@ impl Sweep<'_> {
         // In a `failed` run, Groundhog had an internal error, or a crash did not leave the predicted image. A
         // `cut` run was stopped early, at its limit on task polls.
         if let Some(aborted) = &tally.failed {
-            add_incomplete(diagnosis::abort_subject(), describe_point(aborted), &sweep_command);
+            add_incomplete(diagnosis::abort_subject(), describe_finding(aborted), &sweep_command);
         }
         if let Some(cut_short) = &tally.cut {
-            add_incomplete("polls", describe_point(cut_short), &sweep_command);
+            add_incomplete("polls", describe_finding(cut_short), &sweep_command);
         }
-        // Each level is one depth of nested crashes. `beyond` counts those with too many images to run.
+        // Each level is one depth of nested crashes. `beyond` counts its crashes with too many images to run.
         let sampled_crashes: u64 = tally.levels.iter().map(|level| level.beyond).sum();
         if sampled_crashes > 0 && !self.arguments.allow_sampling {
             let max_images = count(self.settings.most_images as u64);
@@ -112,6 +116,6 @@ impl Sweep<'_> {
 }
 
 /// Describes the first failure, its crashes and the number of failing runs.
-fn describe_point(point: &SweepFinding) -> String {
-    format!("{} ({}; {})", point.saw, describe_crashes(point), counted(point.runs, "run"))
+fn describe_finding(finding: &SweepFinding) -> String {
+    format!("{} ({}; {})", finding.saw, describe_crashes(finding), counted(finding.runs, "run"))
 }

@@ -1,4 +1,7 @@
-//! Tests of scenario parsing: error locations, expected values and suggestions.
+//! Tests of scenario parsing, and of the plans that the catalogue's scenarios generate.
+//!
+//! An error must name its location and what was expected, and suggest the nearest key or value. A *setting*
+//! is a `--set key=value` argument, which overrides the file.
 
 use super::{Setting, read};
 use crate::support::catalogue::CATALOGUE;
@@ -97,7 +100,7 @@ fn a_scenario_that_contradicts_itself_or_sends_nothing_names_the_key() {
     ] {
         assert_eq!(file_error(&format!("{MINIMAL_SCENARIO}{body}\n")), expected);
     }
-    // These similar scenarios are valid.
+    // These similar scenarios are valid: no hubs are in excess, and at least one source of messages remains.
     let with_nodes =
         |nodes: u32, body: &str| format!("format = 1\nname = \"test\"\nnodes = {nodes}\n{body}\n");
     for text in [
@@ -131,6 +134,7 @@ fn every_value_can_be_a_distribution_that_a_setting_gives() {
         let min = as_toml(*key.range.start());
         let max = key.range.end();
         let name = key.path.to_owned();
+        // Both distributions use the key's minimum and its default, which are always valid.
         let range = Setting {
             key: name.clone(),
             value: format!("{{ min = {min}, max = {} }}", as_toml(key.default)),
@@ -207,8 +211,8 @@ fn the_last_setting_of_a_key_wins_over_the_file() {
 
 #[test]
 fn a_sample_of_the_catalogue_gives_valid_plans_at_its_own_size_and_at_1000_nodes() {
-    let every_tenth = 10;
-    assert_valid_plans(every_tenth);
+    let step = 10;
+    assert_valid_plans(step);
 }
 
 #[test]
@@ -274,18 +278,20 @@ fn the_catalogues_plans_keep_the_settle_time_near_the_setting() {
         for seed in seeds_to_test(&scenario) {
             for plan in [generate(&scenario, seed), generate_swarm(&scenario, seed)] {
                 // The settle time runs from the end of the faults (`quiesce_us`) to the end of the run.
-                let settles_ms = (plan.end_us - plan.quiesce_us) / 1_000;
-                let (min_ms, max_ms) = scenario.distribution(&TIME.settle_ms).bounds();
+                let settle_ms = (plan.end_us - plan.quiesce_us) / 1_000;
+                let (shortest_setting_ms, longest_setting_ms) =
+                    scenario.distribution(&TIME.settle_ms).bounds();
                 // The generator extends the settle time if the nodes need longer to process their load. The
                 // extension must stay below the scenario's longest settle time, or below the time for which
                 // nodes keep sending after the faults end, whichever is longer.
                 let sending_ms = last_send_us(&plan).saturating_sub(plan.quiesce_us) / 1_000;
-                let max_ms = max_ms.cast_unsigned();
-                let extension_limit_ms = max_ms.max(sending_ms);
-                let expected_ms = min_ms.cast_unsigned()..max_ms + extension_limit_ms;
+                let longest_setting_ms = longest_setting_ms.cast_unsigned();
+                let extension_limit_ms = longest_setting_ms.max(sending_ms);
+                let expected_ms =
+                    shortest_setting_ms.cast_unsigned()..longest_setting_ms + extension_limit_ms;
                 assert!(
-                    expected_ms.contains(&settles_ms),
-                    "{} {seed}: {settles_ms} ms, {expected_ms:?}",
+                    expected_ms.contains(&settle_ms),
+                    "{} {seed}: {settle_ms} ms, {expected_ms:?}",
                     entry.name
                 );
             }

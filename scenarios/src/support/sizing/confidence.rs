@@ -1,10 +1,13 @@
-//! Decides whether a requirement of `groundhog size` holds beyond the noise between seeds.
-//!
-//! Each seed gives one [`Sample`], and an [`Assessment`] combines them. A mean or a percentile holds if its
-//! one-sided 99 % confidence bound does. A *worst-case* requirement (a peak, or one that tolerates nothing)
-//! has no such bound: it must hold in every seed, and the search keeps a margin from the first failure.
+//! Decides whether a requirement of `groundhog size` holds beyond the noise between seeds, and whether more
+//! seeds are needed to tell.
 //!
 //! A `Check` is a requirement, such as `undelivered<=1%`, together with the metric (`column`) that it limits.
+//! An [`Assessment`] takes the metric's value from all seeds together (*pooled*), and its noise from one
+//! [`Sample`] per seed.
+//!
+//! A mean or a percentile holds if its one-sided 99 % confidence bound does. A *worst-case* requirement, such
+//! as a peak or one that tolerates nothing, has no such bound: it must hold in every seed, and the search
+//! keeps a margin from the first failure.
 
 use super::column::{Aggregate, Unit};
 use super::metrics::{Metric, Metrics};
@@ -29,14 +32,13 @@ const STUDENT_T: [(usize, f64); 14] = [
     (60, 2.391),
 ];
 
-/// No more seeds are run once the confidence interval is narrower than this fraction of the threshold.
+/// No more seeds are run once half the confidence interval is at most this fraction of the threshold.
 const NEGLIGIBLE_WIDTH: f64 = 0.01;
 
 /// The spread between seeds understates the uncertainty of fewer events than this.
 const FEW_EVENTS: f64 = 30.0;
 
-/// An event that is expected this many times still has a 1 % chance of never being observed. The value is ln
-/// 100.
+/// An event that is expected this many times, ln(100), still has a 1 % chance of never being observed.
 const MAX_UNOBSERVED_EVENTS: f64 = 4.61;
 
 /// The kinds of randomness that make results differ between seeds.
@@ -92,6 +94,7 @@ impl Estimate {
         }
         let messages = match (check.column.unit, metrics.get(name)) {
             (Unit::Percent, Some(Metric::Count { messages, .. })) => Some(messages),
+            // A percentage without a counter of its own, such as `undelivered`, is one of all messages.
             (Unit::Percent, None) => Some(metrics.messages),
             _ => None,
         };
@@ -192,7 +195,8 @@ fn standard_deviation(samples: &[Sample]) -> Option<f64> {
     Some(if mean.is_finite() { (squares / (count - 1.0)).sqrt() } else { f64::INFINITY })
 }
 
-/// How far the 99 % upper bound on the mean of a Poisson count is above a small observed count.
+/// How far the 99 % upper bound on the mean of a Poisson count is above a small observed count. Returns 0 for
+/// a larger count, whose uncertainty the spread between seeds already shows.
 fn poisson_margin(observed: f64) -> f64 {
     // A normal approximation: the 99th percentile of the standard normal distribution, and a correction for
     // small counts.

@@ -1,11 +1,13 @@
 //! Shrinking passes that make a plan's values easier to read. They drop optional values, reset others to
 //! their defaults, and lower or round numbers.
 //!
-//! Each protection has its own fields, so the passes edit the plan's JSON and know a field only by its name.
-//! A *burst* is an action that sends `count` messages.
-//!
 //! `search.best` is the simplest failing plan so far. A pass proposes candidates, and the search *accepts*
-//! one as the new best plan if it still fails.
+//! one as the new best plan if it still fails. Small and round numbers count as simple, so 1,000 can replace
+//! 987.
+//!
+//! Each protection has its own fields, so the passes edit the plan's JSON (`tree`) and know a field only by
+//! its name. A *burst* is an action that sends `count` messages, and a *replay* is an action that sends one
+//! of their packets again.
 
 use super::OutOfTime;
 use super::numbers::{is_repetition_field, simpler_than};
@@ -18,14 +20,19 @@ use crate::sorted::SortedSet;
 use crate::units::ActionId;
 use serde_json::{Number, Value};
 
-/// Values are simplified only in plans with at most this many actions and faults.
+/// Values are simplified only in plans with at most this many actions and faults, because each value takes
+/// several runs.
 const MAX_ITEMS_TO_SIMPLIFY: usize = 40;
 
-/// Larger numbers of repetitions are only rounded.
+/// Up to this value, a number of repetitions, such as `count`, is lowered to its exact minimum. Above it,
+/// only round numbers are tried.
 const MAX_EXACT_REPETITIONS: i128 = 100_000;
 
 /// The fields by which a replay names a packet of an earlier burst.
 const PACKET_NUMBERS: [&str; 2] = ["number", "sequence"];
+
+/// Tells `visit_fields` not to skip the fields that hold node ids.
+const SKIP_NO_FIELDS: &[&str] = &[];
 
 /// Makes every value as simple as the failure allows.
 pub(super) fn simplify_all(search: &mut Search<'_>) -> Result<(), OutOfTime> {
@@ -48,7 +55,7 @@ pub(super) fn lower_counts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 /// failure may then need fewer messages and no fault.
 pub(super) fn set_periods_to_one(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let mut tree = to_tree(&search.best);
-    visit_fields(&["actions"], &mut tree, &[], &mut |field, value| {
+    visit_fields(&["actions"], &mut tree, SKIP_NO_FIELDS, &mut |field, value| {
         if field.ends_with("_every") && value.as_u64() > Some(1) {
             *value = 1.into();
         }
@@ -61,7 +68,7 @@ pub(super) fn set_periods_to_one(search: &mut Search<'_>) -> Result<(), OutOfTim
 /// renumbers the later ones, and this keeps the replays aimed at them.
 pub(super) fn with_lower_packet_numbers(plan: &Plan, removed: u64) -> Option<Plan> {
     let mut tree = to_tree(plan);
-    visit_fields(&["actions"], &mut tree, &[], &mut |field, value| {
+    visit_fields(&["actions"], &mut tree, SKIP_NO_FIELDS, &mut |field, value| {
         if PACKET_NUMBERS.contains(&field)
             && let Some(lower) = value.as_u64().and_then(|number| number.checked_sub(removed))
         {
@@ -142,7 +149,8 @@ fn simplify_number(
 }
 
 /// Searches for the lowest number of repetitions that still fails. `lower` holds numbers below `value`, in
-/// ascending order. Fewer repetitions make a cheaper run, so the small ones are tried before bisecting.
+/// ascending order. Fewer repetitions make a cheaper run, so those up to half of `value` are tried in order
+/// before bisecting.
 fn lower_repetitions(
     search: &mut Search<'_>,
     value: i128,
@@ -165,7 +173,8 @@ fn lower_repetitions(
     Ok(has_lowered || accepted_index.is_some())
 }
 
-/// Replays fewer packets after each crash, or none if the plan's own replays suffice.
+/// Lowers the number of packets that the attacker replays automatically after each crash. It reaches 0 if the
+/// plan's replay actions suffice.
 pub(super) fn lower_recent_replays(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let plan_with = |count| {
         let mut plan = search.best.clone();

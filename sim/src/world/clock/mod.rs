@@ -4,9 +4,9 @@
 //! starts when the machine boots and never goes back. [`Clock::monotonic_reaches`] converts one of its
 //! readings back to true time, to schedule a timer. A process crash keeps both clocks.
 //!
-//! A boot can make the wall clock wrong in two ways. The node's `ClockPlan` can add an error at every boot,
-//! which is corrected after a fixed delay (`BootError`). The fault `BehindAtBoot` models a restored snapshot,
-//! and sets the clock back once, at the next boot.
+//! The machine boots at the start and after a power failure, which can make the wall clock wrong in two ways.
+//! The node's `ClockPlan` can add an error each time, which is corrected after a fixed delay (`BootError`).
+//! The fault `BehindAtBoot` models a restored snapshot, and sets the clock back only the next time.
 //!
 //! Quiescence, the moment at which all faults end, never steps the wall clock back. A clock that is behind
 //! steps forward to true time, and one that is ahead runs at half speed until true time catches up.
@@ -113,6 +113,7 @@ impl Clock {
         if rate == 0 {
             return None;
         }
+        // Count from the anchor, where `self.monotonic` was read.
         let missing_units = (i128::from(at.0) * UNITS_PER_NS - self.monotonic).max(0);
         // Round up, so that the clock has reached the reading by then.
         let missing_ns = (missing_units + rate - 1) / rate;

@@ -1,9 +1,13 @@
 //! `streams/refusal-ends`: refusals for lack of room end as soon as the introducer has fewer unspent streams
 //! than its floor or share.
 //!
-//! At each refusal, the slot model that the invariants share supplies an upper bound on the introducer's
-//! unspent streams. It has no exact number, because an admission that is not yet answered may have started or
-//! extended a stream. If even that bound is below the guaranteed share, the refusal is a violation.
+//! A new stream is charged to its *introducer*: a connection's slot, the relay inbox or the node itself. Each
+//! is guaranteed a number of streams, which for a slot is its *floor*. A stream is *spent* once none of its
+//! transactions can be valid, and must then make room.
+//!
+//! At each refusal, the shared slot model supplies an upper bound on the introducer's unspent streams. It has
+//! no exact number, because an admission that is not yet answered may have started a stream or delayed the
+//! time at which one is spent. If even that bound is below the guarantee, the refusal is a violation.
 
 use super::prelude::*;
 use crate::protections::streams::model::fair_claim::sum_of_shares;
@@ -105,8 +109,8 @@ mod tests {
         ledger.answered(RECEIVER, transaction, RETRANSMITTED, result);
     }
 
-    /// Charges `streams` streams at 1 ms to a slot with a floor of two, and refuses another at `clock_ms`.
-    /// Returns the number of violations.
+    /// Admits this number of `streams` at 1 ms through a slot with a floor of two, and refuses another at
+    /// `clock_ms`. Returns the number of violations.
     fn violations_after_refusal_at(clock_ms: u64, streams: u16) -> usize {
         let mut ledger = one_slot_with_a_floor_of(2);
         for origin in 0..streams {

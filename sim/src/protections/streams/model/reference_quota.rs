@@ -1,16 +1,17 @@
 //! A reference model of one node's quota, as exact token buckets that are rolled back with failed batches.
 //!
 //! It predicts the result of each charge and the contents of the buckets, so that invariants can compare them
-//! with the engine's. It follows the engine's reports of transitions and batches, but uses none of the
-//! engine's arithmetic. If it cannot determine which batch a transition waits for, its state is unknown until
-//! the node restarts.
+//! with the engine's. It uses none of the engine's arithmetic.
 //!
-//! A *transition* is the engine's processing of one call, such as an admission. A *record* here is the pair
-//! of buckets of one stream. A message's limit is *delegated* if its namespace limits its own message rate:
-//! it then uses no message token, but pays a minimum number of bytes.
+//! A *record* is one stream's pair of buckets, for messages and for bytes. Unlike a *store record*, it exists
+//! only in memory. A message's limit is *delegated* if its namespace limits its own message rate: it then
+//! uses no message token, but pays a minimum number of bytes.
 //!
-//! A node has at most two unfinished batches. The one *in flight* is closed and is being written. The
-//! *gathering* one collects the changes that arrive meanwhile.
+//! A charge belongs to a *transition*: the engine's processing of one call, such as an admission. The
+//! transition waits for the newest unfinished batch, and is undone if that fails. There are at most two: the
+//! batch *in flight* is being written, and the *gathering* one collects the changes that arrive meanwhile.
+//! If the engine's reports do not show which batch a charge waits for, the model's state is unknown until the
+//! node restarts.
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
@@ -61,7 +62,7 @@ pub struct ReferenceQuota {
     /// The undo logs of the charges that wait for the gathering batch, if there is one.
     gathering: Option<Vec<UndoLog>>,
     /// Whether a batch has failed since the last one was closed. The engine may then start a batch to rewrite
-    /// the affected records without reporting it.
+    /// the affected store records without reporting it.
     is_after_failure: bool,
     /// Whether the model has lost track of the engine's state.
     is_unknown: bool,
@@ -78,16 +79,16 @@ impl ReferenceQuota {
                 self.unattached = Some((transition, undo));
                 return (!self.is_unknown).then_some(refusal);
             }
-            // Retiring a stream removes its record, which starts a batch if none is gathering.
+            // Retiring a stream removes its store record, which starts a batch if none is gathering.
             Report::Own(EngineEvent::Retired { .. }) => _ = self.gathering.get_or_insert_default(),
             Report::Own(EngineEvent::Transition { transition, staged, .. }) => {
-                // `staged` is set if the transition has added a record to the gathering batch.
+                // `staged` is set if the transition has added a store record to the gathering batch.
                 if staged.is_some() {
                     self.gathering.get_or_insert_default();
                 }
                 self.attach_to_batch(transition);
             }
-            // A link-local admission reports this instead of `Transition`, and stages no record.
+            // A link-local admission reports this instead of `Transition`, and stages no store record.
             Report::Own(EngineEvent::LinkLocal { transition, .. }) => self.attach_to_batch(transition),
             Report::Commit(CommitEvent::BatchClosed { .. }) => {
                 self.in_flight = Some(self.gathering.take().unwrap_or_default());
@@ -177,7 +178,8 @@ impl ReferenceQuota {
         self.records.iter().filter(move |(stream, _)| stream.class == class)
     }
 
-    /// The record to evict: the least recently refilled among those whose buckets are full by now.
+    /// The record to evict: the least recently refilled among those whose buckets are full by now. A new
+    /// record starts full too, so the evicted stream gains no tokens.
     fn evictable_stream(&self, class: Class, now_ns: u64, limits: &Quota) -> Option<StreamKey> {
         let is_full =
             |buckets: Buckets| refilled(buckets, now_ns, limits) == Some(full_buckets(now_ns, limits));
@@ -189,7 +191,8 @@ impl ReferenceQuota {
 /// Encodes a record for the state digest. It does not use the engine's encoder, because a field that the
 /// encoder omits would then be missing from both digests.
 fn digest_input(stream: &StreamKey, buckets: &Buckets) -> Vec<u8> {
-    let mut input = b"q".to_vec();
+    let quota_record_tag = b"q";
+    let mut input = quota_record_tag.to_vec();
     append_leb128(stream.network_id.0.into(), &mut input);
     input.extend([stream.origin.0, stream.destination.0].as_flattened());
     input.push(stream.class as u8);

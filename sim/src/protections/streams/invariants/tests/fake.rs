@@ -48,12 +48,12 @@ pub struct Ledger {
     /// The current boot of each node that has restarted.
     boots: BTreeMap<u16, u32>,
     violations: Vec<Violation>,
-    /// The disks.
+    /// The disks as the invariant sees them, with the effects of faults and the records that boots have read.
     pub view: FakeView,
 }
 
 impl Ledger {
-    /// A plan without nodes, links, actions or faults.
+    /// A plan without nodes, links, actions or faults. A test changes the settings that it depends on.
     pub fn plan() -> Plan {
         Plan {
             format: crate::plan::FORMAT,
@@ -199,7 +199,7 @@ impl Ledger {
         self.crashed(node, Death::Process);
     }
 
-    /// Shows a value to the checkers without an event.
+    /// Feeds an observation to the invariant: a value that a node passes to checkers without an event.
     pub fn observe(&mut self, node: u16, value: &dyn std::any::Any) {
         crate::ledger::Monitor::observation(&mut self.monitor, self.now, NodeId(node), value, &self.view);
     }
@@ -215,7 +215,7 @@ impl Ledger {
         (violations.into_iter().map(|violation| violation.saw).collect(), deviations)
     }
 
-    /// Ends the run and returns its outcome.
+    /// Ends the run as if it had reached the end of its plan, and returns its outcome.
     pub fn outcome(mut self) -> Outcome {
         let is_complete = true;
         let outcome = self.monitor.finish(self.now, &self.view, is_complete, &mut self.violations);

@@ -35,7 +35,8 @@ const INITIAL_LEN: usize = 100;
 
 const GARBAGE_SEED: u64 = 7;
 
-/// A disk with one durable file of [`OLD`] bytes, opened with and without `O_DSYNC`.
+/// A disk with one durable file of [`OLD`] bytes, which the tests update in place as a database would. The
+/// file is open twice: with and without `O_DSYNC`.
 struct Database {
     disk: Disk,
     file: FileHandle,
@@ -79,6 +80,7 @@ impl Database {
         self.request(FileRequest::FlushData { file: self.file }, fault)
     }
 
+    /// The file's content as a read would return it, including unflushed writes.
     fn visible(&self) -> Bytes {
         self.disk.visible(&path(NAME)).unwrap()
     }
@@ -96,9 +98,11 @@ fn expand_runs(runs: &[(u8, usize)]) -> Vec<u8> {
 
 /// The crash rules of a newly generated plan, without replays or crash triggers.
 const fn current_crash_model() -> CrashModel {
-    CrashModel::current(0, Vec::new())
+    let recent_replays = 0;
+    CrashModel::current(recent_replays, Vec::new())
 }
 
+/// Makes a power failure keep the unflushed changes of a file's size, and lose all others.
 const fn is_size(choice: Choice) -> bool {
     matches!(choice, Choice::Size { .. })
 }
