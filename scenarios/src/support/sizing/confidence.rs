@@ -94,7 +94,7 @@ impl Estimate {
         }
         let messages = match (check.column.unit, metrics.get(name)) {
             (Unit::Percent, Some(Metric::Count { messages, .. })) => Some(messages),
-            // A percentage without a counter of its own, such as `undelivered`, is one of all messages.
+            // A count that no seed reported is zero out of all messages.
             (Unit::Percent, None) => Some(metrics.messages),
             _ => None,
         };
