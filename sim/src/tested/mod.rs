@@ -6,9 +6,12 @@
 //! counts are metrics, so reports add them up over seeds, and [`Tested::untested`] lists the topics that no
 //! seed tried.
 //!
-//! The other topics are *caveats*: gaps that only certain programs have, such as a clock that is not
-//! simulated. No run can try a caveat, so it has no count. The mark *unavailable* instead means that the
-//! program has this gap, and a caveat is listed only if it has that mark.
+//! A *caveat* is a topic that no run can try, such as a clock that is not simulated. Only certain programs
+//! have it, so it has no count, and is listed only if a run has marked it as unavailable.
+//!
+//! Two topics concern the *distance* of a replay: the number of new packets that its receiver accepted or
+//! refused between the original and the replay. A greater distance is always left untested, so the report
+//! lists `LongRuns` until a replay reaches `LONG_RUN_MESSAGES`, and `LongerRuns` from then on.
 
 mod remedy;
 mod topic;
@@ -28,8 +31,7 @@ const TRIED: &str = "tried";
 /// The id of the metric that counts the runs in which a topic could not be tried.
 const UNAVAILABLE: &str = "unavailable";
 
-/// The id of the metric that counts runs by their greatest replay distance. The distance of a replay is the
-/// number of new packets that its receiver accepted or refused between the original and the replay.
+/// The id of the metric that counts runs by their greatest replay distance.
 const REPLAY_DISTANCE: &str = "replay-distance";
 
 /// The highest value of `attacks.long_run_messages`.
@@ -76,7 +78,7 @@ pub struct Tested {
     /// For each topic, the number of runs that could not try it. For a caveat, these are the runs to which
     /// it applies.
     unavailable: BTreeMap<Topic, u64>,
-    /// The greatest distance of any replay. See [`REPLAY_DISTANCE`].
+    /// The greatest distance of any replay.
     #[serde(default)]
     replay_distance: Option<u32>,
 }
@@ -134,7 +136,7 @@ impl Tested {
     pub fn untested(&self, caller: Caller) -> Vec<Untested> {
         let mut untested = Vec::new();
         for &topic in Topic::ALL {
-            // A sweep is itself the test of this topic.
+            // `Topic::Sweep` is a crash at every file operation, which the `sweep` command itself tests.
             let is_tested_by_caller = caller == Caller::Sweep && topic == Topic::Sweep;
             if self.is_untried(topic) && !is_tested_by_caller {
                 let remedy = self.remedy(topic, caller);
@@ -158,9 +160,7 @@ impl Tested {
 
     fn is_untried(&self, topic: Topic) -> bool {
         match topic {
-            // A longer replay distance is always left untested, so the report lists one of two topics. It
-            // lists `LongRuns` while no replay has reached the distance `LONG_RUN_MESSAGES`. Once one has,
-            // `LongRuns` counts as tried, and `LongerRuns` takes its place.
+            // This takes the place of `LongRuns` once that has been tried.
             Topic::LongerRuns => self.tried.get(&Topic::LongRuns).is_some_and(|count| *count > 0),
             _ if topic.is_counted() => self.tried.get(&topic) == Some(&0),
             // The remaining topics are caveats. A run marks a caveat that applies as unavailable.

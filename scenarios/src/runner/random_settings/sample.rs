@@ -39,8 +39,8 @@ const MESSAGES_PER_BOOT: usize = 4;
 /// A value approaches its target by this factor at a time, so that no huge plan is ever generated.
 const STEP_FACTOR: i64 = 16;
 
-/// Appends the settings for `seed`. They are appended before they are tried, so that the caller can report
-/// the ones that made a plan generator panic.
+/// Appends the settings for `seed` to `settings`. Each is appended before it is tried, so if a plan generator
+/// panics, the caller can report the settings that caused it.
 pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     let mut dice = Dice::new(seed, "random settings", 0);
     let mut scenario = base.clone();
@@ -49,7 +49,7 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     settings.push(setting("nodes", scenario.nodes));
     // This is much cheaper to simulate than real signatures.
     settings.push(setting("crypto", "keyed-hash"));
-    // A long fault must not lengthen the run beyond the budget.
+    // Keep long faults from lengthening the run, because `estimate_work` does not count simulated time.
     if base.protection.vocabulary().keys().any(|key| key.path == FIT_FAULTS) {
         settings.push(setting(FIT_FAULTS, 0));
     }
@@ -92,7 +92,8 @@ fn apply_steps(
     settings.extend(accepted);
 }
 
-/// Whether `key` is a number of faults. Such keys belong to a fault kind and all have this range.
+/// Whether `key` is a number of faults. No flag marks such keys, but they all have a swarm `kind` and this
+/// range.
 fn counts_faults(key: &Key) -> bool {
     key.kind.is_some() && key.range == (0..=1_000_000)
 }
@@ -127,8 +128,8 @@ fn choose_keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
     chosen
 }
 
-/// Some kinds of fault have an effect only together with another key. If `key` belongs to such a kind,
-/// chooses one of those other keys.
+/// Some faults occur only if one of the keys in their kind's `with` list is enabled too. If `key` sets such a
+/// fault, chooses one key from that list.
 fn choose_enabling_key(vocabulary: &Vocabulary, key: &Key, dice: &mut Dice) -> Option<&'static Key> {
     let path = dice.pick(key.kind.as_ref()?.with)?;
     vocabulary.keys().find(|other| other.path == *path)
@@ -160,8 +161,8 @@ fn target_value(key: &Key, original: i64, dice: &mut Dice) -> i64 {
 
 /// The values to try on the way from `original` to `target`, which is the last.
 fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
-    // Periods are named like `every_us`, and a period of 0 often means "never". The longest period adds the
-    // least work to that, so the steps start from the top of the range.
+    // A key with "every" in its name is a period, for which 0 often means "never". The closest value to
+    // "never" is the longest period, so the steps then start from the top of the range.
     let is_never = original == 0 && key.path.contains("every");
     let start = if is_never { *key.range.end() } else { original };
     let mut current = start.max(1);
@@ -187,7 +188,8 @@ fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
 struct ActionSize {
     count: u64,
     copies: u64,
-    /// In a flood, this identifies the attacker and is not an amount, so a value above 1 overstates the work.
+    /// In a streams flood, this is the attacker's number. It is multiplied in like the amounts, so a number
+    /// above 1 overstates the work.
     keys: u64,
     bytes: u64,
 }

@@ -1,8 +1,8 @@
 //! The key `time.fit_faults`, which lengthens the fault period so that no fault is cut short.
 //!
-//! The *fault period* is the first `chaos_us` of a run. The key applies only without steady traffic, because
-//! the measured time of steady traffic always grows to hold its faults. A `Series` is all the occurrences of
-//! one kind of fault or burst.
+//! The *fault period* is the first `chaos_us` of a run. The key has no effect with steady traffic, whose
+//! measured time is lengthened for its faults anyway. A `Series` is all the occurrences of one kind of fault
+//! or burst.
 
 use super::Series;
 use super::fit::MAX_FITTED_US;
@@ -30,8 +30,9 @@ impl Series<'_> {
     }
 }
 
-/// Sets `time.fit_faults` if the user has given the duration of a fault, but not the length of the run.
-/// `is_given` takes the path of a key, and returns whether the user has overridden that key.
+/// Makes `time.fit_faults` default to 1 if the user has given the duration of a fault, but not the length of
+/// the fault period. `is_given` takes the path of a key, and returns whether the user has overridden that
+/// key.
 pub fn fit_given_durations(scenario: &mut Scenario, is_given: impl Fn(&str) -> bool) {
     let has_duration = Series::all(scenario).iter().flat_map(Series::duration_keys).any(&is_given);
     let supports_fitting = super::find_key(scenario, FIT.fit_faults.path).is_some();
@@ -62,7 +63,6 @@ impl Downtime {
 impl Draft {
     /// Applies `time.fit_faults`. Call it before generating anything.
     pub(in crate::plan) fn apply_fit_faults_key(&mut self) {
-        // Sample the key from its own random stream.
         let is_enabled = self.roll::<u8>(&FIT.fit_faults, &mut self.dice(FIT.fit_faults.path, 0)) != 0;
         if !is_enabled {
             return;
@@ -77,16 +77,17 @@ impl Draft {
             );
             return;
         }
-        // A fault starts in the first 90 % of the fault period, so it fits if it needs no more than the rest.
+        // A fault starts in the first 90 % of the fault period, so it always fits if it is no longer than the
+        // last 10 %.
         let last_tenth_us = self.chaos_us / 10;
         if longest_us <= last_tenth_us {
-            // No time needs to be reserved. Any `Some` records that the key is in effect.
+            // No margin is needed, but `fits_faults` tests for `Some` to learn that the key is in effect.
             self.restart_margin_us = Some(0);
             return;
         }
         let downtime = Downtime::caused_by(faults);
-        // The crashes of one node strike one after the other, so their downtimes may add up. The cap keeps
-        // extreme settings from adding more time than faults may take in a run.
+        // The crashes of one node strike one after the other, so their downtimes may add up. Add enough for
+        // that and for the longest fault, up to the limit of 30 days.
         self.lengthen_fault_period(longest_us.max(downtime.total_us).min(MAX_FITTED_US));
         // Keep one downtime at the end of the fault period for the last restart.
         self.restart_margin_us = Some(downtime.longest_us);

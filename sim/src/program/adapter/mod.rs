@@ -55,9 +55,10 @@ pub fn protected<P: Program>(program: P) -> Protected {
         // The shrinker edits a plan as JSON, so it must know which fields hold a node or a point in time.
         nodes: &["to", "from", "target", "server"],
         instants: &["taken_us"],
-        // The shrinker reduces `count` towards 1 instead of 0.
+        // `usual` lists the fields that the shrinker reduces towards a value other than 0.
         usual: &[("count", 1)],
         config: build_config::<P>(|key| key.default),
+        // The shrinker may reset the program's own keys to their defaults, but must not reduce them.
         settings: named_keys::<P>().map(|(name, _)| name).collect(),
         bugs: P::BUGS.iter().map(|(bug, _)| *bug).collect(),
         detected_by: Some(detected_by::<P>),
@@ -83,6 +84,7 @@ fn all_invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn 
         if guarantee != Guarantee::default() || abilities.declares_anything() {
             *accepted = judged(AcceptedAsGuaranteed::default());
         }
+        // This bounds the share of messages that arrive but are never acted on.
         all.push(judged(RefusalBound::default()));
     }
     all.push(Box::<PerBoot<NoPanic>>::default());
@@ -115,8 +117,10 @@ fn detected_by<P: Program>(bug: Bug) -> Detectors {
     (known.expect("the bug is in Program::BUGS").1, None)
 }
 
-/// Adapts a [`Program`] to the simulator's callbacks. `draw` generates a plan, `told` describes an action and
-/// `live` runs one boot. The state of a run is a [`Transport`].
+/// Adapts a [`Program`] to the simulator's callbacks. The state of a run is a [`Transport`].
+///
+/// `draw` generates a plan, `at_rest_us` bounds the time at which its work ends, and `told` describes an
+/// action. `live` runs one boot, `act` executes an action, and `due` handles a timer.
 struct ProgramProtection<P> {
     program: Arc<P>,
     /// The keys of `[guarantee]` that the program's invariants read. There may be none.
@@ -144,6 +148,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
         let senders = traffic.map(|traffic| traffic.add_senders(draft)).unwrap_or_default();
         // Link each sender of the steady traffic to its receiver.
         senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
+        // A program uses only one channel of a connection.
         draft.links.iter_mut().for_each(|link| link.channels = 1);
         // Sample each of the program's own keys from its own random stream.
         draft.config = build_config::<P>(|key| draft.roll(key, &mut draft.dice(key.path, 0)));
@@ -196,7 +201,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
         let invariants = all_invariants(&*self.program, Guarantee::of(plan))
             .into_iter()
             .filter(|invariant| selection.takes(invariant.about().id, invariant.about().kind));
-        // An external program declares its abilities at each boot.
+        // An external program starts with no abilities, and declares them at each boot.
         let abilities =
             if plan.protection.is_external() { Abilities::new() } else { self.program.abilities() };
         let program = Arc::clone(&self.program);
@@ -219,6 +224,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
                     invariants.collect(),
                     self.counts_topics.then(|| TestedTopics::new(plan)),
                 )),
+                // A program has one lane, which reports call "packet".
                 names: Names::new(account_of(plan), &["packet"], plan),
                 subjects: Box::new(MessageRoutes::default()),
             },
@@ -234,8 +240,8 @@ impl<P: Program> Protection for ProgramProtection<P> {
     }
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {
-        // The world is locked here, so a program that used its peer before returning the future would
-        // deadlock.
+        // Call `Program::live` only when the future is polled. The world is locked now, so a program that
+        // used its `Peer` at once would deadlock.
         let program = Arc::clone(&self.program);
         Box::pin(async move { program.live(Peer { node }).await })
     }

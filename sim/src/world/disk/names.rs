@@ -1,15 +1,17 @@
 //! Tracks directory entries, so that a power failure can undo the name changes that were not flushed.
 //!
 //! Each entry has a *visible* inode, which a reader finds, and a *durable* inode, which is on the medium. Its
-//! *pending* changes lead from the durable inode to the visible one. Each of these holds a reference to its
-//! inode, so a removed file stays allocated for as long as a power failure could bring it back.
+//! *pending* changes lead from the durable inode to the visible one. The visible name, the durable name and
+//! each pending change hold a reference to their inode, so a removed file stays allocated for as long as a
+//! power failure could bring it back.
 //!
 //! A creation, removal or rename is a [`NameChange`], identified by the number of its operation. A rename has
-//! two *halves*, its source entry and its target entry. `name_settling` *settles* the halves, which means
-//! making them durable.
+//! two *halves*, its source entry and its target entry. A half is *settled* once it is durable; the module
+//! `name_settling` does that.
 //!
-//! `Disk::name_index` maps each path to its entry. An entry belongs to a directory's inode, not to its path.
-//! `removed_directories` handles the entries of a directory that is no longer visible.
+//! `Disk::name_index` maps each path to its entry. An entry belongs to the inode of its directory, not to
+//! that directory's path. The module `removed_directories` handles the entries of a directory that is no
+//! longer visible.
 
 use super::{CountFilter, Disk, EntryId, InodeId};
 use crate::plan::DiskProfile;
@@ -28,8 +30,8 @@ pub(super) struct Entry {
     pub(super) durable: Option<InodeId>,
     /// The operations with pending changes to this entry, oldest first.
     pub(super) changes: SmallVec<[u64; 2]>,
-    /// Whether [`Disk::counted_files`] includes the file with this name. That count measures the size of a
-    /// store, and a `CountFilter` selects the store's record files for it.
+    /// Whether the disk's `CountFilter` accepts this name as a record file. [`Disk::counted_files`] counts
+    /// such files to measure the size of a store.
     pub(super) is_counted: bool,
 }
 
@@ -44,10 +46,11 @@ pub(super) struct NameChange {
     /// The directories whose flush makes it durable on the `strict` profile. They are identified by their
     /// inode numbers, which are never reused.
     pub(super) directory_numbers: [u64; 2],
-    /// The operation that put the inode under the source name, if that operation was still pending. This
-    /// links each rename in a chain to the one before it.
+    /// The operation that put the inode under the source name, if that operation was still pending. It links
+    /// a chain of renames, so that settling the last one also settles those before it.
     pub(super) previous_change: Option<u64>,
-    /// Whether it is a creation, which applies only if the name is free.
+    /// Whether it is a creation, which applies only if the name is free. `from` cannot show this, because it
+    /// is also `None` for a rename whose source is settled.
     pub(super) creates: bool,
     /// Whether it creates a hard link to an existing file. The caller of `change_names` sets this afterwards.
     pub(super) is_link: bool,
@@ -58,8 +61,8 @@ pub(super) struct NameChange {
 }
 
 impl NameChange {
-    /// Whether the change can be applied: its source must still refer to its inode, and a creation needs a
-    /// free name.
+    /// Whether the change can be applied to the names that `lookup` describes: its source must still refer to
+    /// its inode, and a creation needs a free name.
     ///
     /// `lookup` returns the inode of an entry, or `Some(None)` if the name is free. It returns `None` for an
     /// entry that the caller does not track, which never prevents the change.
@@ -180,8 +183,8 @@ impl Disk {
         let replaces = to.is_some_and(|to| self.entries[to].visible.is_some());
         if replaces && self.profile == DiskProfile::Ordered {
             let operation = self.latest_operation;
-            // On this profile, the data of the file must become durable before a rename that replaces another
-            // file does.
+            // On this profile, a rename over another file survives a power failure only together with the
+            // earlier writes to the renamed file, so that file keeps a list of such renames.
             self.content_mut(inode).replacing_renames.push(operation);
         }
         let previous_change = from.and_then(|from| self.entries[from].changes.last().copied());

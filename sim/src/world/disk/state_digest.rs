@@ -6,10 +6,12 @@
 //! Two disks with equal digests read the same, and after any identical operations a power failure can leave
 //! the same states on both. The digest omits history, such as inode and operation numbers.
 //!
-//! A name is *unread* if a boot deletes it without reading it, as it does with a temporary file. All other
-//! names are *read*. The digest omits unread names, with two exceptions. An unread name matters if a pending
-//! rename could move its file to a name that is read. And a boot can tell an empty directory from one that
-//! holds only unread names, so the digest records that difference, but not what the files contain.
+//! A name is *unread* if the next boot will delete it without reading it, as it does with a temporary file.
+//! All other names are *read*. The digest omits unread names, with two exceptions:
+//!
+//! - A pending rename could move the file to a name that is read.
+//! - A directory holds only unread names. A boot can tell it from an empty one, so the digest records that
+//!   difference, but not what the files contain.
 
 use super::boot_scope::Scope;
 use super::content::FileContent;
@@ -82,13 +84,14 @@ pub(super) fn file_term(path: &DiskPath, content: u128) -> u128 {
     digest(b'f', &[path.as_str().as_bytes(), &content.to_le_bytes()])
 }
 
-/// The digest of a file's content after a power failure.
+/// The digest of a file's content on the medium, which is what a reader finds after a power failure.
 pub(super) fn stored_content_digest(stored: &StoredFile) -> u128 {
     let is_within_file = |sector: &u32| (*sector as usize) * SECTOR_BYTES < stored.size;
     content_digest(&stored.content(), stored.bad_sectors.iter().copied().filter(is_within_file))
 }
 
-/// The digest of a file's content as a reader sees it.
+/// The digest of a file's content as a reader sees it. A bad sector is readable while it is in the page
+/// cache.
 fn visible_content_digest(file: &FileContent) -> u128 {
     let unreadable =
         |sector: &u32| (*sector as usize) * SECTOR_BYTES < file.visible.len() && !file.is_cached(*sector);
@@ -122,6 +125,7 @@ impl Disk {
             }
             dirs_with_visible_read_names.insert(entry.directory);
             state = state.plus_term(match &self.inodes[inode].file {
+                // An inode without file content is a directory.
                 None => directory_term(path),
                 Some(content) => file_term(path, visible_content_digest(content)),
             });

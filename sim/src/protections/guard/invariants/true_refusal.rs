@@ -7,9 +7,10 @@
 //! deviations. Refusals that depend on state which the history lacks are left to `guard/verdict`.
 //!
 //! A *copy* is one arrival of a message, and is *pending* until its verdict. A message is *overtaken* if a
-//! higher sequence of its sender came first. A *legacy* sender keeps its counter only in memory, and
-//! *upgrades* when it changes to a durable one. *Inherited* records are those that the scenario puts in a
-//! node's store before it starts.
+//! higher sequence of its sender came first. A guard refuses a sequence at or below the sender's *floor* as
+//! `floor`, and one that is in its Bloom *filter* as `replay`. A *legacy* sender keeps its counter only in
+//! memory, and *upgrades* when it changes to a durable one. *Inherited* records are those that the scenario
+//! puts in a node's store before it starts.
 
 use super::history::{Decision, FILTER_CAPACITY, History};
 use super::records::GuardRecord;
@@ -62,7 +63,7 @@ impl TrueRefusal {
             "future" => signed.stamped_ms > now_ms + limits.max_skew_ms,
             "not-durable" => decision.disk_failed,
             "quarantined" => {
-                // `damaged_at` is the ready time of the latest boot that read the record damaged.
+                // Both fields identify a boot by the time at which it became ready.
                 let this_boot_read_damage = decision.damaged_at == Some(decision.ready_at);
                 this_boot_read_damage || decision.may_be_in_upgrade_quarantine
             }
@@ -74,8 +75,8 @@ impl TrueRefusal {
         Assessment::justified_if(is_justified)
     }
 
-    /// Whether load, pauses or clock changes explain a `stale` refusal. False if the guard itself held the
-    /// message back.
+    /// Whether the message was stale on arrival, or may have become so through load, pauses or clock changes.
+    /// Otherwise the guard itself has held it back until it was stale.
     fn is_age_explained(&self, decision: &Decision, found: &Found<'_>) -> bool {
         let limits = self.history.config.limits;
         let clocks = found.view.clock_span(decision.node, decision.arrived_at, found.at);
@@ -134,8 +135,8 @@ impl Judge for TrueRefusal {
 /// Assesses a refusal whose `reason` is `replay` or `floor`. Both claim that the message may have been
 /// accepted before.
 ///
-/// A message without an earlier acceptance may still have a pending copy, which the guard has entered in its
-/// filter but accepts only once it is durable. `is_accepted_or_pending` covers that case.
+/// A pending copy can justify the refusal too, because the guard enters a message in its filter at once, but
+/// accepts it only once it is durable.
 fn assess_replay_refusal(decision: &Decision, reason: &str, found: &Found<'_>) -> Assessment {
     if decision.previous_acceptance.is_some() {
         return Assessment::Justified;
@@ -162,7 +163,8 @@ fn assess_floor(decision: &Decision) -> Assessment {
     if decision.highest_before_boot >= Some(decision.signed.sequence) {
         return Assessment::Tolerated("refused-late-after-restart");
     }
-    // A rotation of the filter can raise the floor above a sequence that enough others have overtaken.
+    // Otherwise only a rotation raises the floor, over the filter that it discards. For that, at least a
+    // filter's worth of messages must have been accepted since this one was overtaken.
     if decision.accepted_since_overtaken < FILTER_CAPACITY {
         return Assessment::Unjustified;
     }
@@ -179,9 +181,9 @@ fn is_sequence_reused(decision: &Decision, found: &Found<'_>) -> bool {
     let signed = decision.signed;
     let lease = GuardRecord::lease(signed.sender);
     let has_durable_counter = signed.legacy_boot.is_none();
-    let first_boot = Life(0);
-    // `CURRENT_VERSION` is the record format in which the versions of the lease are read.
-    has_durable_counter && lease.has_lost(found.view, first_boot, signed.sequence, CURRENT_VERSION)
+    let since_first_boot = Life(0);
+    let record_format = CURRENT_VERSION;
+    has_durable_counter && lease.has_lost(found.view, since_first_boot, signed.sequence, record_format)
 }
 
 /// Whether the Bloom filter may have reported a new message as a replay. Only an overtaken message is looked

@@ -2,9 +2,10 @@
 //! See [`crate::protections::probes`].
 //!
 //! Each probe pauses, and then delivers messages, issues sequences, runs a cleanup or reads reputations. The
-//! prober only chooses input; the invariants check the results. A *relay* is an imaginary peer whose
-//! connection carries the messages of other senders, and which is therefore penalised for the forgeries among
-//! them.
+//! prober only chooses input; the invariants check the results.
+//!
+//! A *relay* is an imaginary peer whose connection carries the messages of other senders, and which is
+//! therefore penalised for the forgeries among them.
 //!
 //! A *flood* is a fixed series of calls that fills one of the guard's tables or filters to its default limit.
 //!
@@ -62,6 +63,9 @@ const OBSERVED_RELAYS: u32 = 32;
 const MILLISECOND_NS: u64 = 1_000_000;
 const HOUR_MS: u64 = 3_600_000;
 
+/// The shortest time between two cleanups that arriving messages start.
+const CLEANUP_INTERVAL_MS: u64 = 60_000;
+
 /// Runs the floods, if enabled, and then the configured number of probes.
 pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
     if config.probe_floods == 1 {
@@ -85,7 +89,7 @@ pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
     }
 }
 
-/// The name of a relay. Relays take ids from the top, because the peers of a flood take them from 0.
+/// The name of a relay. Relays take ids from `u32::MAX` down, because the peers of a flood take them from 0.
 fn relay_name(number: u32) -> Did {
     Did(numbered_id(u32::MAX - number))
 }
@@ -105,7 +109,7 @@ struct Prober {
     dice: Dice,
     senders: Vec<Sender>,
     limits: GuardLimits,
-    /// Whether connections declare the kind of their sender's counter.
+    /// Whether connections declare if their sender's counter is durable or kept only in memory (`Unproven`).
     asks_for_counter: bool,
     /// The number of the current relay.
     relay: u32,
@@ -113,6 +117,7 @@ struct Prober {
     last_issued: Option<u64>,
 }
 
+// In these methods, `sender` is an index into `self.senders`.
 impl Prober {
     async fn probe(&mut self) {
         let sender = self.dice.below(self.senders.len() as u64) as usize;
@@ -140,7 +145,7 @@ impl Prober {
         }
     }
 
-    /// Sometimes sleeps before a probe. Here and below, `sender` is an index into `self.senders`.
+    /// Sometimes sleeps before a probe.
     async fn pause(&mut self, sender: usize) {
         let expiry =
             self.senders[sender].accepted_at.plus(Duration::from_millis(self.limits.max_peer_age_ms));
@@ -151,8 +156,7 @@ impl Prober {
                 return self.sleep_until(instant).await;
             }
             4..6 => self.dice.below(6 * HOUR_MS),
-            // Around the interval between two cleanups.
-            6..12 => self.dice.between(59_990, 60_010),
+            6..12 => self.dice.between(CLEANUP_INTERVAL_MS - 10, CLEANUP_INTERVAL_MS + 10),
             12..40 => self.dice.below(2_000),
             _ => return,
         };
@@ -164,7 +168,8 @@ impl Prober {
         host.sleep(instant.since(host.monotonic_now())).await;
     }
 
-    /// Asks for a number of sequences that is small, near the length of a lease, or one more than remain.
+    /// Asks the guard for sequences to send with: a few, about one lease, two leases, or one more than
+    /// remain.
     async fn issue(&mut self) {
         let lease = self.limits.lease_length.get();
         // One more than the number of sequences that are left up to `u64::MAX`.
@@ -202,6 +207,7 @@ impl Prober {
         // A sender occasionally declares the other kind of counter, which is a downgrade or an upgrade.
         let declares_durable = self.dice.per_mille(if is_durable { 900 } else { 5 });
         let declared_counter = if declares_durable { Shown::Durable } else { Shown::Unproven };
+        // `shown` is the declaration that the connection passes to the guard.
         let shown = self.asks_for_counter.then_some(declared_counter);
         let message = Message { from: name, sequence, stamped, shown };
         // Some senders are only names without keys, so their messages skip verification.

@@ -1,14 +1,16 @@
-//! Runs one boot of a device: the receipts engine, and a simulated application and connections around it.
+//! Runs one boot of a *device*, as this protocol calls a node: the receipts engine, and a simulated
+//! application and connections around it.
 //!
 //! Messages travel as packets, which attackers can replay. A packet is the sender's node id in two big-endian
-//! bytes, followed by the frame. Receipts and the notices of openings travel as control messages, which
-//! attackers cannot replay.
+//! bytes, followed by the frame. Receipts and arrival notices travel as control messages, which attackers
+//! cannot replay.
 //!
 //! A message has two ids: the workload's [`MessageId`], and the engine's *wire id*. The simulator counts a
 //! message's copies from 0 and the engine counts its attempts from 1, so `copy` is `attempt - 1`.
 //!
-//! An *introduction* is a message that establishes its sender's identity: an *opening* or a *reply*. An
-//! opening gets no receipt, only a notice that it arrived. All other messages are *ordinary*.
+//! An *introduction* is a message that establishes its sender's identity: an *opening* or a *reply*. All
+//! other messages are *ordinary*. The *answer* to a message is its receipt or, for an opening, only a notice
+//! that it arrived.
 //!
 //! This file starts the device and routes the engine's callbacks. `sending`, `receiving` and `handling`
 //! implement the stages of a message, and record each step as a [`note`] for the invariants.
@@ -51,8 +53,8 @@ pub(super) async fn run(peer: Peer) {
     ));
     peer.start("listener", device.clone().receive_control_messages(receipts.clone()));
     // Report that the node is ready, and let the invariants read the engine's counters.
-    let published = receipts.clone();
-    peer.ready_with_state(move || published.counters());
+    let for_invariants = receipts.clone();
+    peer.ready_with_state(move || for_invariants.counters());
     // One node also starts an extra engine. *Probes* give it edge-case input, and *floods* push it past each
     // default limit. `probe_floods` is a switch, with the values 0 and 1.
     let floods_enabled = config.faults.probe_floods == 1;
@@ -66,8 +68,8 @@ pub(super) async fn run(peer: Peer) {
                 peer.start("sender", device.clone().send_message(receipts.clone(), message))
             }
             Work::Packet(packet) => {
-                // Each packet gets its own tag, because nothing else in a handler's arguments distinguishes
-                // the copies of a message.
+                // The tag is appended to the payload, so that a handler can tell which copy of the message it
+                // has.
                 packet_count += 1;
                 device.receive(&receipts, packet, CopyTag(packet_count));
             }
@@ -109,7 +111,7 @@ impl Device {
     }
 }
 
-/// The argument of [`Peer::random`] that is unique to a message.
+/// The argument of [`Peer::random`] that gives each message a random number of its own.
 fn random_purpose(MessageId { action, ordinal }: MessageId) -> u64 {
     (u64::from(action.0) << 32) | u64::from(ordinal)
 }
@@ -136,6 +138,7 @@ impl engine::Device for Device {
         }
     }
 
+    /// Logs that the engine has abandoned a message.
     fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
         self.log_abandoned(attempt, reason)
     }

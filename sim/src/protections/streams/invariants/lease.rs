@@ -1,6 +1,9 @@
 //! `streams/lease`: a sender exposes a transaction only if its durable record covers the sequence. A lease
 //! covers 64 sequences by default, and a crash skips at most one lease.
 //!
+//! A *reservation* hands out sequences for signing. If they exceed the current lease, it also writes a new
+//! lease to the record.
+//!
 //! A transaction is *exposed* once it is signed and leaves its sender. At that moment, the monitor reads
 //! every version of the record that a power failure could leave: its *surviving images*.
 //!
@@ -30,7 +33,7 @@ struct Reservations {
     sequences: u64,
     /// The number of leases that were written.
     writes: u64,
-    /// The number of periods with a reservation. Each may cost one more write.
+    /// The number of periods with a reservation.
     periods: u64,
     latest_period: Option<Period>,
 }
@@ -55,6 +58,7 @@ impl Reservations {
 /// What a sender's record covered when it was last read.
 #[derive(Default)]
 struct DurableLease {
+    /// The boot in which it was read. A later boot reads it again.
     read_in: Life,
     /// The last sequence that every surviving version covers, or `None` if one of them has no lease.
     end: Option<u64>,
@@ -69,8 +73,8 @@ impl DurableLease {
 #[derive(Default)]
 struct NodeHistory {
     restarts: u64,
-    /// For a second runtime, the restarts of the original, plus one for the copy's start. `restarts` includes
-    /// them.
+    /// The part of `restarts` that a second runtime starts with: those of the original, plus one for its own
+    /// start.
     inherited_restarts: u64,
     failed_batches: u64,
 }
@@ -110,10 +114,10 @@ impl Lease {
         let subject = Subject { node, record, since: now.signers.reserved_in };
         let excuse =
             excuses::lost_evidence(subject, now, |image| lease_in(image).is_some_and(|end| end >= sequence));
-        let reserved = end.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
+        let detail = end.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
         let name = now.names.transaction(sent);
         let description =
-            format!("{node} sent {name} before its sequence number was reserved on disk{reserved}");
+            format!("{node} sent {name} before its sequence number was reserved on disk{detail}");
         findings.violation_unless_excused(excuse, node, subject, description);
     }
 
@@ -155,9 +159,9 @@ impl Lease {
     ) -> Option<String> {
         let EngineEvent::Transition { stream, decision, staged, .. } = event else { return None };
         let Decision::Reserved { first, last, lease } = *decision else { return None };
-        let [first, last, lease] = [first.0, last.0, lease.0];
-        // `first..=last` were handed out, and `lease` is the last sequence that the lease covers. `staged` is
-        // the batch that will write a new lease, if one is needed.
+        let [first, last, lease_end] = [first.0, last.0, lease.0];
+        // `first..=last` were handed out, and `lease_end` is the last sequence that the lease covers.
+        // `staged` is the batch that will write a new lease, if one is needed.
         let wrote_lease = staged.is_some();
         let period = Period { life, failed_batches: self.nodes.at(node).failed_batches };
         let state = self.reservations.entry((node, now.numbers.stream())).or_default();
@@ -168,14 +172,14 @@ impl Lease {
         let allowed_writes = state.allowed_writes(lease_length);
         let Reservations { writes, sequences, .. } = *state;
         let name = || now.names.stream(stream);
-        if wrote_lease && lease != full_lease_end {
+        if wrote_lease && lease_end != full_lease_end {
             Some(format!(
-                "reserved numbers up to {lease} of {} for {first} to {last}; a full reservation ends at {full_lease_end}",
+                "reserved numbers up to {lease_end} of {} for {first} to {last}; a full reservation ends at {full_lease_end}",
                 name()
             ))
-        } else if lease < last {
+        } else if lease_end < last {
             Some(format!(
-                "handed out sequence numbers {first} to {last} of {}, but reserved them only up to {lease}",
+                "handed out sequence numbers {first} to {last} of {}, but reserved them only up to {lease_end}",
                 name()
             ))
         } else if writes > allowed_writes {

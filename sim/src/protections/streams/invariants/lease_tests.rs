@@ -3,9 +3,9 @@
 //! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
 //! Leases have the default length of 64 sequences, so the first one ends at sequence 63.
 //!
-//! A `Reservation` is the engine's report that it has reserved one sequence. Its `transition` numbers the
-//! operation in the group commit. A sequence is *exposed* once a transaction signed with it leaves the
-//! sender.
+//! A `Reservation` is the engine's report that it has handed out one sequence. `transition` numbers that
+//! call, and `written_in_batch` is set if the call also wrote a new lease. A sequence is *exposed* once a
+//! transaction signed with it leaves the sender.
 
 use super::*;
 use crate::protections::streams::invariants::fake::{
@@ -47,9 +47,9 @@ fn every_surviving_lease_must_cover_an_exposed_sequence() {
 
 #[test]
 fn a_restart_skips_at_most_a_lease() {
-    // The sender reserves the first `reserved` sequences, restarts, and exposes sequence `next`. The test
-    // reports no reservation after the restart, so all sequences from `reserved` to `next` inclusive
-    // count as skipped. The cases alternate between 64 of them, which one restart allows, and 65.
+    // The sender reserves the first `reserved` sequences, restarts, and exposes sequence `next`. Every
+    // sequence up to `next` that has no reservation counts as skipped. The test reports none for `next`
+    // itself, so `next + 1 - reserved` are skipped. One restart allows 64, but not 65.
     for (reserved, next, is_violation) in [(1, 64, false), (1, 65, true), (2, 65, false), (2, 66, true)] {
         let mut ledger = ledger();
         ledger.view.set_surviving(
@@ -105,7 +105,8 @@ fn a_reservation_must_not_exceed_its_lease() {
 #[test]
 fn a_write_for_every_sequence_is_a_violation() {
     // The invariant allows one write for each lease that the sequences need, and one more for each period
-    // without a restart or a failed batch. Here that makes two, so only the third write is a violation.
+    // without a restart or a failed batch. Three sequences need one lease and there is one period, so two
+    // writes are allowed, and only the third write is a violation.
     let mut too_many_writes = ledger();
     for sequence in 0..3 {
         too_many_writes.engine_reported(

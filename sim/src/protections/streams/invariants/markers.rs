@@ -6,24 +6,27 @@
 //!   is created after its record is durable, so only the next batch's directory flush makes it durable. A
 //!   record that may have been retired is exempt, because its marker is removed first.
 //!
-//! The monitor does not see batches, so it infers them from admissions. A transaction *arrives* when it is
-//! submitted for admission, and is *answered* when the result is returned. If it arrives after an earlier one
-//! was answered, and is itself admitted, a later batch must have written it. A node's *epoch* counts the
-//! successive batches that are proved in this way.
+//! The last rule depends on batches, but the monitor does not read the engine's reports of them. It infers
+//! them from admissions. A transaction *arrives* when it is submitted for admission, and is *answered* when
+//! the result is returned. If it arrives after an earlier one was answered, and is itself admitted, a later
+//! batch must have written it. Each batch that is proved in this way starts a new *epoch* of the node. Other
+//! batches may go unnoticed, so at least n batches have become durable in n epochs.
 //!
 //! `now.record()` and `now.transaction()` identify the current event's record and transaction.
 
 use super::excuses;
 use super::prelude::*;
 
-/// How many epochs after a record its marker must be durable: one, for the next batch.
+/// The epochs from a record being durable until its marker must be: one, for the next batch's directory
+/// flush.
 const EPOCHS_TO_MARK: u64 = 1;
 
 /// How many epochs after a disk error the markers must be durable again. One batch meets the error, a second
 /// creates the affected markers again, and the directory flush of a third makes them durable.
 const EPOCHS_TO_REPAIR: u64 = 3;
 
-const FIRST_BOOT: Life = Life(0);
+/// The `excusable_from` that lets a fault in any boot excuse a violation.
+const SINCE_FIRST_BOOT: Life = Life(0);
 
 /// The epochs and durable records of one node.
 #[derive(Default)]
@@ -55,10 +58,11 @@ impl Node {
         arrival_epoch: Option<u64>,
         now: &Now<'_>,
     ) {
-        // The result is returned only once the record is durable, so the record is durable by the
-        // start of the next epoch.
+        // The record is durable now, but its batch may be the one that starts the next epoch, so date it to
+        // that epoch.
         let durable_by = self.durable_by.entry(record).or_insert(self.epoch + 1);
-        // A record that was retired starts again and needs a new marker.
+        // If the record may have been retired, this admission may have created it again, without a marker
+        // yet.
         if now.lifespans.may_be_retired(node, Some(now.record())) {
             *durable_by = self.epoch + 1;
         }
@@ -118,24 +122,24 @@ impl Node {
             let description =
                 format!("after a power failure {node} has the marker of {title} but not the record");
             let subject = Subject::in_current_boot(node, record, now);
-            self.report(subject, FIRST_BOOT, description, now, findings);
+            self.report(subject, SINCE_FIRST_BOOT, description, now, findings);
         }
     }
 
     /// Checks that every record that survived a power failure has its marker, if that marker is due.
     fn check_missing_markers(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
-        let is_repaired = self.has_had_time_to_repair();
+        let should_be_repaired = self.has_had_time_to_repair();
         let may_be_retired = |record| now.lifespans.may_be_retired(node, now.numbers.of_name(node, record));
         for (record, has_marker) in now.view.visible_records(node) {
-            findings.checked_if(has_marker || is_repaired);
-            let is_marker_overdue = !has_marker && is_repaired && self.had_batch_after(record);
+            findings.checked_if(has_marker || should_be_repaired);
+            let is_marker_overdue = !has_marker && should_be_repaired && self.is_marker_due(record);
             if is_marker_overdue && is_file_complete(now, node, record) && !may_be_retired(record) {
                 let title = now.record_title(node, record);
                 let description = format!(
                     "after a power failure {node} has {title} without its marker, though later batches were durable"
                 );
                 let subject = Subject::in_current_boot(node, record, now);
-                self.report(subject, FIRST_BOOT, description, now, findings);
+                self.report(subject, SINCE_FIRST_BOOT, description, now, findings);
             }
         }
     }
@@ -144,11 +148,12 @@ impl Node {
         self.last_error_epoch.is_none_or(|error_epoch| self.epoch >= error_epoch + EPOCHS_TO_REPAIR)
     }
 
-    fn had_batch_after(&self, record: RecordName) -> bool {
+    fn is_marker_due(&self, record: RecordName) -> bool {
         self.durable_by.get(&record).is_some_and(|epoch| self.epoch >= epoch + EPOCHS_TO_MARK)
     }
 }
 
+/// Whether the file holds a whole record. A missing marker is reported only for such a file.
 fn is_file_complete(now: &Now<'_>, node: NodeId, record: RecordName) -> bool {
     matches!(now.view.visible_image(node, record), RecordImage::Whole { .. })
 }

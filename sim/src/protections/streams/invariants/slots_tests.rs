@@ -1,12 +1,12 @@
 //! Tests of `streams/slots`.
 //!
-//! The receiver has three slots. Each origin starts one stream, so a new origin is a new stream.
+//! A new stream is charged to its *introducer*: the slot of the connection that it arrived through, the relay
+//! inbox, or the node's own signalling. A slot is guaranteed its *floor* of streams, and its further streams
+//! come from a common *pool*. Its *share* of the pool is the pool divided by the number of slots above their
+//! floor, rounded up.
 //!
-//! Each test feeds scripted events to the invariant through a fake `Ledger`, whose `finish` returns the
-//! violations.
-//!
-//! A slot is guaranteed its *floor* of streams, and its further streams come from a *pool* that all slots
-//! share. Its *fair claim* is the pool divided by the number of slots that are above their floor.
+//! The receiver has three slots, and each origin starts one stream. Each test feeds scripted events to the
+//! invariant through a fake `Ledger`, whose `finish` returns the violations.
 
 use super::*;
 use crate::protections::streams::Config;
@@ -48,11 +48,11 @@ fn request(ledger: &mut Ledger, origin: u16, introducer: Introducer, answer: Ans
     ledger.answered(RECEIVER, &first, RETRANSMITTED, answer);
 }
 
-fn admitted(ledger: &mut Ledger, origin: u16, introducer: Introducer) {
+fn admit(ledger: &mut Ledger, origin: u16, introducer: Introducer) {
     request(ledger, origin, introducer, Answer::Verdict(VerdictKind::First));
 }
 
-fn refused(ledger: &mut Ledger, origin: u16, introducer: Introducer) {
+fn refuse(ledger: &mut Ledger, origin: u16, introducer: Introducer) {
     request(ledger, origin, introducer, Answer::Refused(CAPACITY));
 }
 
@@ -61,10 +61,10 @@ fn a_slot_is_not_refused_while_its_floor_or_the_pool_has_room() {
     // With four streams, slot 0 has used its floor of two and the whole pool, so only then may it be refused.
     for (own_streams, expected_violations) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 0)] {
         let mut ledger = ledger();
-        (0..own_streams).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(0))));
+        (0..own_streams).for_each(|origin| admit(&mut ledger, origin, Introducer::Slot(slot(0))));
         // Slot 1 fills only its floor, and so leaves the pool to slot 0.
-        (5..7).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(1))));
-        refused(&mut ledger, 7, Introducer::Slot(slot(0)));
+        (5..7).for_each(|origin| admit(&mut ledger, origin, Introducer::Slot(slot(1))));
+        refuse(&mut ledger, 7, Introducer::Slot(slot(0)));
         assert_eq!(ledger.finish().len(), expected_violations, "{own_streams} streams of its own");
     }
 }
@@ -73,13 +73,17 @@ fn a_slot_is_not_refused_while_its_floor_or_the_pool_has_room() {
 fn unspent_streams_may_not_exceed_a_share_or_the_pool() {
     let violations = |introducers: &[Introducer]| {
         let mut ledger = ledger();
-        (0..).zip(introducers).for_each(|(origin, introducer)| admitted(&mut ledger, origin, *introducer));
+        (0..).zip(introducers).for_each(|(origin, introducer)| admit(&mut ledger, origin, *introducer));
         ledger.finish().len()
     };
     let through_slot = |index| Introducer::Slot(slot(index));
     // Slot 0 uses its floor and the whole pool, so slot 1 may use only its floor.
     assert_eq!(violations(&[0, 0, 0, 0, 1, 1].map(through_slot)), 0);
-    assert_eq!(violations(&[0, 0, 0, 0, 1, 1, 1].map(through_slot)), 1, "the pool has two");
+    assert_eq!(
+        violations(&[0, 0, 0, 0, 1, 1, 1].map(through_slot)),
+        1,
+        "three streams exceed the pool of two"
+    );
     // The node itself and the inbox each have a share of one stream.
     assert_eq!(violations(&[Introducer::Own, Introducer::Inbox]), 0);
     assert_eq!(violations(&[Introducer::Own, Introducer::Own]), 1);
@@ -90,21 +94,22 @@ fn unspent_streams_may_not_exceed_a_share_or_the_pool() {
 fn charges_survive_a_restart() {
     let mut ledger = ledger();
     // Slot 0 takes two streams from the pool before the restart, and slot 1 takes a third after it.
-    (0..4).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(0))));
+    (0..4).for_each(|origin| admit(&mut ledger, origin, Introducer::Slot(slot(0))));
     ledger.restarted(RECEIVER);
-    (4..7).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(1))));
+    (4..7).for_each(|origin| admit(&mut ledger, origin, Introducer::Slot(slot(1))));
     assert_eq!(ledger.finish().len(), 1, "three streams exceed the pool of two");
 }
 
 #[test]
 fn a_connection_gets_the_least_used_free_slot() {
-    // Each list has the slot of every existing stream. Slot 2 is always empty.
+    // Each list describes the `streams` that already exist, by the slot that each is charged to. Slot 2 is
+    // always empty.
     let slot_1_below_floor = &[0, 0, 0, 1][..];
     let slot_1_at_floor = &[0, 0, 0, 1, 1][..];
     let one_stream_in_slot_0 = &[0][..];
-    // `slots` lists the slots that successive connections are given. Each connection that passes over a less
-    // used free slot is one violation. Only the streams within a slot's floor count as its use.
-    for (floor, streams, slots, expected_violations) in [
+    // `given_slots` lists the slots that successive connections are given. Each connection that passes over a
+    // less used free slot is one violation. Only the streams within a slot's floor count as its use.
+    for (floor, streams, given_slots, expected_violations) in [
         // Slots 2, 1 and 0 use 0, 1 and 2 streams of their floors, so this is the correct order.
         (2, slot_1_below_floor, &[2, 1, 0][..], 0),
         // The second connection passes over slot 1.
@@ -123,9 +128,9 @@ fn a_connection_gets_the_least_used_free_slot() {
         let node = NodeId(RECEIVER);
         let life = ledger.life(RECEIVER);
         for (origin, index) in (0..).zip(streams) {
-            admitted(&mut ledger, origin, Introducer::Slot(slot(*index)));
+            admit(&mut ledger, origin, Introducer::Slot(slot(*index)));
         }
-        for index in slots {
+        for index in given_slots {
             ledger.event(&Event::Seen(Observed::ConnectionAdmitted {
                 node,
                 life,
@@ -143,7 +148,7 @@ fn a_connection_gets_the_least_used_free_slot() {
             );
         }
         let descriptions = ledger.finish();
-        assert_eq!(descriptions.len(), expected_violations, "{streams:?}, {slots:?}: {descriptions:?}");
+        assert_eq!(descriptions.len(), expected_violations, "{streams:?}, {given_slots:?}: {descriptions:?}");
     }
 }
 
@@ -155,7 +160,7 @@ fn violations_of_next_stream(streams: [u16; 2], pending: u16, answer: Answer) ->
     let mut origins = 10..;
     for (index, streams) in (0..).zip(streams) {
         for _ in 0..streams {
-            admitted(&mut ledger, origins.next().unwrap(), Introducer::Slot(slot(index)));
+            admit(&mut ledger, origins.next().unwrap(), Introducer::Slot(slot(index)));
         }
     }
     for _ in 0..pending {
@@ -167,15 +172,15 @@ fn violations_of_next_stream(streams: [u16; 2], pending: u16, answer: Answer) ->
 }
 
 #[test]
-fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
+fn above_its_floor_a_slot_has_its_share_of_the_pool_and_no_more() {
     let admission = Answer::Verdict(VerdictKind::First);
     let none_pending = 0;
     // `streams` has the numbers of streams in slots 0 and 1. The first two of each are within its floor.
     for (streams, has_share_left) in [
-        // Slot 1 is at its floor, so slot 0 may claim the whole pool of four. It uses 0, and then 3.
+        // Slot 1 is at its floor, so the share of slot 0 is the whole pool of four. It uses 0, and then 3.
         ([2, 2], true),
         ([5, 2], true),
-        // Slot 1 is above its floor, so slot 0 may claim only two. It uses 1, 2 and then 3.
+        // Slot 1 is above its floor, so the share of slot 0 is only two. It uses 1, 2 and then 3.
         ([3, 3], true),
         ([4, 3], false),
         ([5, 3], false),
@@ -196,14 +201,14 @@ fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
     assert_eq!(
         violations_of_next_stream(pool_full, none_pending, Answer::Refused(CAPACITY)),
         0,
-        "each slot uses its claim of two, so slot 0 may be refused"
+        "each slot uses its share of two, so slot 0 may be refused"
     );
 }
 
 #[test]
 fn a_pending_arrival_can_justify_a_refusal() {
     // Slot 0 has half of the pool, and slot 1 is exactly at its floor. If an unanswered arrival has already
-    // taken slot 1 above its floor, the claim of slot 0 is halved and used up.
+    // taken slot 1 above its floor, the share of slot 0 is halved and used up.
     let streams = [4, 2];
     let none_pending = 0;
     let one_pending = 1;

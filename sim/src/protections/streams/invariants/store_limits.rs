@@ -5,9 +5,9 @@
 //! *retire* a stream is to remove its record once none of its transactions can be valid.
 //!
 //! An *image* is one version of a record's file; the *visible* one is what a read would return. An *effect*
-//! is the simulator's note of what a fault did to a file. Its cause is *unavoidable* if even a correct engine
-//! cannot defend against it, as with a lying flush. Only such a cause can be an excuse; a power failure or a
-//! failed write or flush cannot.
+//! is the simulator's note of what a fault did to a file. It can excuse a violation only if its cause is
+//! *unavoidable*: even a correct engine cannot defend against a lying flush, but it can against a power
+//! failure or a failed write.
 //!
 //! `now` is the model of the run at the current event. `now.view` shows the simulated disks, `now.numbers`
 //! maps between the names of records and the model's numbers for them, and `now.lifespans` knows when each
@@ -17,7 +17,7 @@ use super::excuses;
 use super::prelude::*;
 use crate::invariants::{Effect, FileId, FileVersion};
 
-/// The number of records in a store when both tables are full.
+/// The number of records in a store when both tables are full at their production capacity.
 pub const MOST_RECORDS: u64 = 32_768;
 
 /// A record that existed when its node became ready.
@@ -39,7 +39,7 @@ pub struct StoreLimits {
 /// Counts the record files that still exist although their streams may have been retired. A batch removes
 /// such a file only after it has written the stream that takes its place in the table. A crash in between
 /// leaves both files, so the store can exceed its limit by this number.
-fn retired_files(node: NodeId, now: &Now<'_>) -> u64 {
+fn files_awaiting_removal(node: NodeId, now: &Now<'_>) -> u64 {
     let is_retired_file = |record: &RecordNumber| {
         now.lifespans.may_be_retired(node, Some(*record))
             && now.view.visible_image(node, now.numbers.name(*record)) != RecordImage::Absent
@@ -47,7 +47,8 @@ fn retired_files(node: NodeId, now: &Now<'_>) -> u64 {
     now.numbers.receiver_records(node).map(|(record, _)| record).filter(is_retired_file).count() as u64
 }
 
-/// The record files that are there only because a fault has created them or brought them back.
+/// The number and size of the record files that are there only because a fault has created them or brought
+/// them back.
 fn added_by_faults(node: NodeId, now: &Now<'_>) -> StoreUse {
     let mut added = StoreUse::default();
     for (record, _) in now.view.visible_records(node) {
@@ -66,7 +67,8 @@ fn added_by_faults(node: NodeId, now: &Now<'_>) -> StoreUse {
 /// Checks the limits, allowing for files that await removal or that faults have added.
 fn check_size(node: NodeId, now: &Now<'_>, findings: &mut Found) {
     let config = &now.plan.config;
-    // The sender table and the receiver table can each hold `stream_capacity` records.
+    // The sender table and the receiver table can each hold `stream_capacity` records, but the production
+    // limit applies even if the plan sets a higher capacity.
     let max_records = MOST_RECORDS.min(2 * u64::from(config.stream_capacity));
     let budget_bytes = config.store_budget_bytes;
     let StoreUse { records, bytes } = now.view.store_use(node);
@@ -74,7 +76,7 @@ fn check_size(node: NodeId, now: &Now<'_>, findings: &mut Found) {
         return;
     }
     let added = added_by_faults(node, now);
-    if records > max_records + retired_files(node, now) + added.records {
+    if records > max_records + files_awaiting_removal(node, now) + added.records {
         findings.violation(
             node,
             format!("{node} has {records} records in its store; the limit is {max_records}"),
@@ -170,8 +172,8 @@ mod tests {
         assert!(violations_at_size(budget_bytes + 1, 5)[0].contains("bytes"));
     }
 
-    /// The receiver holds a lease and a short-lived window. It reads `clock_ms`, and then `record`
-    /// disappears. Returns the violations.
+    /// The receiver's store has two records: a lease, and the window of a short-lived stream. Its clock
+    /// reaches `clock_ms`, and then `record` disappears. Returns the violations.
     fn violations_after_removal(record: RecordName, clock_ms: u64) -> Vec<String> {
         let mut ledger = Ledger::checking(StoreLimits::ID, Ledger::plan());
         // The receiver admits sequence 1 of a stream that is spent at `SHORT_LIVED_SPENT_MS`. Its disk then
@@ -185,6 +187,7 @@ mod tests {
         ledger.view.set_durable(
             RECEIVER,
             record_of(&short_lived(SENDER, RECEIVER, 1)),
+            // The window holds sequence 1, with the digest that `short_lived` derives from the tag 1.
             Image::ShortLived { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] },
         );
         // The monitor notes which records exist when the node becomes ready, so restart it.

@@ -1,7 +1,8 @@
-//! Tests of delivery accounting.
+//! Tests of `Deliveries`, which finds whether each message was dispatched, or else the one cause of its loss.
+//! A message with neither is `Unexplained`.
 //!
 //! The helpers build events about message 0, which `SENDER` sends to `RECEIVER`. `boot`, `crash` and
-//! `dispatched` take the number of an incarnation, and `sent` takes the number of the copy.
+//! `dispatched` take the number of the boot, and `sent` takes the number of the copy.
 //!
 //! `Deliveries::ending` returns the status that a message would have if the run ended now. A message is
 //! *intended* once the workload has asked its node to send it.
@@ -145,6 +146,7 @@ fn a_refusal_outranks_the_loss_of_an_earlier_copy() {
 
 #[test]
 fn an_earlier_loss_at_the_receiver_outranks_a_replay_verdict() {
+    // A later copy is refused as a replay, but the cause is what happened to the first copy.
     let batch_failed = [delivered(RECEIVER), answered(Answer::FailedBatch), answered(REPLAY)];
     assert_lost_to(LossCause::FAILED_BATCH, &batch_failed);
     let dropped =
@@ -154,7 +156,8 @@ fn an_earlier_loss_at_the_receiver_outranks_a_replay_verdict() {
 
 #[test]
 fn an_admission_during_shutdown_counts_as_a_receiver_crash() {
-    assert_lost_to(LossCause::RECEIVER_CRASH, &[answered(Answer::Unscheduled)]);
+    let shutting_down = answered(Answer::Unscheduled);
+    assert_lost_to(LossCause::RECEIVER_CRASH, &[shutting_down]);
 }
 
 #[test]
@@ -196,6 +199,7 @@ fn a_crash_is_not_blamed_for_messages_already_discarded() {
 #[test]
 fn a_relay_that_sent_a_message_on_no_longer_holds_it() {
     let relay = NodeId(2);
+    // The crash of a relay that holds the message also counts as `RECEIVER_CRASH`.
     let at_relay = [intended(), sent(0), delivered(relay)];
     assert_eq!(
         final_status(&[&at_relay[..], &[crash(relay, 0)]].concat()),

@@ -32,8 +32,8 @@ pub(crate) mod prelude {
     pub(crate) use groundhog_engine::streams::key::Class;
 }
 
-/// The `duration_us` to pass to `plan::Draft::start_us`, which picks the start of a fault or burst, if only
-/// that start has to fall into the fault period.
+/// `plan::Draft::start_us` picks the start of a fault or burst, and may leave room for its duration. Pass
+/// this as the duration if only the start has to be in the fault period.
 pub(crate) const NO_DURATION: u64 = 0;
 
 /// The streams-specific parts of a plan under construction. It dereferences to the shared draft.
@@ -62,9 +62,8 @@ impl DerefMut for Draft<'_> {
     }
 }
 
-/// Picks the class of a fault or burst. With steady traffic, `dice.aim` holds a target that was chosen in
-/// advance. If it names a node, the class is that of the steady traffic, so that the two interact. Otherwise
-/// it is random.
+/// Picks the class of a fault or burst. If `dice.aim` aims it at a node of the steady traffic, it gets the
+/// class of that traffic, so that the two interact. Otherwise the class is random.
 pub(crate) fn any_class(dice: &mut Dice) -> Class {
     if dice.aim.is_some_and(|aim| aim.node.is_some()) {
         return steady::CLASS;
@@ -99,7 +98,7 @@ impl Draft<'_> {
     /// Adds an action. Its id is a placeholder until the plan is complete.
     pub fn add_action(&mut self, at_us: u64, node: NodeId, act: Act) {
         if let Act::Send(_) = act {
-            // Faults prefer busy nodes.
+            // Faults strike the nodes in `busy` more often than others.
             self.busy.push(node);
         }
         self.typed_actions.push(Action { id: ActionId(0), at_us, node, act });

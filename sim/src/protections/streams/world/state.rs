@@ -2,8 +2,12 @@
 //! of a node's current boot ([`VolatileState`]).
 //!
 //! This file only declares and initialises it. The sibling modules named in the imports implement each part.
-//! Arrays of four have one element per class. The *ring* is the overlay along which nodes route messages, and
-//! a *member* is a node that takes part in it.
+//! Arrays of four have one element per class.
+//!
+//! The *ring* is the overlay along which nodes route messages, and a *member* is a node that takes part in
+//! it. *Mail* is a message for an offline node. A *holder* admits it, and *carriers* store it. The
+//! destination later *drains* its inbox, which fetches and dispatches the mail, and its application then
+//! *takes* it.
 
 use super::adversary::{AcceptedFrame, Recorder};
 use super::hostile::HostilePeer;
@@ -51,9 +55,9 @@ pub(super) struct RunState {
     pub recorder: Recorder,
     /// The frames that each node dispatched last, which are replayed after it crashes.
     pub recently_accepted: RecentlyAccepted<AcceptedFrame>,
-    /// Used only if nondeterminism is injected to test the determinism check. The injection may swap two
-    /// consecutive messages of a burst. Both are then added here, swapped or not, so that the order of each
-    /// pair is chosen only once.
+    /// The messages whose order has been chosen by injected nondeterminism, which tests the determinism check
+    /// by sometimes swapping two consecutive messages of a burst. Both are added, swapped or not, so that
+    /// each pair is decided only once.
     pub ordered_pairs: SortedSet<MessageId>,
     /// All mail that carriers have held, by destination and digest.
     pub known_mail: IndexMap<(NodeId, Digest), KnownMail, FxBuildHasher>,
@@ -91,14 +95,15 @@ pub(super) struct NodeState {
     pub identity: Identity,
     /// Whether the node should run. False before it joins and after it leaves.
     pub should_run: bool,
-    /// The store budget for the next boot, while a fault lowers it. A running store keeps its budget.
+    /// The limit on the store's size while a fault lowers it. It applies only from the next boot.
     pub lowered_budget_bytes: Option<u64>,
     /// Whether the current boot started with a lowered budget. If so, the node must restart when the fault
     /// ends, to get its normal budget back.
     pub has_low_budget: bool,
     /// The number of active faults that stall the application's handler, per class.
     pub handler_stalls: [u32; 4],
-    /// The latest epoch of its namespace, which changes at each boot. Senders address their payloads to it.
+    /// The latest epoch of its application namespace, which has its own replay protection. The epoch changes
+    /// at each boot. Senders address their payloads to it.
     pub epoch: Option<Epoch>,
     /// Its view of the ring and its ring connections.
     pub member: Member,
@@ -124,8 +129,8 @@ pub(super) struct VolatileState {
     pub new_lanes: Queue<(NodeId, Class)>,
     /// The tables that resolve delegation references, created on first use.
     pub references: Option<FrameResolver>,
-    /// Frames that the engine has received and not released, each with its message if it has one. A crash
-    /// records them as lost.
+    /// Frames that the engine has received and is still processing, each with its message if it has one. A
+    /// crash records them as lost.
     pub unreleased_frames: FxHashMap<FrameNumber, Option<MessageId>>,
     /// Messages to sign and send, per class.
     pub jobs: [Queue<SendJob>; 4],

@@ -1,10 +1,11 @@
-//! The facts that the history passes to the invariants when a node accepts or refuses a message.
+//! The facts from which the invariants judge whether a node was right to accept or refuse a message.
 //!
-//! The invariants use them to judge whether the decision was justified. The history cannot see inside the
-//! guard, so many facts are only bounds or possibilities.
+//! The *history* collects them from the signatures, arrivals, crashes and faults of the run. It cannot see
+//! inside the guard, so many facts are only bounds or possibilities.
 //!
-//! A *copy* is one arrival of a message, and is *undecided* until the receiver reports its verdict. Several
-//! copies can be undecided at once, so a decision has the arrival times of both the earliest and the latest.
+//! A *copy* is one arrival of a message, and is *undecided*, or *pending*, until the receiver reports its
+//! verdict. Several copies can be undecided at once, so a decision has the arrival times of both the earliest
+//! and the latest.
 //!
 //! A sender numbers its messages with a *counter*, and can have several over a run. It has a new in-memory
 //! counter for each boot in which it runs the *legacy* release, and one durable counter after its *upgrade*
@@ -38,7 +39,7 @@ pub struct Decision {
     pub was_refused_as_replay: bool,
     /// The number of other senders that may be in the peer table. Enough of them justify a `full` refusal.
     pub other_senders: usize,
-    /// When the receiver's current boot became ready.
+    /// When the receiver's current boot became ready. It equals `damaged_at` if this boot found the damage.
     pub ready_at: SimTime,
     /// The receiver's previous acceptance of this message, if any.
     pub previous_acceptance: Option<Acceptance>,
@@ -48,26 +49,29 @@ pub struct Decision {
     pub is_only_copy: bool,
     /// Whether this copy is an attacker's replay.
     pub is_replayed: bool,
-    /// The highest sequence from the same counter that reached earlier boots of the receiver.
+    /// The highest sequence from the same counter that reached earlier boots of the receiver. A restart may
+    /// raise the floor up to it.
     pub highest_before_boot: Option<u64>,
     /// Whether a higher sequence from the same counter has been accepted, or is undecided.
     pub is_overtaken: bool,
     /// The number of sequences from the same counter that this boot may have accepted since this one was
-    /// overtaken. They include lower sequences.
+    /// overtaken. Lower sequences count too. Enough of them rotate the filter, which can raise the floor over
+    /// this one.
     pub accepted_since_overtaken: usize,
     /// Whether a disk operation has failed in this boot, which justifies a `not-durable` refusal.
     pub disk_failed: bool,
-    /// The ready time of the latest boot that found `record` damaged by a fault.
+    /// The `ready_at` of the latest boot that found `record` damaged by a fault.
     pub damaged_at: Option<SimTime>,
     /// Whether another counter of the sender has already reached this sequence, and the receiver cannot tell
     /// the two counters apart.
     pub overlaps_other_counter: bool,
     /// Whether an upgrade may have quarantined the sender until all previously accepted messages are stale.
     pub may_be_in_upgrade_quarantine: bool,
-    /// Whether the receiver may have had more dormant peers than it keeps, and so may treat the sender as
-    /// new.
+    /// Whether the receiver may have exceeded its limit on dormant (idle) peers. It may then have evicted the
+    /// sender, and treat it as new.
     pub may_be_evicted: bool,
-    /// The latest time at which the sender's quarantine can have begun.
+    /// The latest time at which the sender's quarantine can have begun: at its upgrade, or else at
+    /// `ready_at`.
     pub quarantined_since: SimTime,
 }
 

@@ -1,13 +1,13 @@
 //! Tests of `streams/tables`.
 //!
-//! Each test scripts the reports of the receiver's engine, and counts how many the model rejects. New streams
-//! are charged to the node's own share, `self_share`.
+//! The invariant compares each decision that an engine reports with a model of its tables. Each test scripts
+//! the reports of one node, `RECEIVER`, and `ledger.finish()` returns the violations. New streams arrive by
+//! the node's own signalling, so `self_share` limits their number.
 //!
 //! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. An
 //! *open* is the reading of the store at boot.
 //!
 //! `short_lived(origin, destination, sequence)` is a transaction that is spent after `SHORT_LIVED_SPENT_MS`.
-//! `ledger.finish()` returns the violations.
 
 use super::*;
 use crate::protections::streams::Config;
@@ -29,7 +29,7 @@ enum NewStream {
     RefusedAtShare(u32),
 }
 
-/// The correct `reported_streams` for [`with_one_stream`].
+/// The `reported_streams` with which [`with_one_stream`] reports its usage correctly.
 const CORRECT_USAGE: Option<u32> = Some(1);
 
 const SHARE_OF_ONE: u32 = 1;
@@ -40,8 +40,8 @@ const FIRST_LEASE_END: u64 = 63;
 
 /// Reports that the node under test reserves sequence 0 in transition 0, and writes its lease in batch 1.
 ///
-/// These tests run only the node `RECEIVER`, so it also makes the reservations. The fixture always names the
-/// stream from `SENDER` to `RECEIVER` in them.
+/// `RECEIVER` is the only node, so it makes the reservations too, although `Reservation` always names the
+/// stream from `SENDER` to `RECEIVER`.
 fn reserve_first_sequence(ledger: &mut Ledger) {
     let reservation =
         Reservation { transition: 0, sequence: 0, lease_end: FIRST_LEASE_END, written_in_batch: Some(1) };
@@ -138,7 +138,7 @@ fn a_share_is_neither_exceeded_nor_enforced_early() {
 #[test]
 fn a_failed_batch_frees_its_share() {
     // The only stream of the share is rolled back, so a second one must be admitted.
-    let share = 1;
+    let share = SHARE_OF_ONE;
     for (outcome, expected_violations) in [(NewStream::Admitted, 0), (NewStream::RefusedAtShare(share), 1)] {
         let mut ledger = with_one_stream(share, CORRECT_USAGE);
         let undone_transitions = 1;
@@ -197,6 +197,7 @@ fn only_the_sequences_of_failed_reservations_are_reused() {
 
 #[test]
 fn a_result_names_the_record_that_it_was_computed_from() {
+    // The reservation is in the stream to `RECEIVER`, so naming any other record is a violation.
     let other_receiver = 2;
     for (named_record, expected_violations) in
         [(sender_record(SENDER, RECEIVER), 0), (sender_record(SENDER, other_receiver), 1)]
@@ -215,7 +216,8 @@ fn a_result_names_the_record_that_it_was_computed_from() {
 fn an_open_must_restore_exactly_what_it_has_read() {
     let record = sender_record(RECEIVER, SENDER);
     let intact = || Image::Lease { generation: 1, ends: (RECEIVER, SENDER), lease_end: FIRST_LEASE_END };
-    // The store has one file, `image`. The engine reports that it has restored `restored` records.
+    // The store has one file, whose content is `image`. The engine reports how many records it has
+    // `restored`, and perhaps that this one is bad. `mistake` is part of the expected violation.
     for (image, restored, is_reported_bad, mistake) in [
         (intact(), 1, false, None),
         (Image::Torn, 0, true, None),

@@ -1,8 +1,9 @@
 //! Checks the verdicts of one stream against a model of its replay window.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! The model must apply transactions in order of arrival, but answers can come in another order. The arrivals
-//! therefore wait in a queue, and are checked from the front as their answers become known.
+//! Its *passage* records which copy of the message it is, and how that was delivered. The model must apply
+//! transactions in order of arrival, but answers can come in another order. The arrivals therefore wait in a
+//! queue, and are checked from the front as their answers become known.
 //!
 //! The window's state is not always certain. For example, an admission is *abandoned* if its caller stops
 //! waiting for the result, and it then takes effect unless its batch fails. The model keeps every state that
@@ -21,19 +22,19 @@ pub(super) struct Arrival {
     pub(super) spent: WallMs,
     /// The wall clock at its admission.
     pub(super) wall: WallMs,
-    /// The highest clock reading at any admission of this boot so far. If the clock has been set back since,
-    /// that admission may have retired the stream although `wall` would not.
+    /// The highest wall clock at any admission of this boot so far. It exceeds `wall` if the clock has been
+    /// set back. That earlier admission may then have retired the stream, even if it is not spent at `wall`.
     pub(super) highest_wall: WallMs,
-    /// Which copy of the message it is, and how it was delivered.
     pub(super) passage: Passage,
     /// The node's count of events that may have failed a batch, at the time of this arrival. If the count has
     /// risen since, this arrival's batch may have failed.
     pub(super) error_count: u32,
-    /// Its answer, once known. `Unscheduled` means that the admission was abandoned.
+    /// Its answer, once known. An abandoned admission has no real answer. It is stored as `Unscheduled`,
+    /// which an engine returns when it is shutting down.
     pub(super) answer: Option<Answer>,
 }
 
-/// The result of searching the queue for a copy that holds the front arrival's verdict.
+/// The result of `swap_with_identical_copy`.
 enum CopySearch {
     Swapped,
     /// The search has reached a copy that has no answer yet.
@@ -92,7 +93,8 @@ impl WindowModel {
             arrival.answer.is_none() && (arrival.sequence, arrival.digest_word) == (sequence, digest_word)
         };
         let with_same_passage = self.queue.iter().position(|arrival| {
-            // An abandoned admission has no passage. The workload only ever abandons the original copy.
+            // `passage` is `None` for an abandoned admission. The workload only ever abandons the original
+            // copy.
             let is_same_passage =
                 passage.map_or(arrival.passage.copy == 0, |passage| arrival.passage == passage);
             awaits_answer(arrival) && is_same_passage
@@ -102,20 +104,21 @@ impl WindowModel {
         }
     }
 
-    /// Counts the verdicts that still wait for the result of an earlier arrival, which will never come.
+    /// Counts the queued verdicts as skipped. They wait for an earlier arrival's answer, which will never
+    /// come.
     pub(crate) fn skip_waiting_verdicts(&self, findings: &mut Found) {
         let waiting = self.queue.iter().filter(|arrival| matches!(arrival.answer, Some(Answer::Verdict(_))));
         waiting.for_each(|_| findings.skipped());
     }
 
     /// Processes the queue up to the first arrival without an answer, and stops at the first mismatch.
-    /// `error_count` is the node's current error count.
+    /// `error_count` is the current value of the count in `Arrival::error_count`.
     pub(crate) fn check_answers(&mut self, error_count: u32, findings: &mut Found) -> Option<Mismatch> {
         while let Some(front) = self.queue.front()
             && let Some(answer) = front.answer
         {
             match answer {
-                // These leave the window unchanged.
+                // A failed batch is rolled back, and a refusal changes nothing.
                 Answer::FailedBatch | Answer::Refused(_) => {}
                 Answer::Unscheduled => {
                     // The admission was abandoned. Only the error count shows whether its batch may have

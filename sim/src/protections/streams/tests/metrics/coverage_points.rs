@@ -1,7 +1,9 @@
-//! Tests the coverage points for windows, leases, clocks and stalls, and the list of all points. Most tests
-//! show events that reach a point, and similar events that do not.
+//! Tests the coverage points for windows, leases, clocks and stalls, and the list of all points. A point is a
+//! rare state that a scenario must reach, and a case is *covered* if it reaches one. Most tests show events
+//! that reach a point, and similar events that do not.
 //!
-//! `dispatched()` is the dispatch of `TRANSACTION`, an application message, in the first boot of `NODE`.
+//! `NODE` is the receiver, and node 0 is its peer. `dispatched()` is the dispatch of `TRANSACTION`, an
+//! application message, in the first boot of `NODE`.
 
 use super::{NODE, booted, commit_step, crashed, dispatched, run_timed_events, two_node_plan};
 use crate::plan::{ClockFault, Death, FaultKind, LinkFault, Plan};
@@ -102,6 +104,7 @@ fn repairs_and_crashes_while_the_store_opens_are_covered() {
         points_reached(&[commit_step(BatchNumber(1), Step::OpenTemporaryRemoved)]),
         ["open/removed-temporary"]
     );
+    // The node crashes before it is ready, so its store is still opening.
     assert_eq!(points_reached(&[booted(Life(0), WallMs(1)), crashed(Death::Power)]), ["death/while-opening"]);
 }
 
@@ -142,7 +145,8 @@ fn a_boot_at_an_earlier_time_than_the_previous_boot_is_covered() {
 #[test]
 fn a_planned_step_does_not_count_as_the_correction_of_a_wrong_clock() {
     let planned_step = vec![FaultKind::Clock { node: NODE, fault: ClockFault::Step { by_ms: 1 } }];
-    // The clock changes at 3 us, the instant at which the planned step begins.
+    // The numbers are times in microseconds. The clock changes at the instant when the fault begins, so the
+    // fault explains the change.
     let plan = plan_with_wrong_clock(planned_step);
     let events = [
         (0, booted(Life(0), WallMs(5))),
@@ -246,13 +250,14 @@ fn every_coverage_point_has_a_unique_id_a_description_and_a_scenario() {
 fn the_points_for_batches_must_be_reached_in_five_percent_of_the_seeds() {
     // There is one point for each kind of crash (process or power), each table that a batch can write to
     // (sender or receiver) and each `BatchPhase`. The last point is `batch/failed-with-another-gathering`.
-    // Lowering the target of one of them changes the count.
+    // The test counts the points with this minimum rate, so it fails if the rate of one of them is lowered.
     let crash_kinds = 2;
     let tables = 2;
     let phases = 5;
     let failed_batch_points = 1;
+    let five_percent_per_thousand = 50;
     assert_eq!(
-        COVERAGE_POINTS.iter().filter(|point| point.per_thousand_seeds == 50).count(),
+        COVERAGE_POINTS.iter().filter(|point| point.per_thousand_seeds == five_percent_per_thousand).count(),
         crash_kinds * tables * phases + failed_batch_points
     );
 }
