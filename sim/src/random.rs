@@ -1,7 +1,9 @@
-//! Random values computed from the plan's seed, a purpose and the identity of their subject.
+//! Random values that do not depend on call order, so that removing a message or fault from a plan leaves all
+//! other values unchanged.
 //!
-//! They do not depend on call order, so removing a message or fault leaves all other values unchanged. Golden
-//! tests pin the mixing function, because changing it would change every run.
+//! Each value is a hash of the plan's seed, a *purpose* such as latency, and an *identity*: the numbers that
+//! name its subject, such as one frame. Golden tests pin the hash, because changing it would change every
+//! run.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::random::*;
@@ -63,7 +65,7 @@ const GOLDEN_GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Odd constants with well-mixed bits. XORing them into the operands of [`fold_multiply`] keeps small inputs,
 /// such as 0, from giving a small product.
-const ODD: [u64; 4] =
+const SALTS: [u64; 4] =
     [0xa076_1d64_78bd_642f, 0xe703_7ed1_a0b4_28db, 0x8ebc_6af0_9c88_c6e3, 0x5899_65cc_7537_4cc3];
 
 /// XORs the high and low halves of the 128-bit product, so that every input bit affects every output bit.
@@ -89,15 +91,15 @@ impl RandomSource {
     /// The number of words is part of the hash.
     #[inline]
     pub const fn identity<const N: usize>(self, words: [u64; N]) -> Identity {
-        let mut state = self.seed ^ (N as u64).wrapping_mul(ODD[3]);
+        let mut state = self.seed ^ (N as u64).wrapping_mul(SALTS[3]);
         // Absorb the words in pairs, and then the last one if their number is odd.
         let mut index = 0;
         while index + 1 < N {
-            state = fold_multiply(words[index] ^ ODD[0], words[index + 1] ^ state);
+            state = fold_multiply(words[index] ^ SALTS[0], words[index + 1] ^ state);
             index += 2;
         }
         if index < N {
-            state = fold_multiply(words[index] ^ ODD[1], state ^ ODD[2]);
+            state = fold_multiply(words[index] ^ SALTS[1], state ^ SALTS[2]);
         }
         Identity(state)
     }
@@ -114,7 +116,7 @@ impl Identity {
     #[inline]
     #[must_use]
     pub const fn with(self, word: u64) -> Self {
-        Self(fold_multiply(word ^ ODD[2], self.0 ^ ODD[3]))
+        Self(fold_multiply(word ^ SALTS[2], self.0 ^ SALTS[3]))
     }
 
     /// The random value for `purpose`.
@@ -268,6 +270,7 @@ mod tests {
                 let mut other = words;
                 other[word] ^= 1 << bit;
                 let changed = (before ^ source.draw(Purpose::Latency, other).bits()).count_ones();
+                // About 32 bits change, with a standard deviation of 4. Allow six standard deviations.
                 assert!(changed > 8, "word {word} bit {bit} moved {changed} bits");
                 flipped += changed;
             }

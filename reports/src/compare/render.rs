@@ -32,7 +32,7 @@ impl Comparison<'_> {
     /// Names the invariants that only the second side violated.
     fn new_violations_sentence(&self) -> Option<String> {
         let differences = self.scenarios.iter().flat_map(ScenarioPair::differences);
-        // A metric that the first side lacks is null there. Each violated invariant has such a metric.
+        // An invariant has a metric only on a side that violated it, and a missing metric is null.
         let added = differences.filter(|pair| pair.before.is_null());
         let invariants: BTreeSet<String> = added.filter_map(|pair| pair.key().violated_invariant()).collect();
         let names = Vec::from_iter(invariants).join(", ");

@@ -14,7 +14,7 @@ use hdrhistogram::Histogram;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// The tables of all metrics except coverage and faults.
+/// The tables of lost messages, of each metric, of limits, of cases by invariant, and of deviations.
 pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     let mut sections = vec![
         counts_with_shares("messages", &totals.losses).with_id_and_title("not delivered", "Lost, by cause"),
@@ -137,8 +137,8 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
     })
 }
 
-/// Whether a metric is a built-in table with a single row, which is shown without its key column. A table's
-/// `unit` is the heading of that column, so a `RECOVERY` table that has a unit keeps the column.
+/// Whether a metric is a built-in table with a single row, which is shown without its key column. The
+/// built-in `RECOVERY` has no unit, so a table with that id and a unit is another metric.
 fn is_single_row_table(id: &str, unit: &str) -> bool {
     id == FOOTPRINT || (id == RECOVERY && unit.is_empty())
 }

@@ -56,7 +56,7 @@ type Handler = Box<dyn Fn(Host, u32) -> BoxFuture<'static, Handled> + Send + Syn
 /// The devices of one test, which share one machine and one wire.
 struct World {
     machine: Arc<TestMachine>,
-    /// Every event of every device, with its time in milliseconds.
+    /// Every event that a device has reported, with its time in milliseconds.
     reports: Arc<Mutex<Vec<(u64, ReceiptEvent)>>>,
     devices: Arc<Mutex<BTreeMap<Did, Receipts>>>,
     wire_policy: Arc<Mutex<WirePolicy>>,
@@ -120,8 +120,7 @@ impl Device for TestDevice {
     fn audit(&self, _: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
         let mut callbacks = self.callbacks.lock().unwrap();
         callbacks.push(Callback::GaveUp(reason));
-        // The write succeeds only if this is the world's first callback, so that tests can provoke a lost
-        // audit record.
+        // The audit log is full after the world's first callback, so that tests can provoke a lost record.
         let written = if callbacks.len() == 1 { Ok(()) } else { Err("the log is full".into()) };
         std::future::ready(written).boxed()
     }

@@ -6,7 +6,8 @@
 //!
 //! `sign(origin, destination, class, sequence, content, validity)` gives full control over a transaction.
 //! `signer_of` returns an origin's signer, and all origins delegate to the same key, `DELEGATEE`.
-//! `reserve(count)` reserves sequences of one outgoing stream.
+//! `reserve(count)` reserves sequences of one outgoing stream. `state_digest` hashes the tables, to show
+//! whether they changed.
 
 use super::*;
 use crate::streams::evidence::EvidenceError;
@@ -46,8 +47,8 @@ async fn streams_are_separate_per_class_and_origin_but_not_per_delegatee() {
     let destination = receiver().account();
     let sequence = 5;
     let signed_by = |origin: &Signer, class| sign(origin, destination, class, sequence, CONTENT, VALIDITY);
-    // Any key other than `DELEGATEE` will do.
-    let alice_with_new_key = signer(ALICE, DELEGATEE + 2);
+    let other_delegatee = DELEGATEE + 2;
+    let alice_with_new_key = signer(ALICE, other_delegatee);
     for class in Class::ALL {
         assert_eq!(node.verdict(signed_by(&signer_of(ALICE), class)).await, "first");
         assert_eq!(
@@ -146,6 +147,7 @@ async fn calls_are_reported_in_order_with_their_decision_and_whether_they_wrote(
         .take_events()
         .into_iter()
         .filter_map(|event| match event {
+            // `staged` is the batch that writes the call's record, if it changed one.
             EngineEvent::Transition { transition, decision, staged, .. } => {
                 Some(CallReport { number: transition.0, decision, writes_record: staged.is_some() })
             }
@@ -199,10 +201,8 @@ async fn a_stream_is_spent_when_its_longest_lived_transaction_is() {
 #[tokio::test]
 async fn a_full_receiver_table_refuses_new_streams_but_serves_existing_ones() {
     let node = TestNode::start_with(StreamsConfig { capacity: 2, ..fixtures::config(Bugs::NONE) }).await;
-    // The key seed of an account that is neither Alice's nor Bob's.
-    let second_origin = 2;
     assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "first");
-    assert_eq!(node.verdict(transaction_from(second_origin, 1)).await, "first");
+    assert_eq!(node.verdict(transaction_from(CAROL, 1)).await, "first");
     // The two streams fill the table, so Bob's is one too many.
     let digest = node.streams.state_digest();
     assert_eq!(node.verdict(transaction_from(BOB, 1)).await, "stream-capacity-exceeded");

@@ -91,7 +91,7 @@ impl Streams {
         self.read(|tables| tables.custody().len()).unwrap_or(0)
     }
 
-    /// The introducer that a retained stream is charged to.
+    /// The introducer that a stream is charged to, if it is in the table.
     fn introducer(&self, stream: &StreamKey) -> Option<Introducer> {
         self.read(|tables| tables.introducer(stream)).flatten()
     }
@@ -102,7 +102,7 @@ impl Streams {
             .unwrap_or_default()
     }
 
-    /// The spent time of a retained stream.
+    /// The time at which all transactions of a stream are spent, if it is in the table.
     fn spent_time(&self, stream: &StreamKey) -> Option<WallMs> {
         self.read(|tables| tables.spent_time(stream)).flatten()
     }
@@ -112,7 +112,7 @@ impl Streams {
         self.read(Tables::quota_records)
     }
 
-    /// The digest of both tables, and of the quota, as they are in memory: see [`StateDigest`].
+    /// A hash of both tables and the quota, with which tests check that a call or rollback left no change.
     fn state_digest(&self) -> [u8; 32] {
         use crate::commit::State;
         self.read(Tables::digest).unwrap_or_else(|| StateDigest::default().to_bytes())

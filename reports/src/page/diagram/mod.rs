@@ -3,7 +3,8 @@
 //!
 //! Expanding and filtering need no script: style rules select rows by the state of the form controls. The
 //! filter option for the node or message with index 3 has the class `n3` or `m3`, and so does every row that
-//! it keeps.
+//! it keeps. Among the other classes, `story` is the table, `lives` its column of lifelines, and `breach` the
+//! row of a violation.
 //!
 //! A step's `Place` is where it is drawn: `At` one node, `Between` two as an arrow, or `Across` all columns.
 //! `Broken` is a violated invariant.
@@ -35,7 +36,8 @@ pub(super) fn timeline(timeline: &Timeline) -> Markup {
     let table = Table::new(timeline);
     let columns = &timeline.diagram.nodes;
     let has_details = entries(timeline).any(|entry| entry.is_detail);
-    // Each shown row receives the time of the shown row before it, so that a repeated time can be dimmed.
+    // The time of the last shown row, so that a repeated time can be dimmed. `replace` hands it to the next
+    // row and stores that row's time.
     let mut previous_time = None;
     html! {
         div.timeline {

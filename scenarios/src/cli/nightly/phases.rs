@@ -3,9 +3,12 @@
 //! Each phase must end by a fixed share of the time limit, so none can starve a later one. Unused time passes
 //! to the next.
 //!
-//! Work that a phase has no time for goes into the *backlog*, and the next nightly run does it first. Each
-//! finished phase adds a [`Part`], its row in the report. A resumed run keeps the saved rows only if all
-//! of them passed, and then skips their phases. The phases that use new seeds are in `seeds.rs`.
+//! Work that a phase has no time for goes into the *backlog*, and the next nightly run does it first.
+//!
+//! Each finished phase adds a [`Part`], its row in the report. A phase is skipped if its row is already
+//! there, which happens when a run is resumed and all its saved rows had passed.
+//!
+//! The phases that use new seeds are in `seeds.rs`.
 
 use super::Arguments;
 use super::costs::{self, Item, Pace};
@@ -71,8 +74,8 @@ impl Worker<'_> {
         let pace = self.run_first_seeds(self.deadline(FIRST_SEEDS_END));
         self.check_baselines(pace);
         self.run_self_test(self_test_bugs);
-        // With `--random-runs`, random settings run here and may take four fifths of the time left. Without
-        // it, any random settings alternate with the new seeds in the next call.
+        // This call does nothing without `--random-runs`. In that case `run_new_seeds` runs any random
+        // settings, between its batches of seeds.
         self.run_requested_random_settings(self.deadline(RUN_END));
         self.run_new_seeds(self.deadline(SEEDS_END), pace);
         // Rerun the first failing seed of each cause, to write its report.
@@ -108,7 +111,7 @@ impl Worker<'_> {
         let run_settings = RunSettings::default();
         let progress = Progress::new(Some(corpus.cases.len() as u64), "regression cases");
         let check = || {
-            corpus::check_all(&corpus, self.jobs(), &run_settings, || progress.step(/* failed */ || 0))
+            corpus::check_all(&corpus, self.jobs(), &run_settings, || progress.step(/* failures */ || 0))
         };
         let corpus_results = self.run_until(self.deadline(CORPUS_END), &run_settings.stop, check);
         self.results.add_corpus(corpus_results);
@@ -155,7 +158,8 @@ impl Worker<'_> {
         self.results.add_part(part, failures);
     }
 
-    /// One item for each scenario that has a baseline, in the order in which they should run.
+    /// Each target that has a baseline, in the order in which they should run. An `Item` adds the baseline's
+    /// number of events, from which the target's running time is estimated.
     fn ordered_baseline_items(&self, seeds_by_target: &[FixedSeeds]) -> Vec<Item> {
         let item = |(index, _seeds): &FixedSeeds| {
             let target = &self.results.targets[*index];
@@ -208,6 +212,7 @@ impl Worker<'_> {
             None => self.record_skipped(SELF_TEST, "injected bugs", skipped, bugs.len()),
         });
         for result in &bug_results {
+            // For each search, `seeds` holds the number of seeds until the bug showed, if it did.
             if let Some(seeds_needed) = result.outcome.seeds.iter().copied().flatten().max() {
                 self.results.add_detection(result.bug, seeds_needed);
             }

@@ -137,7 +137,8 @@ impl SimTest {
         Self { out: Some(directory.into()), ..self }
     }
 
-    /// Runs the seeds in order. A pass prints the attacks and faults that reached the program in no seed.
+    /// Runs the seeds in order. If all pass, it prints a summary, and the attacks and faults that never
+    /// reached the program.
     ///
     /// # Panics
     /// If [`try_run`](Self::try_run) fails. For a violation, the message has the seed, the minimal case and
@@ -155,7 +156,8 @@ impl SimTest {
             count(totals.dispatched),
             counted(totals.intended, "message"),
         );
-        // `Caller::Test` phrases the remedies for a Rust test instead of the command line.
+        // List the attacks and faults that never reached the program. `Caller::Test` words the advice for a
+        // Rust test instead of the command line.
         let untested = tested(&totals).untested(Caller::Test);
         if !untested.is_empty() {
             println!("not tested   {}", sentence(&untested));

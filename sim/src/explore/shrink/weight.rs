@@ -57,8 +57,8 @@ struct DetailCosts {
     numbers: u64,
 }
 
-/// The cost of ids out of sequence, deviation ceilings, triggers and replays after a crash, counted as a
-/// number of extra values in the plan.
+/// The cost of features that make a plan harder to follow, counted as a number of extra values. They are ids
+/// out of sequence, deviation ceilings, the triggers of faults, and replays after a crash.
 fn penalties(plan: &Plan) -> u64 {
     let ids_out_of_sequence =
         plan.actions.iter().zip(0..).filter(|(action, index)| action.id.0 != *index).count()
@@ -92,22 +92,22 @@ fn detail_costs(plan: &Plan) -> DetailCosts {
     costs
 }
 
-/// The cost of a fault's trigger, counted as a number of extra values in the plan. A crash is easiest to
-/// understand if it strikes at a step of the engine, and any other fault if it starts at a time. Operation
-/// and poll numbers mean little to a reader, so they cost more.
+/// The cost of a fault's *trigger*, the condition that starts it, counted as a number of extra values. A
+/// crash is easiest to understand if it strikes at a step of the engine, and any other fault if it starts at
+/// a time. Operation and poll numbers mean little to a reader, so they cost more.
 ///
-/// The difference between two costs is the number of values that the plainer trigger may add to the plan
-/// before it stops being an improvement.
+/// The costs are far apart so that a plainer trigger still wins if it needs a few more values in the JSON.
 fn trigger_cost(fault: &Fault) -> u64 {
     let is_crash = matches!(fault.kind, FaultKind::Crash { .. });
     match fault.at {
-        // A crash with both a start time and a deadline can strike at any time between them, so the plan does
-        // not show the reader when it happens.
+        // This crash waits for an event between its start time and a deadline, so the plan does not show
+        // when it strikes.
         When::Time { .. } if fault.can_have_trigger() => 25,
         When::Time { .. } if is_crash => 14,
         When::Time { .. } => 0,
         When::Step { .. } if is_crash => 0,
         When::Step { .. } => 10,
+        // An operation that takes effect only in part is slightly harder to follow.
         When::Operation { phase, .. } => 20 + u64::from(phase == Phase::Partly),
         When::Poll { .. } => 30,
     }

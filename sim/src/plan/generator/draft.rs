@@ -56,8 +56,8 @@ pub struct Draft {
     /// The sender of each burst. Faults affect these nodes more often than others.
     pub busy: Vec<NodeId>,
     /// The nodes that are added beyond the scenario's number, such as a shared server or a second process
-    /// under one account. Entry `i` describes node `scenario.nodes + i`. It holds the id of the node whose
-    /// cores and clock that node copies, or the node's own id if it copies nothing.
+    /// under one account. Entry `i` describes node `scenario.nodes + i`. If that node copies the cores and
+    /// clock of another, the entry is the other's id. Otherwise it is the node's own id.
     pub more: Vec<NodeId>,
     /// The actions. They get their ids at the end, in order of time.
     pub actions: Vec<Action>,
@@ -69,7 +69,7 @@ pub struct Draft {
     /// The settings that were changed or left unused. Behind a lock because values are sampled through shared
     /// references.
     pub(super) adjustments: Mutex<Vec<Adjustment>>,
-    /// The triggers of the crashes in `faults`.
+    /// For each crash in `faults` that waits for an event, the event that it waits for.
     pub(crate) triggers: Vec<Trigger>,
     /// The steady traffic, if the scenario has any. Faults and bursts are aimed at it.
     pub(crate) steady: Option<Steady>,
@@ -159,20 +159,22 @@ impl Draft {
         self.fault(When::Time { us: span.from_us }, Some(span.until_us), kind);
     }
 
-    /// A span of about `duration_ms` that starts at a random or aimed time within the fault period.
+    /// A span that starts at a random or aimed time. It lasts `duration_ms`, unless the fault period ends
+    /// first.
     pub fn span(&self, dice: &mut Dice, duration_ms: u64) -> Span {
         let from_us = self.start_us(dice, self.fault_start_bound_us(), duration_ms.saturating_mul(1_000));
         self.span_from(from_us, duration_ms)
     }
 
-    /// A fault with a random start begins before this time, which is 90 % into the fault period. Every
-    /// fault ends with that period, so a later start would leave it almost no time to act.
+    /// The exclusive bound on a random start, which is at most 90 % into the fault period. Every fault ends
+    /// with that period, so a later start would leave it almost no time to act.
     pub(super) fn fault_start_bound_us(&self) -> u64 {
         self.chaos_us * 9 / 10 + 1
     }
 
     /// The start of a fault or burst: the time that it is aimed at under steady traffic, or else a random
-    /// time before `bound_us`.
+    /// time before `bound_us`. With `time.fit_faults`, a random start also leaves room for `duration_us`
+    /// before the *horizon*: the end of the fault period, less the restart margin.
     pub(crate) fn start_us(&self, dice: &mut Dice, bound_us: u64, duration_us: u64) -> u64 {
         if let Some(aim) = dice.aim {
             return aim.at_us;
@@ -180,7 +182,6 @@ impl Draft {
         if !self.fits_faults() {
             return dice.below(bound_us);
         }
-        // The horizon is the end of the fault period, less the margin for the last restart.
         let fitting_bound_us = self.fault_horizon_us().saturating_sub(duration_us).max(1);
         dice.below(bound_us.min(fitting_bound_us))
     }
@@ -191,7 +192,7 @@ impl Draft {
         self.restart_margin_us.is_some()
     }
 
-    /// A span of about `duration_ms` from `from_us`, moved or shortened to fit into the fault period.
+    /// The span of `duration_ms` from `from_us`, moved or shortened to fit into the fault period.
     pub fn span_from(&self, from_us: u64, duration_ms: u64) -> Span {
         let duration_us = duration_ms.saturating_mul(1_000);
         let mut from_us = from_us.min(self.chaos_us - 1);
@@ -203,8 +204,8 @@ impl Draft {
         Span { from_us, until_us }
     }
 
-    /// Picks a node that has traffic. For an aimed fault, this is its target. Otherwise it is usually the
-    /// server if there is one, or else a hub.
+    /// Picks a node that has traffic. For an aimed fault, this is its target. Otherwise the choices are, from
+    /// most to least preferred: the server, a hub, the sender of a burst, and any node.
     pub fn busy_node(&self, dice: &mut Dice) -> NodeId {
         if let Some(node) = dice.aim.and_then(|aim| aim.node) {
             return node;

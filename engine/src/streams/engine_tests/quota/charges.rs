@@ -5,7 +5,8 @@
 //! and 10 bytes per second, and tracks at most 2 origins.
 //!
 //! An `Arrival` names the introducer that a new stream is charged to, and the `witness` key that would sign
-//! fork evidence. A `Slotless` introducer is a sender without a connection slot.
+//! fork evidence. Its `link` matters only for link-local traffic. A `Slotless` introducer is a sender without
+//! a connection slot.
 
 use super::{DATA_BYTES, NS_PER_MS, SMALL_QUOTA, config_with_quota, set_monotonic_ms};
 use crate::bugs::Bugs;
@@ -172,12 +173,12 @@ async fn the_quota_clock_is_read_at_admission_and_a_regression_is_refused() {
     set_monotonic_ms(&node, 2_000);
     // Sequence 1 is verified at 2 s, but admitted at 3 s, after sequence 2. If the quota used the time of
     // verification, its clock would go back and it would refuse.
-    let late = fixtures::verified(transaction_from(ALICE, 1), Bugs::NONE);
+    let verified_early = fixtures::verified(transaction_from(ALICE, 1), Bugs::NONE);
     let arrival = Arrival { introducer: Introducer::Inbox, link: None, witness: &receiver() };
     set_monotonic_ms(&node, 3_000);
     assert_eq!(node.verdict(transaction_from(ALICE, 2)).await, "first");
     assert_eq!(
-        outcome_id(node.streams.admit(&late, arrival).await),
+        outcome_id(node.streams.admit(&verified_early, arrival).await),
         "late",
         "verified before, admitted after"
     );
@@ -211,12 +212,12 @@ async fn quota_events_are_reported_only_for_calls_that_reach_the_quota() {
     // Call 4 is refused because Alice's stream fills the slot.
     let _ = node.admit_via(only_slot, transaction_from(BOB, 1)).await;
 
-    // The number of each call that reached the quota, and its outcome.
+    // The number (`transition`) of each call that reached the quota, and its outcome.
     let mut charges: Vec<(u64, &str)> = Vec::new();
     for event in node.take_events() {
         let EngineEvent::Quota { transition, charge, .. } = event else { continue };
         assert_eq!(charge.at, MonotonicNs(5 * NS_PER_MS));
-        assert_eq!(charge.data_bytes, DATA_BYTES);
+        assert_eq!(charge.data_bytes, DATA_BYTES, "the data length of a `transaction_from`");
         assert_eq!(charge.limit, MessageLimit::Enforced);
         let outcome = if charge.refused.is_none() { "charged" } else { "refused" };
         charges.push((transition.0, outcome));

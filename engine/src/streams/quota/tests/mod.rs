@@ -1,8 +1,10 @@
 //! Tests of the token buckets: their limits, their refill, and eviction from a full table.
 //!
 //! The default quota of a stream is 8 messages per second (one per 125 ms) with a burst of 32, and 4 MiB per
-//! second with a burst of 64 MiB. Each lane's table has 1,024 records, one per stream. A full table may evict
-//! only a record whose buckets have refilled completely.
+//! second with a burst of 64 MiB. Each class, or *lane*, has a table of up to 1,024 records, and a record
+//! holds the two buckets of one stream. A full table may evict only a record that has refilled completely.
+//!
+//! `OriginQuota::reserve` charges one message. It also returns a way to undo that, which this file ignores.
 //!
 //! A *delegated* message belongs to a namespace that limits its own message rate. It needs no message token,
 //! but pays a minimum number of bytes.

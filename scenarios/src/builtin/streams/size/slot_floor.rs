@@ -21,7 +21,7 @@ const STREAMS_PER_PEER: u64 = 4;
 /// The hard capacity of a table.
 const MAX_STREAMS: u64 = 16_384;
 
-/// The most slots, and so nodes, that the flooder may have. This keeps the plan small.
+/// The most slots that the flooder may hold. Each needs a node of its own, so this keeps the plan small.
 const MAX_SLOTS: u64 = 256;
 
 /// The length of the flood. It must equal `time.chaos_ms` in `FLOOD_SETTINGS`.
@@ -92,7 +92,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let limits = SlotLimits { floor, pool, ..defaults };
     let table_limit = limits.max_streams();
     let options = &arguments.output;
-    let measure = |rotations, slots| run_point(options.seed, &limits, slots, rotations);
+    let measure = |rotations, flooder_slots| run_point(options.seed, &limits, flooder_slots, rotations);
+    // The points are sorted by rotations and then by slots. The flag's name is for error messages.
     let (_output_folder_lock, points) =
         options.run_all("--rotations", &arguments.rotations, &arguments.slots, measure)?;
     let answer = answer_sentence(&limits, &points);
@@ -141,29 +142,29 @@ fn table_row(point: &Point) -> Vec<String> {
 
 /// The number of slots charged to the flooder by the end. Honest connections keep their slots, and each
 /// rotation takes the least used of the others.
-fn slots_used(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
-    (slots * (rotations + 1)).min(u64::from(limits.slots).saturating_sub(HONEST_PEERS))
+fn slots_used(limits: &SlotLimits, flooder_slots: u64, rotations: u64) -> u64 {
+    (flooder_slots * (rotations + 1)).min(u64::from(limits.slots).saturating_sub(HONEST_PEERS))
 }
 
 /// The streams that a flooder opens if it sends more than enough: the floors of all slots that it ever held,
 /// plus the pool.
-fn formula(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
-    slots_used(limits, slots, rotations) * u64::from(limits.floor) + u64::from(limits.pool)
+fn formula(limits: &SlotLimits, flooder_slots: u64, rotations: u64) -> u64 {
+    slots_used(limits, flooder_slots, rotations) * u64::from(limits.floor) + u64::from(limits.pool)
 }
 
 /// The fewest streams that the flooder must open; [`formula`] is the upper bound.
-fn min_streams_taken(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
+fn min_streams_taken(limits: &SlotLimits, flooder_slots: u64, rotations: u64) -> u64 {
     let floor = u64::from(limits.floor);
     let mut pooled = u64::from(limits.pool);
     if floor < STREAMS_PER_PEER {
         // The honest peers exceed their floor, so they compete for the pool. The flooder can then count only
         // on an equal share for each of its slots, and on no more than the honest peers leave.
-        let fair_shares = slots * pooled.div_ceil(slots + HONEST_PEERS);
+        let fair_shares = flooder_slots * pooled.div_ceil(flooder_slots + HONEST_PEERS);
         let left_by_honest_peers = pooled.saturating_sub(HONEST_PEERS * (STREAMS_PER_PEER - floor));
         pooled = fair_shares.min(left_by_honest_peers);
     }
     let room_in_table = MAX_STREAMS - HONEST_PEERS * STREAMS_PER_PEER;
-    (slots_used(limits, slots, rotations) * floor + pooled).min(room_in_table)
+    (slots_used(limits, flooder_slots, rotations) * floor + pooled).min(room_in_table)
 }
 
 /// The plan in which a flooder tries to open more streams than its slots allow.
@@ -174,7 +175,8 @@ fn flood_plan(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64
     // The flooder sends one wave on its first connections, and one after each rotation.
     let waves = rotations + 1;
     let wave_ms = FLOOD_MS / waves;
-    // One node for each of the flooder's slots, and enough others for the receiver and its honest peers.
+    // Each of the flooder's slots needs a node, as do the flooded node and its honest peers. The rest are
+    // spare.
     let nodes = flooder_slots + 2 * HONEST_PEERS + 4;
     let settings = format!(
         "{FLOOD_SETTINGS} nodes={nodes} links.spokes={HONEST_PEERS} config.slots={total_slots} config.slot_floor={floor} config.slot_pool={pool} \

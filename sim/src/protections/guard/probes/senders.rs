@@ -126,11 +126,14 @@ pub(in crate::protections::guard) fn inherited_records(node: &Peer) -> Vec<Recor
     // 0, so this is also the first invalid one.
     const REGIMES: u64 = 3;
     let dice = &mut probes::boot_dice(node, "inherited records");
+    // The lease is always valid. It has the legacy or the current version, and ends below 2^63, far from
+    // exhaustion.
     let lease_version = dice.below(CURRENT + 1);
     let lease_end = near_integer_limit(dice, u64::BITS - 1);
     let lease = [lease_version, lease_end];
     let mut records = vec![Record { storage_key: LEASE_KEY.into(), value: format::encode(&lease) }];
-    // A peer's record is a version, a regime and its highest sequence. Each spelling of a name may get one.
+    // A peer's record is a version, a regime and its highest sequence. A name can be spelled as several
+    // storage keys, and each may get a record.
     for storage_key in sender_names().flat_map(storage_keys) {
         let highest = near_integer_limit(dice, u64::BITS);
         let regime = dice.below(REGIMES);

@@ -16,21 +16,26 @@ use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 /// The monitor. Its state is one flag per node: whether the current admission has been charged.
 pub type QuotaCharges = PerNode<bool>;
 
-/// Describes how the reported charge differs from the one that is due, if it does.
+/// Describes how the reported charge differs from the one that is due, if it does. `now` holds the state of
+/// the run at the time of the report.
 fn check_charge(node: NodeId, payer: &StreamKey, charge: &QuotaCharge, now: &Now<'_>) -> Option<String> {
     // Without a due charge for this node, there is nothing to compare.
     let due = now.due_charges.get(node).copied().flatten();
     let DueCharge { payer: due_payer, data_bytes, is_delegated } = due?;
-    let name = || now.names.stream(&due_payer);
+    let due_name = || now.names.stream(&due_payer);
     if *payer != due_payer {
-        Some(format!("charged {} instead of {}", now.names.stream(payer), name()))
+        Some(format!("charged {} instead of {}", now.names.stream(payer), due_name()))
     } else if charge.data_bytes != data_bytes {
-        Some(format!("charged {} for {} bytes, but the message has {data_bytes}", name(), charge.data_bytes))
+        Some(format!(
+            "charged {} for {} bytes, but the message has {data_bytes}",
+            due_name(),
+            charge.data_bytes
+        ))
     } else if (charge.limit == MessageLimit::Delegated) != is_delegated {
         let action = if is_delegated { "applied" } else { "skipped" };
-        Some(format!("wrongly {action} the message limit of {}", name()))
+        Some(format!("wrongly {action} the message limit of {}", due_name()))
     } else if now.view.monotonic_clock(node, now.at).is_some_and(|clock| clock != charge.at) {
-        Some(format!("charged {} at a time that its monotonic clock did not show", name()))
+        Some(format!("charged {} at a time that its monotonic clock did not show", due_name()))
     } else {
         None
     }
@@ -47,7 +52,7 @@ impl Monitor for QuotaCharges {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let (node, report) = match *event {
             Event::Seen(Observed::Arrived { node, .. }) => {
-                // A new admission starts.
+                // A new admission starts, so clear the node's flag.
                 *self.at(node) = false;
                 return;
             }

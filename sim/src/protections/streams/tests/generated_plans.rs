@@ -1,7 +1,8 @@
 //! Tests of the properties that every generated plan must have.
 //!
 //! A scenario's `draws` map each key to a `Draw`, the distribution of its value. `Draw::OneOf` lists pairs of
-//! a value and its weight. *Quiescence* is the time at which all faults end, `plan.quiesce_us`.
+//! a value and its weight. *Quiescence* is the time at which all faults end, `plan.quiesce_us`. The rest of
+//! the run is the *settling time*, in which *final bursts* of messages test that the nodes have recovered.
 
 use crate::plan::{
     ClockFault, Crypto, DiskProfile, Draw, Entry, FaultKind, Plan, Scenario, When, generate, generate_swarm,
@@ -129,8 +130,8 @@ fn enabling_a_quota_changes_nothing_else_in_the_plan() {
     };
     let without_quota = plan_with_rate(0);
     let with_quota = plan_with_rate(9);
-    let limits: Config = with_quota.config.read().expect("a streams config");
-    let quota = limits.quota.expect("a quota");
+    let quota_config: Config = with_quota.config.read().expect("a streams config");
+    let quota = quota_config.quota.expect("a quota");
     // The other limits of the quota have their defaults.
     let expected = Quota {
         messages_per_s: 9,
@@ -140,7 +141,7 @@ fn enabling_a_quota_changes_nothing_else_in_the_plan() {
         records: 1_024,
     };
     assert_eq!(quota, expected);
-    let config = Entry::of(&Config { quota: None, ..limits });
+    let config = Entry::of(&Config { quota: None, ..quota_config });
     assert_eq!(without_quota, Plan { config, ..with_quota });
 }
 
@@ -178,12 +179,12 @@ proptest! {
                 }
             }
             if let FaultKind::Crash { down_us, .. } = fault.kind {
-                // A crashed node is down for at most an eighth of the fault-free period.
+                // A crashed node is down for at most an eighth of the settling time.
                 prop_assert!((1..=settle_us / 8).contains(&down_us), "{:?}", fault);
             }
         }
         for action in &plan.actions {
-            // The first quarter of the fault-free period is left for the nodes to restart.
+            // The first quarter of the settling time is left for the nodes to restart.
             if action.at_us >= plan.quiesce_us {
                 prop_assert!(action.at_us >= plan.quiesce_us + settle_us / 4, "{:?}", action);
             }
@@ -236,8 +237,9 @@ fn crashes_in_group_commit_are_spread_evenly_over_kind_table_and_phase() {
     use crate::plan::crash_model::Point;
     const SEEDS: u32 = 200;
     const CRASHES_PER_SEED: u32 = 10;
-    // Two kinds of crash, the sender and receiver tables, and five steps of a commit: gathering, after the
-    // flush of the temporary file, after the rename, after the directory flush, and before the release.
+    // Two kinds of crash (`death`), the sender and receiver tables, and five steps of a commit: gathering,
+    // after the flush of the temporary file, after the rename, after the directory flush, and before the
+    // release.
     const COMBINATIONS: u32 = 20;
     let mut scenario = scenario_with_common_faults(16, 2_000);
     scenario.draws.insert("links.hubs", Draw::Fixed(3));
@@ -269,9 +271,8 @@ fn crashes_in_group_commit_are_spread_evenly_over_kind_table_and_phase() {
 #[test]
 fn signers_with_short_delegations_rotate_keys_before_the_final_bursts() {
     let mut scenario = scenario_with_common_faults(8, 2_000);
-    // The final bursts are those after quiescence, which test recovery. The first delegations expire long
-    // before that, which is at 2 s. Bursts are relayed, and a relay signs too, so both the sender and the
-    // relay need a new key.
+    // The first delegations last 0.9 s, so they expire before quiescence at 2 s. Every burst is relayed, and
+    // a relay signs too, so both the sender and the relay need a new key.
     scenario.draws.insert("config.delegation_lifetime_ms", Draw::Fixed(900));
     scenario.draws.insert("links.hubs", Draw::Fixed(3));
     scenario.draws.insert("load.relayed_per_mille", Draw::Fixed(1_000));

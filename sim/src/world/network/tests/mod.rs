@@ -1,7 +1,8 @@
 //! Tests of the network, and the minimal driver that they share.
 //!
 //! Nodes are plain numbers. Each frame of a test has 1,000 bytes and carries a *sequence* number that the
-//! test chooses, by which it recognises the frame's arrival.
+//! test chooses, by which it recognises the frame's arrival. A *generation* numbers the successive
+//! connections between two nodes, from 1.
 
 mod connections;
 mod delivery;
@@ -150,7 +151,7 @@ impl Run {
         }
     }
 
-    /// Like `send`, over a given connection as the sender sees it.
+    /// Like `send`, over one of the sender's connections.
     fn send_over(&mut self, now: SimTime, route: Route, connection: Connection, sequence: u64) -> Sent {
         let channel = route.lane % connection.channels;
         self.send_frame(now, Outgoing { channel, ..outgoing(route, connection.generation, sequence) })
@@ -183,11 +184,12 @@ impl Run {
                     assert!(given_up_at >= at);
                     self.lost.push((frame.number, cause));
                 }
+                // An earlier frame in the same ordered channel must arrive first.
                 Delivery::Postponed(later) => {
                     assert!(later >= at);
                     self.schedule([Scheduled { handle, deliver_at: later }]);
                 }
-                // A held frame is scheduled again when its stall ends. `Gone` leaves nothing to deliver.
+                // A held frame is scheduled again when its stall ends. A gone one was dropped or rescheduled.
                 Delivery::Held | Delivery::Gone => {}
             }
         }

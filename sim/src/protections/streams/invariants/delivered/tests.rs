@@ -41,8 +41,8 @@ fn lose_at_sender(ledger: &mut Ledger, number: u32, cause: LossCause) {
     ledger.event(&Event::World(World::NotSent { message: message(number), node: NodeId(SENDER), cause }));
 }
 
-/// Sends message 0 before the faults end, message 2 just after, and message 1 after the settling time. Only
-/// message 1 is due.
+/// Sends three messages, of which only message 1 is due. Message 0 is sent before the faults end, and message
+/// 2 within the settling time.
 fn ledger_with_due_message(plan: RunPlan) -> Ledger {
     let mut ledger = ledger_with_ready_nodes(plan);
     send(&mut ledger, 0);
@@ -62,6 +62,7 @@ fn dispatching_the_due_message_is_enough() {
 
 #[test]
 fn a_due_message_may_be_lost_only_for_a_permitted_cause() {
+    // If the caller gave up waiting, the loss is not the protection's fault.
     for (cause, expected_violations) in
         [(LossCause::CALLER_GONE, 0), (LossCause::FAILED_BATCH, 1), (LossCause::UNVERIFIED, 1)]
     {
@@ -75,6 +76,7 @@ fn a_due_message_may_be_lost_only_for_a_permitted_cause() {
 fn only_the_due_message_is_reported_if_none_is_dispatched() {
     let descriptions = ledger_with_due_message(plan()).finish();
     assert_eq!(descriptions.len(), 1);
+    // `0#1` is message 1 of action 0.
     assert!(
         descriptions[0].starts_with("application message 0#1 from node 1 to node 3 was not"),
         "{descriptions:?}"
@@ -87,6 +89,7 @@ fn ledger_after_disk_error() -> Ledger {
     ledger.event(&Event::World(World::DiskAnswered {
         node: NodeId(SENDER),
         life: ledger.life(SENDER),
+        // The operation's serial number is arbitrary.
         number: 9,
         operation: DiskOperation::Flush,
         bytes: 0,

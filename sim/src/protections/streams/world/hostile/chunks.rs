@@ -4,9 +4,9 @@
 //! Each chunk travels in its own signed transaction, its *envelope*. All envelopes of a message must repeat
 //! the message's id, sequence and times. A `Draft` holds the fields of a transaction before it is signed.
 //!
-//! Each frame is returned with its [`Form`], which tells the checker the defect that the victim must find in
-//! its encoding or in the reassembled message. A chunk whose position, total, size or time is out of range
-//! still counts as `WellFormed`, because the reference model of reassembly predicts the result for those.
+//! Each frame is returned with its [`Form`]: the defect, if any, that the victim must find when it decodes
+//! the chunk or the reassembled message. A position, total, size or time that is out of range is not such a
+//! defect. That chunk is `WellFormed`, and the reference model of reassembly predicts its fate.
 //!
 //! A *stray* chunk is the only one that is sent of its message. `dice.per_mille(n)` is true with a
 //! probability of n in 1,000.
@@ -61,8 +61,8 @@ const STRAY_CHUNKS: &[StrayChunk] = &[
 ];
 
 impl HostilePeer {
-    /// Returns a stray chunk, or a random chunk of one of the current messages. Splitting a new message also
-    /// tests the engine's own splitting, and `auditor` receives any difference.
+    /// Returns a stray chunk, or a random chunk of one of the current messages. If the engine would split a
+    /// new message differently than this peer does, that is reported to `auditor`.
     pub(super) fn next_chunk(&mut self, now: WallMs, auditor: &Auditor) -> (Bytes, Form) {
         if self.dice.per_mille(300) {
             return self.stray_chunk(now);
@@ -113,8 +113,8 @@ impl HostilePeer {
         let mut envelope = self.next_envelope(now);
         let mut chunk = Chunk { position: 0, total: 2, data: vec![0; CHUNK_DATA_MIN_BYTES].into() };
         let arrival = now.plus_ms(self.dice.between(0, MAX_TRANSIT_MS));
-        // Long-lived chunks also get an invalid position, or they would fill the buffer for the rest of the
-        // run.
+        // The first two kinds stay valid for a long time. They also get an invalid position, or they would
+        // fill the victim's reassembly buffer for the rest of the run.
         match self.pick(STRAY_CHUNKS) {
             StrayChunk::LongestLifetime => {
                 envelope.lifetime_ms = LIFETIME_MAX_MS;
@@ -134,7 +134,7 @@ impl HostilePeer {
             }
             StrayChunk::Undecodable => {
                 // Keep the first byte, which marks the data as a chunk.
-                let data = self.truncate_or_pad(&chunk.encode(), 1);
+                let data = self.truncate_or_pad(&chunk.encode(), /* min_bytes */ 1);
                 return (self.sign(envelope, &data).encoded().clone(), Form::UndecodableChunk);
             }
             StrayChunk::Ordinary => {}

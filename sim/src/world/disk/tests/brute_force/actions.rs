@@ -3,8 +3,8 @@
 //! Some tests compare the disk with a simpler *reference model*, which supports only the *plain* actions. A
 //! *record* is file content that reveals its version, or *generation*, and whether it is complete.
 //!
-//! Some actions make only a part of a change take effect. `disk_pair::coin` derives from the action's `bits`
-//! whether each piece is kept.
+//! A write-back or an interrupted write applies only some pieces of a change. `disk_pair::coin` chooses them
+//! from the action's random `bits` and the serial number of the disk operation that made each piece.
 
 use crate::plan::DiskFault;
 use crate::world::disk::OpFault;
@@ -23,13 +23,13 @@ const FILE_INDICES: usize = 4;
 // `Action::Record` writes generations 1 to 3. Every other write of a record has its own generation, so that
 // the records cannot be confused.
 
-/// A file that exists before the actions, which never touch it.
+/// The generation of a file that exists before the actions, which never touch it.
 pub(super) const UNTOUCHED_GEN: u8 = 5;
-/// A file that a test makes durable between two series of actions.
+/// The generation of a file that a test makes durable between two series of actions.
 pub(super) const FLUSHED_GEN: u8 = 7;
-/// A write of `Action::Fault`.
+/// The generation that `Action::Fault` writes.
 pub(super) const FAULTY_GEN: u8 = 8;
-/// The write of `Action::InterruptedWrite`.
+/// The generation that `Action::InterruptedWrite` writes.
 pub(super) const INTERRUPTED_GEN: u8 = 9;
 
 /// The length of an interrupted write. It ends within the third sector.
@@ -43,14 +43,16 @@ pub(super) enum Action {
     CreateDirectory { directory: usize },
     RemoveDirectory { directory: usize },
     Write { file: usize, offset: usize, length: usize, fill: u8 },
+    // Writes a record at the start of the file.
     Record { file: usize, generation: u8, length: usize },
     Flush { file: usize },
     Rename { from: usize, to: usize },
     Remove { name: usize },
     // Flushes `d` at depth 0, and otherwise one of the directories below it.
     FlushDirectory { depth: usize },
-    // The reference model does not support the following variants.
+    // The remaining actions are not plain. This one tries each kind of operation that `fault` can strike.
     Fault { fault: OpFault, file: usize },
+    // Makes some unflushed changes durable early.
     WriteBack { bits: u64 },
     InterruptedWrite { bits: u64, file: usize },
     ProcessCrash,
@@ -100,9 +102,8 @@ pub(super) fn any_action() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// Actions for a test that compares two disks, one of which has performed extra operations. `coin` depends on
-/// the numbers of operations, so it would treat those disks differently. Each action that uses it is
-/// therefore replaced with a process crash.
+/// Actions that have the same effect on two disks whose operations have different serial numbers. `coin`
+/// depends on those numbers, so each action that uses it is replaced with a process crash.
 pub(super) fn deterministic_action() -> impl Strategy<Value = Action> {
     any_action().prop_map(|action| {
         if let Action::WriteBack { .. } | Action::InterruptedWrite { .. } = action {
