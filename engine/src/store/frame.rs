@@ -19,8 +19,7 @@ const VERSION: u16 = 1;
 const CHECKSUM_OFFSET: usize = 28;
 
 /// The length of the header, which is all of a record's file besides its storage key and its value. It must
-/// not exceed 404 bytes, which is what the store's size limit leaves per record if the sender and receiver
-/// tables of the streams protection are both full.
+/// not exceed 404 bytes, or a streams store with full tables would exceed the store's capacity.
 pub const OVERHEAD_BYTES: usize = 32;
 
 /// The longest storage key, in bytes.
@@ -31,8 +30,9 @@ pub const STORAGE_KEY_MAX_BYTES: usize = u16::MAX as usize;
 pub struct Header {
     /// The batch that wrote this value.
     pub generation: BatchNumber,
-    /// The last batch that was durable when this value was written; zero when there was none. An open
-    /// rewrites the records that are newer than the highest such batch, because they may not be durable.
+    /// The last batch that was durable when this value was written; zero if there was none. Opening the store
+    /// takes the highest `durable` of all records, and rewrites each record whose `generation` is higher,
+    /// because after a process crash that record may exist only in the page cache.
     pub durable: BatchNumber,
     /// Length of the storage key in bytes.
     pub key_bytes: u16,
@@ -78,7 +78,7 @@ pub fn length(record: &Record) -> u64 {
 /// Encodes a record file. See [`Header`] for `generation` and `durable`.
 ///
 /// # Panics
-/// If the storage key or the value is too long for its length field. The engines' records are far smaller.
+/// If the storage key or the value is too long for its length field. Real records are far smaller.
 pub fn encode(generation: BatchNumber, durable: BatchNumber, record: &Record) -> Bytes {
     let key = record.storage_key.as_bytes();
     let key_bytes = u16::try_from(key.len()).expect("a storage key is bounded by STORAGE_KEY_MAX_BYTES");

@@ -29,23 +29,27 @@ pub const SHARED_SNAPSHOT_KEY: &str = "groundhog:transaction-replay";
 /// The default limit on custody entries in the whole store, and the most that one record can hold.
 pub const CUSTODY_MAX_ENTRIES: usize = 64;
 
-/// The maximum length of an encoded stream key, in bytes.
+/// The maximum length of an encoded stream key, in bytes: the network id (5), two accounts (43 each) and the
+/// class (1).
 pub const KEY_MAX_BYTES: usize = 92;
 
-/// The maximum length of an encoded window, in bytes.
+/// The maximum length of an encoded window, in bytes: the highest sequence (10), and 32 optional digests (33
+/// each).
 pub const WINDOW_MAX_BYTES: usize = 1_066;
 
-/// The maximum length of an encoded custody entry, in bytes.
+/// The maximum length of an encoded custody entry, in bytes: a sequence (10), a digest (32) and a time (19,
+/// as a 128-bit varint).
 pub const CUSTODY_ENTRY_MAX_BYTES: usize = 61;
 
-/// The maximum length of an encoded introducer and spent time, in bytes.
+/// The maximum length of an encoded charge, in bytes: the introducer's tag (1), its slot index (3) and the
+/// spent time (19).
 pub const CHARGE_MAX_BYTES: usize = 23;
 
 /// The maximum length of a sender record, in bytes: the tag, the key and a 64-bit varint.
 pub const SENDER_RECORD_MAX_BYTES: usize = 1 + KEY_MAX_BYTES + 10;
 
-/// The maximum length of a receiver record in bytes. It includes two bytes for the length that precedes the
-/// value in the store, which `encode_receiver` does not write.
+/// The maximum length of a receiver record in bytes. For sizing the store, it also allows two bytes for a
+/// length prefix, which `encode_receiver` does not write.
 pub const RECEIVER_RECORD_MAX_BYTES: usize = 2 // length prefix
     + 1 // tag
     + KEY_MAX_BYTES
@@ -178,7 +182,8 @@ enum Layout {
     Receiver(StreamKey, Box<LayoutWindow>, Vec<CustodyEntry>, Introducer, WallMs),
 }
 
-/// The postcard layout of a window. `accepted` ends with the slot of the highest sequence, `high`.
+/// The postcard layout of a window. `accepted` has one element for each sequence, in ascending order up to
+/// the highest, `high`.
 #[derive(Serialize, Deserialize)]
 struct LayoutWindow {
     high: Sequence,

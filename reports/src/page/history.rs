@@ -1,6 +1,6 @@
 //! The HTML report of the nightly history: failures, trends and stale coverage.
 //!
-//! Every function takes the nightly runs sorted oldest first.
+//! Every function takes `nights`, the nightly runs sorted oldest first.
 
 use super::elements::{facts, page, section, verdict_line};
 use crate::failure::Exit;
@@ -14,14 +14,16 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A scenario or coverage point is stale after this many runs without it.
-const STALE_NIGHTS: usize = 3;
+const STALE_AFTER_RUNS: usize = 3;
 
 /// The number of earlier runs with which the latest one is compared.
 const COMPARED_RUNS: usize = 14;
 
+/// The length of the two rankings: metric changes and slowest detections.
 const MAX_ROWS: usize = 20;
 
 /// Computes the report's age in the browser, because a nightly job that has stopped cannot update it.
+/// It warns after 1.5 days; 864e5 is the number of milliseconds in a day.
 const AGE_SCRIPT: &str = "const age = document.getElementById('age'), days = (Date.now() - Date.parse(age.dataset.at)) / 864e5;\
     if (days > 1.5) age.textContent = `No nightly run for ${Math.round(days)} days.`;";
 
@@ -72,6 +74,7 @@ fn sum_of<'r>(results: impl Iterator<Item = &'r ScenarioResults>, field: fn(&Sce
 
 /// Colours a verdict, which the history stores as text. Any but `PASSED` and `FAILED` counts as incomplete.
 fn stored_verdict(night: &NightlyRun) -> StyledCell {
+    // `Exit::Broken` is the status whose verdict is `FAILED`.
     let exit = [Exit::Passed, Exit::Broken].into_iter().find(|exit| exit.verdict() == night.verdict);
     StyledCell::coloured(&night.verdict, exit.map_or(Tone::Incomplete, Tone::for_exit))
 }
@@ -81,7 +84,7 @@ fn runs_since(nights: &[NightlyRun], condition: impl Fn(&NightlyRun) -> bool) ->
     match nights.iter().rev().position(condition) {
         None => StyledCell::coloured("stale: never", Tone::Failed),
         Some(0) => "latest run".to_owned().into(),
-        Some(runs) if runs < STALE_NIGHTS => format!("{} ago", counted(runs as u64, "run")).into(),
+        Some(runs) if runs < STALE_AFTER_RUNS => format!("{} ago", counted(runs as u64, "run")).into(),
         Some(runs) => StyledCell::coloured(format!("stale: {runs} runs ago"), Tone::Failed),
     }
 }
@@ -120,7 +123,7 @@ fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     let seeds = series("seeds", |night| sum_of(night.scenarios.values(), |results| results.seeds));
     let failed_seeds =
         series("failed seeds", |night| sum_of(night.scenarios.values(), |results| results.failed));
-    let causes = series("causes", |night| night.findings().count() as u64);
+    let distinct_failures = series("causes", |night| night.findings().count() as u64);
     let reached =
         series("reached", |night| night.coverage.values().filter(|times| **times > 0).count() as u64);
     // `coverage` has an entry for each required point, with the number of times that it was reached.
@@ -128,7 +131,7 @@ fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     let days: Vec<&str> = nights.iter().map(NightlyRun::day).collect();
     html! {
         (charts.add(&plot::by_night("Seeds per nightly run", &days, &[seeds])))
-        (charts.add(&plot::by_night("Failures per nightly run", &days, &[failed_seeds, causes])))
+        (charts.add(&plot::by_night("Failures per nightly run", &days, &[failed_seeds, distinct_failures])))
         (charts.add(&plot::by_night("Coverage points per nightly run", &days, &[reached, required])))
     }
 }

@@ -3,8 +3,8 @@
 //! A run with a little of everything finds few bugs, because one kind of fault hides the effects of another.
 //! For example, if nodes crash constantly, none runs long enough to fill a table.
 //!
-//! A kind is a scenario key that declares a scaling factor. Light uses the scenario's own value. Swarm never
-//! adds a kind that the scenario's author has left out.
+//! A *kind* of fault is declared by a scenario key, together with the factor by which heavy multiplies it.
+//! Light uses the scenario's own value. Swarm never adds a kind that the scenario's author has left out.
 //!
 //! A level depends only on the seed and the kind, and does not change the random values of other kinds.
 //! Without swarm, every kind is light.
@@ -64,7 +64,8 @@ fn sample_level(seed: u64, kind: &str) -> Level {
 /// Whether a key is enabled in some seed of the scenario, together with one of the keys that it depends on.
 fn can_occur(scenario: &Scenario, key: &Key) -> bool {
     // The value that means no fault is the lowest one in the key's range that is not negative: usually 0, and
-    // 1 for copies. The exception is the share of ordered channels, where the fault is a lack of order.
+    // 1 for a number of copies. The exception is the share of ordered channels, where the fault is a lack of
+    // order.
     let off_value = if key.path == "links.ordered_per_mille" { 1_000 } else { (*key.range.start()).max(0) };
     let is_always_off = scenario.distribution(key).bounds() == (off_value, off_value);
     if is_always_off {
@@ -114,8 +115,8 @@ impl Intensity {
         })
     }
 
-    /// Scales a share per 1,000. Heavy divides the unaffected share by its factor: with a factor of 3, a
-    /// share of 100 leaves 300 unaffected instead of 900.
+    /// Scales the share of cases that a fault affects, per 1,000. Heavy divides the unaffected share by its
+    /// factor: with a factor of 3, a share of 100 becomes 700, because the other 900 become 300.
     pub fn share(self, per_mille: u64) -> u64 {
         self.scale(per_mille, 0, |per_mille| {
             let unaffected = 1_000_u64.saturating_sub(per_mille);

@@ -1,7 +1,8 @@
 //! Tests of swarm levels and of the keys that declare kinds of fault.
 //!
-//! Under swarm testing, each seed sets each *kind* of fault to off, light or heavy. A key of a fault section
-//! either declares a kind, or is a *detail* that swarm leaves alone, such as a duration.
+//! Under swarm testing, each seed sets each *kind* of fault to off, light (the scenario's amount) or heavy (a
+//! multiple of it). A key of a fault section either declares a kind, or is a *detail* that swarm leaves
+//! alone, such as a duration. A protection's *vocabulary* lists its keys.
 
 use super::*;
 use crate::plan::series::keys::SeriesKeys;
@@ -45,7 +46,7 @@ const DETAILS: &[&str] = &[
     "adversaries.party_factor",
     "adversaries.flood_every_us",
     "adversaries.flood_waves",
-    // Flood episodes bring their own traffic, which swarm does not scale.
+    // An episode adds honest traffic and faults during a flood wave. Swarm does not scale traffic.
     "adversaries.flood_episodes",
     "adversaries.flood_wave_ms",
     "adversaries.flood_relayed_per_mille",
@@ -150,7 +151,8 @@ fn enabling_a_kind_does_not_change_the_level_of_another() {
 
 #[test]
 fn a_kind_has_a_level_only_once_the_key_that_it_depends_on_is_set() {
-    // Partitions depend on no other key, but the other two kinds do.
+    // Partitions depend on no other key. Crashes during an open (`deaths-in-open`) need an earlier crash, and
+    // clock offsets need skewed nodes.
     let mut settings = vec![
         ("network.partitions", Draw::Between(0, 2)),
         ("crashes.in_open_per_mille", Draw::Fixed(300)),
@@ -202,7 +204,7 @@ fn a_magnitude_keeps_its_sign_when_it_is_scaled() {
 fn heavy_multiplies_copies_and_off_leaves_one() {
     let [off, light, heavy] = intensities();
     let sampled = [1, 2, 3, 100];
-    // Heavy triples at least 2 copies, and stops at 100.
+    // Heavy raises the number to at least 2, triples it, and caps it at 100.
     assert_eq!(sampled.map(|copies| heavy.copies(copies)), [6, 6, 9, 100]);
     assert_eq!(sampled.map(|copies| off.copies(copies)), [1, 1, 1, 1]);
     assert_eq!(sampled.map(|copies| light.copies(copies)), sampled);

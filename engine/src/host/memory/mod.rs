@@ -32,7 +32,8 @@ type Task = BoxFuture<'static, ()>;
 #[derive(Default)]
 pub struct MemoryMachine {
     state: Mutex<State>,
-    /// Locked while tasks are polled, so new tasks are queued in `State::spawned` instead.
+    /// The running tasks. This lock is held while they are polled, so a task that spawns another would
+    /// deadlock on it. New tasks are queued in `State::spawned` instead.
     tasks: Mutex<FuturesUnordered<Task>>,
 }
 
@@ -129,7 +130,7 @@ impl MemoryMachine {
     }
 
     /// Makes the next `operation` (`write`, `flush`, `rename`, `flush directory`, ...) on a path that
-    /// contains `path_part` fail without effect.
+    /// contains `path_part` return an error of this `kind` and change nothing.
     pub fn fail(&self, operation: &'static str, path_part: &str, kind: DiskErrorKind) {
         let path_part = path_part.to_owned();
         let matches_path = Box::new(move |path: &DiskPath| path.as_str().contains(&path_part));
@@ -157,8 +158,8 @@ impl MemoryMachine {
         locked(&self.state).disk.put(path, content);
     }
 
-    /// Runs all tasks, then advances to the next timer and fires it. Returns `false` if none is due by
-    /// `deadline`.
+    /// Runs all tasks until they block, then advances to the next timer and fires it. Returns `false` if none
+    /// is due by `deadline`. The woken task does not run until the next call.
     fn fire_next_timer(&self, deadline: MonotonicNs) -> bool {
         self.run_until_idle();
         let mut state = locked(&self.state);

@@ -4,17 +4,19 @@
 //! [`Reassembly::take`], and decodes the completed message with [`Envelope::open`].
 //!
 //! Even if chunks are reordered, duplicated or lost, reassembly yields exactly the original message or
-//! nothing. Each chunk travels in an envelope: a signed transaction that repeats the sequence, id and
-//! lifetime of the chunked transaction. An envelope has no sequence of its own, changes no replay window and
-//! uses no quota ([`super::Streams::admit`] refuses it). The reassembled transaction is verified and admitted
-//! once, like any other.
+//! nothing.
+//!
+//! A *message* here is an encoded `Payload`, which contains one transaction. Each of its chunks travels in an
+//! *envelope*: another signed transaction, which repeats the sequence, id, issue time and lifetime of the
+//! first. An envelope is never admitted ([`super::Streams::admit`] refuses it), so it changes no replay
+//! window and uses no quota. The reassembled transaction is verified and admitted once, like any other.
 //!
 //! Incomplete messages are buffered per peer, not per connection. Envelopes are signed and identify their
 //! message, so a peer may send the remaining chunks after it reconnects. An incomplete message counts against
 //! its peer's limits until it expires.
 //!
-//! The receiver remembers the key of a reassembled message until it expires, so that a full retransmission is
-//! dropped early. The number of these *tombstones* is bounded, so they are only an optimisation; the replay
+//! The receiver keeps a *tombstone* for each reassembled message until the message expires, so that a
+//! retransmission is dropped early. Their number is bounded, so they are only an optimisation; the replay
 //! window provides the guarantee.
 
 mod reassembly;

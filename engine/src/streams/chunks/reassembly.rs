@@ -20,7 +20,7 @@ use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::{BTreeMap, VecDeque};
 
-/// Limits on incomplete messages. A buffered chunk costs its length plus `slot_cost_bytes`.
+/// Upper limits on incomplete messages. A buffered chunk costs its length plus `slot_cost_bytes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReassemblyLimits {
     /// Incomplete messages per peer.
@@ -318,8 +318,8 @@ impl Reassembly {
     /// Stores a chunk that has passed all checks, and returns its message if that is now complete.
     fn store_chunk(&mut self, peer: Did, envelope: &Envelope, cost: usize, now: WallMs) -> Reassembled {
         if !self.peers.contains_key(&peer) {
-            // Tombstones have no cost, so those of departed peers would never trigger a sweep. Remove them
-            // whenever a peer is added.
+            // Only the total cost triggers a sweep here, and tombstones have no cost, so those of departed
+            // peers could accumulate. Remove the expired ones whenever a peer is added.
             self.peers.retain(|_, other| !other.has_only_expired_tombstones(now));
         }
         let key = envelope.key();

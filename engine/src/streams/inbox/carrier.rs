@@ -1,7 +1,8 @@
-//! A carrier, which stores mail for absent nodes.
+//! A carrier, which stores mail for offline nodes. It keeps one inbox for each destination account (`Did`).
 //!
-//! Mail stays until its destination fetches it, it expires, or newer mail for the same inbox displaces it.
-//! Displaced mail is reported. A carrier that has reached its budget refuses new mail and evicts nothing.
+//! Mail stays until its destination has fetched and removed it, it expires, or newer mail displaces it from a
+//! full inbox. The caller is told which mail expired or was displaced. The byte budget of all inboxes evicts
+//! nothing: mail that would exceed it is refused.
 
 use crate::bugs::{Bug, Bugs};
 use crate::identity::Did;

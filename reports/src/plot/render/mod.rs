@@ -31,11 +31,13 @@ const FONT_SIZE: f64 = 17.5;
 const CHARACTER_WIDTH: i32 = 8;
 const FAULT_LABEL_HEIGHT: i32 = 17;
 const MARGIN: i32 = 8;
-/// The distances of a fault label from its pointer line, and of a row's caption from the row's corner.
+/// The gap between a fault label and its *pointer*, the vertical line down to the start of the fault.
 const FAULT_LABEL_INSET: i32 = 3;
+/// Some charts are divided into horizontal rows. These offset a row's caption from its top left corner.
 const CAPTION_INSET_X: i32 = 4;
 const CAPTION_INSET_Y: i32 = 6;
 const FAULT_POINTER_OPACITY: f64 = 0.6;
+/// The height below the plotting area, for the labels and the title of the horizontal axis.
 const X_LABEL_AREA: i32 = 50;
 /// Minimum room left and right of the plotting area. It aligns the charts of a report.
 const MIN_LEFT: i32 = 72;
@@ -208,6 +210,7 @@ fn draw_fault_label(
     let label_top = plot_top - FAULT_LABEL_HEIGHT * (label.row as i32 + 1);
     let pointer = [(start_x, label_top), fault_start];
     canvas.draw(&PathElement::new(pointer, FAULT.rgb().mix(FAULT_POINTER_OPACITY)))?;
+    // `column` counts characters from the left edge of the plotting area.
     let label_left = plot_left + (label.column * f64::from(CHARACTER_WIDTH)) as i32;
     canvas.draw_text(&label.text, &font(LABEL), (label_left + FAULT_LABEL_INSET, label_top))
 }

@@ -1,11 +1,13 @@
 //! Chooses the [`Caption`] of each event: its text, its place in the diagram and its [`Role`].
 //!
-//! The role says how important a row is. A `Landmark` is a crash, a boot, a fault or a violation. A `Step` is
-//! an ordinary event, and `Disk` is an operation that changes or flushes the disk. A function that returns
-//! `None` makes the event a *detail*, a row that is hidden by default.
+//! A caption becomes one row of the sequence diagram, and its role says how important that row is. A
+//! `Landmark` is a crash, a boot, a fault or a violation. A `Step` is an ordinary event, and `Disk` is an
+//! operation that changes or flushes the disk. A function that returns `None` makes the event a *detail*, a
+//! row that is hidden by default.
 //!
-//! A caption's [`Mark`] is the symbol on the node's lifeline, and `Mark::Wrong` marks an error. A `Life` is
-//! the number of a boot. `spaced` turns an id into words.
+//! A caption's [`Mark`] is the symbol on the node's lifeline, and `Mark::Wrong` marks an error. A `Line` is
+//! an event with its time, node and description, and `Caption::verbatim` shows that description unchanged.
+//! `spaced` replaces the hyphens of an id with spaces.
 
 use super::{FIRST_BOOT, Frame, Role, Rows};
 use crate::sequence_diagram::{Mark, Place};
@@ -120,6 +122,7 @@ impl Rows {
     }
 
     fn lost_frame_caption(&self, frame: FrameNumber, cause: &str) -> Option<Caption> {
+        // A frame can be lost after it has arrived, before the receiver has acted on it.
         let Frame { from, to, message, label, has_arrived } = self.frames.get(&frame)?;
         let is_dispatched = message.is_some_and(|message| self.dispatched.contains(&message));
         let (node, text) = match (has_arrived, is_dispatched) {

@@ -34,8 +34,8 @@ pub struct TargetResults {
     pub differs: Option<(u64, Failure)>,
     /// The first seed whose run ended in an error instead of an outcome.
     pub failed: Option<(u64, Failure)>,
-    /// The seed and the run in which an external program first violated each invariant. Shrinking starts from
-    /// this result, which saves running the program again.
+    /// The seed and the result of the run in which an external program (one tested with `exec`) first
+    /// violated each invariant. Shrinking starts from this result, which saves running the program again.
     #[serde(skip)]
     first_violations: BTreeMap<&'static str, (u64, CandidateResult)>,
 }
@@ -146,8 +146,8 @@ impl Tally {
         self.by_target.iter().map(|results| results.totals.seeds).sum()
     }
 
-    /// Whether a run of an external program was aborted. No more seeds start then, because a hang costs one
-    /// timeout per seed.
+    /// Whether a run of an external program ended in an error, such as a timeout. No more seeds start then,
+    /// because a hang costs one timeout per seed.
     pub fn has_aborted_program(&self) -> bool {
         external::is_active() && self.by_target.iter().any(|results| results.failed.is_some())
     }
@@ -157,7 +157,7 @@ impl Tally {
         self.by_target.iter().any(|target_results| !target_results.first_violations.is_empty())
     }
 
-    /// The number of failed runs, excluding those that were only stopped.
+    /// The number of failed runs, excluding those that were stopped early without a violation.
     pub fn failed_runs(&self) -> u64 {
         let failed_runs = |results: &TargetResults| {
             // `causes` groups the failing runs by their first violated invariant, so each run counts once.

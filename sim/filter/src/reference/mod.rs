@@ -1,16 +1,16 @@
-//! The reference model, which derives the required answer from the promise and the history.
+//! The reference model, which derives the answer that a filter must give from its *promise* (the user's
+//! description of the filter) and from the earlier calls.
 //!
 //! An *offer* is one call of the filter with one item. For each offer, the caller asks
 //! [`Reference::expected`] for the required answer, calls the filter, and passes the actual answer to
 //! [`Reference::record`]. If correct filters can differ, the model allows either answer.
 //!
-//! The *promise* describes the filter under test. The filter remembers items either in a *window* of recent
-//! positions, or in a *log* of individual items. A log with a capacity either forgets old items or refuses
-//! new ones when it is full. A promise can also state that a duplicate *renews* its item, which the filter
-//! must then remember for another lifetime.
-//!
 //! A sender starts a new *epoch* whenever it restarts its numbering. An item's *position* is its sequence
 //! number within the epoch, without wrapping. An item is *authentic* if its signature is valid.
+//!
+//! A filter remembers items either in a *window* of recent positions, or in a *log* of individual items. A
+//! log with a capacity either forgets old items or refuses new ones when it is full. A promise can also state
+//! that a duplicate *renews* its item, which the filter must then remember for another lifetime.
 
 mod fenwick_tree;
 mod item_table;
@@ -41,8 +41,9 @@ pub(crate) enum Reason {
 pub(crate) struct Reference<'a> {
     promise: &'a Promise,
     items: ItemTable,
-    /// One count for each offer: 1 if it is the latest offer of its item, and otherwise 0. The sum over a
-    /// range of offers therefore counts distinct items. It is maintained only for a log that forgets.
+    /// One mark for each offer: 1 if it is the latest offer of its item, and otherwise 0. The sum over all
+    /// offers after a given one therefore counts their distinct items. It is maintained only for a log that
+    /// forgets.
     latest_offers: FenwickTree,
     /// The number of authentic offers so far. They are numbered from 1, so an offer number of 0 means none.
     offer_count: usize,
@@ -87,7 +88,8 @@ impl<'a> Reference<'a> {
         }
     }
 
-    /// Whether the promise allows this item to arrive now.
+    /// Whether the promise covers this item now. If not, it must not be offered, because no answer is
+    /// defined.
     pub(crate) fn may_arrive(&self, sender: u32, item: &Item) -> bool {
         if item.issued_ms > item.now_ms + self.promise.future_ms {
             return false;
@@ -148,7 +150,7 @@ impl<'a> Reference<'a> {
         }
     }
 
-    /// The number of other distinct items offered since an item was accepted.
+    /// The number of other distinct items offered since an item was accepted. Refused offers count too.
     fn other_items_since(&self, accepted_offer: usize, last_offer: usize) -> u64 {
         let distinct_items =
             self.latest_offers.prefix_sum(self.offer_count) - self.latest_offers.prefix_sum(accepted_offer);

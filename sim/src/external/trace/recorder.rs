@@ -1,8 +1,9 @@
-//! Translates system calls into file operations and standard output.
+//! Translates the strace output of an external program into file operations, which the simulator applies to
+//! the node's simulated disk, and into the program's answers.
 //!
 //! The program reads requests and writes each answer as a line to standard output. The trace shows when each
-//! call begins and when it ends. Output is recorded at the beginning of its write, and every other call at
-//! its end. An fsync that was still in progress is therefore never ordered before an answer.
+//! call begins and when it ends. An answer is recorded at the beginning of its write, and every other call at
+//! its end. An fsync that was still in progress therefore never counts as done before an answer.
 //!
 //! The [`Recorder`] takes the trace line by line, and collects the operations in a [`Batch`]. This file
 //! dispatches each call by its [`Class`], and the sibling modules hold the handlers. Every error is the
@@ -46,6 +47,7 @@ pub struct Batch {
 /// Follows one boot of a program.
 pub struct Recorder {
     parser: Parser,
+    /// The state of each thread, such as its working directory and open descriptors.
     tasks: Tasks,
     /// The real directory that holds the node's disk.
     pub(super) root: PathBuf,
@@ -66,7 +68,7 @@ pub struct Recorder {
     /// The files opened with `O_TMPFILE`, by their placeholder paths. The reference expires with the last
     /// descriptor.
     pub(super) unnamed: SortedMap<String, Weak<OpenFile>>,
-    /// The number of such files so far, which names the next one.
+    /// The number of `O_TMPFILE` files so far, which makes each placeholder path unique.
     pub(super) unnamed_count: u64,
     pub(super) answers: Answers,
 }
@@ -116,6 +118,7 @@ impl Recorder {
 
     /// The operations since the previous call, followed by the changes made through memory mappings.
     pub fn take_operations(&mut self) -> Result<Batch, String> {
+        // Fail if the program has connected to an address that is not its own.
         self.sockets.confirm_connections()?;
         for write in self.mappings.changes(&self.root, &self.directory)? {
             self.push(write)?;
@@ -161,8 +164,8 @@ impl Recorder {
         }
     }
 
-    /// Notes where a flush, or a server's reply on a socket, begins in the batch. Neither may be ordered
-    /// after operations that end while it is running.
+    /// Notes the length of the batch when a flush, or a server's reply on a socket, begins. The flush need
+    /// not cover later operations, and the reply must not wait for them.
     fn note_call_start(&mut self, class: Class, call: &Call<'_>) {
         match class {
             Class::Modelled(Model::Write) => self.note_reply_start(call.argument(0)),

@@ -1,7 +1,9 @@
 //! Generates a plan from a scenario and a seed.
 //!
-//! [`generate`] creates a [`Draft`], lets the protection add its configuration, workload and faults, and then
-//! adds the clocks and machines. It uses only integers, and each part has its own random stream (a [`Dice`]).
+//! [`generate`] creates a [`Draft`], the plan under construction. The protection adds its configuration,
+//! workload and faults, and then the clocks and machines are added. Generation uses only integers, so that
+//! rounding cannot differ between platforms. Each part samples from its own random stream (a [`Dice`]), so
+//! that adding a part does not change the others.
 //!
 //! A run has a period with faults, followed by one without. The draft calls the end of the first `chaos_us`,
 //! and the plan calls it `quiesce_us`.
@@ -43,8 +45,8 @@ crate::section! {
 }
 
 impl Draft {
-    /// Adds crashes, disk faults and link faults. They target existing links and traffic, so generate those
-    /// first.
+    /// Adds crashes, disk faults and link faults. They target existing links, traffic and *hubs* (nodes that
+    /// many others are linked to), so generate those first.
     pub fn draw_faults(&mut self) {
         if self.hubs.is_empty() {
             self.report_unused(dependencies::KEYS_THAT_NEED_A_HUB, dependencies::ADD_HUBS);
@@ -71,8 +73,8 @@ pub fn generate_swarm(scenario: &Scenario, seed: u64) -> Plan {
     generate_with_levels(scenario, seed, |scenario| swarm::levels(scenario, seed))
 }
 
-/// Generates a plan with the given swarm levels. `levels` receives the scenario after the protection has
-/// adapted it to the seed.
+/// Generates a plan with the given swarm levels, which set each kind of fault to off, light or heavy.
+/// `levels` receives the scenario after the protection has adapted it to the seed.
 pub(crate) fn generate_with_levels(
     scenario: &Scenario,
     seed: u64,
@@ -123,8 +125,8 @@ fn empty_draft(scenario: Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> 
 fn finish(mut draft: Draft) -> Plan {
     let nodes = clocks::generate_nodes(&mut draft);
     let profile = machines::sample_profile(&draft);
-    // The released `Plan` cannot gain fields, so the disk model, the crash rules and the adjustments are
-    // stored in `own`.
+    // `own` holds the protection's additional fields. The disk model, the crash rules and the adjustments are
+    // stored there too, because the released `Plan` cannot gain fields.
     draft.own.disk_model = disk_model::sample(&draft).map(Into::into);
     // A *trigger* makes a crash wait until its node reaches some point, such as a step of a commit. Choose
     // when each such wait starts and ends. The crash rules hold the triggers, and the number of recently
@@ -138,7 +140,7 @@ fn finish(mut draft: Draft) -> Plan {
     let Draft { scenario, seed, levels, mut actions, mut faults, .. } = draft;
     sort_and_number_actions(&mut actions);
     sort_faults(&mut faults);
-    // Swarm testing can multiply the faults, so the limits on tolerated deviations scale with it.
+    // Swarm testing can multiply the faults, so the ceilings of tolerated deviations scale with it.
     let scale_ceiling =
         |(id, ceiling): (&String, &u64)| (id.clone(), swarm::scale_ceiling(&scenario, &levels, *ceiling));
     let mut plan = Plan {

@@ -1,9 +1,10 @@
 //! Encodes the pending (unflushed) changes of a disk as bytes, which `state_digest` adds to the disk's
 //! digest.
 //!
-//! A crash sweep skips a crash if the disk's digest equals that of one it has already tried. Two disks may
-//! therefore have the same encoding only if a power failure can leave the same states on both. To let the
-//! sweep skip as much as possible, the encoding omits what the next boot cannot notice:
+//! A crash sweep, which tries a crash at every point of a run, skips a point if the disk's digest equals one
+//! that it has already tried. Two disks may therefore have the same encoding only if a power failure can
+//! leave the same states on both. The encoding is never decoded. To let the sweep skip as much as possible,
+//! it omits what the next boot cannot notice:
 //!
 //! - It covers only the *entries* (names in a directory) that can affect that boot. `Scope` lists them. It
 //!   leaves out most names that a boot deletes without reading them, such as temporary files.
@@ -34,15 +35,15 @@ impl<'a> PendingEncoder<'a> {
     /// The encoding of the pending changes within `scope`. It is empty if there are none.
     pub(super) fn encode(disk: &'a Disk, scope: &Scope) -> Vec<u8> {
         let mut encoder = Self { disk, bytes: Vec::new(), referenced_inodes: IndexSet::default() };
-        let changes = disk.name_changes.iter().filter(|(_, change)| scope.touches(change));
-        let changes: Vec<_> = changes.map(|(operation, change)| (*operation, *change)).collect();
+        let in_scope = disk.name_changes.iter().filter(|(_, change)| scope.touches(change));
+        let name_changes: Vec<_> = in_scope.map(|(operation, change)| (*operation, *change)).collect();
         let entries = entries_not_durable(disk, scope);
-        changes.iter().for_each(|(_, change)| encoder.encode_change(change));
+        name_changes.iter().for_each(|(_, change)| encoder.encode_change(change));
         entries.iter().for_each(|entry| encoder.encode_entry(*entry));
         // The changes and entries refer to inodes only by position, so the content of each inode follows.
         let mut index = 0;
         while let Some(inode) = encoder.referenced_inodes.get_index(index).copied() {
-            encoder.encode_inode(inode, &changes);
+            encoder.encode_inode(inode, &name_changes);
             index += 1;
         }
         encoder.bytes
@@ -66,7 +67,7 @@ impl<'a> PendingEncoder<'a> {
         self.encode_number(number as u64);
     }
 
-    /// Encodes the path and the directory of an entry, or a placeholder for none.
+    /// Encodes the path and the directory of an entry. `None`, such as the source of a creation, becomes `/`.
     fn encode_name(&mut self, entry: Option<EntryId>) {
         let disk = self.disk;
         match entry {
@@ -83,7 +84,8 @@ impl<'a> PendingEncoder<'a> {
         self.encode_name(change.from);
         self.encode_name(change.to);
         self.encode_inode_reference(Some(change.inode));
-        // `replaces` is set for a rename over an existing file, on either disk profile.
+        // `creates` marks a creation, `flush_failed` a change that no later flush will write, and `replaces`
+        // a rename over an existing file.
         self.bytes.extend([change.creates, change.flush_failed, change.replaces].map(u8::from));
     }
 
@@ -95,7 +97,7 @@ impl<'a> PendingEncoder<'a> {
         self.encode_inode_reference(visible);
     }
 
-    /// Encodes a file's visible content, its durable content and its pending `changes` (writes and resizes).
+    /// Encodes a file's visible content, its durable content and its pending writes and resizes.
     /// `name_changes` are the name changes within the scope, each with the number of its operation.
     fn encode_inode(&mut self, inode: InodeId, name_changes: &[(u64, NameChange)]) {
         let disk = self.disk;

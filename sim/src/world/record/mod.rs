@@ -30,7 +30,7 @@ use reads::Reads;
 #[derive(Debug)]
 struct LoggedEffect {
     effect: Effect,
-    /// A query for the effects since boot N returns this effect if N is at most this boot.
+    /// The last boot that the effect concerns. A query for the effects since a later boot omits it.
     ///
     /// Normally it is the boot in which the effect happened. Suppose instead that a file is damaged in boot 1
     /// and replaced by another fault in boot 3. The damage lasted until boot 3, so that is the value.
@@ -62,9 +62,8 @@ impl NodeRecord {
         }
     }
 
-    /// Logs an effect. Effects are numbered in the order in which they happen, and are kept in that order.
-    /// The same effect can be logged again, for example when a boot reads the damage. It then keeps the later
-    /// of the two boots.
+    /// Logs an effect in the order of `Effect::number`, which is the order in which effects happen. An effect
+    /// that is already logged keeps the later of its two values of `last_relevant_boot`.
     fn add(&mut self, effect: Effect, last_relevant_boot: Life) {
         let logged = self.effects.entry(effect.path.clone()).or_default();
         match logged.binary_search_by_key(&effect.number, |known| known.effect.number) {
@@ -140,7 +139,7 @@ impl World {
         fault: Option<FaultId>,
         edit: impl FnOnce(&mut Disk) -> T,
     ) -> T {
-        // The probe cache holds the states that a crash could leave. The edit makes them out of date.
+        // The world caches the disk images that a crash could leave. The edit makes them out of date.
         self.invalidate_probe_cache();
         self.with_effects(node, self.effect_origin(node, fault), |disk| disk.record_tampering(edit))
     }
@@ -159,8 +158,8 @@ impl World {
         for effect in inherited {
             self.nodes[to.index()].fault_record.add(effect, first_boot);
         }
-        // A power failure in which no unflushed change survives leaves exactly the durable data. `heal` then
-        // makes the bad sectors readable.
+        // Answering `false` for each unflushed change loses it, which leaves exactly the durable data. `heal`
+        // then makes the bad sectors readable.
         self.with_effects(to, self.origin_without_fault(to), |disk| {
             disk.record_power_failure(|disk| disk.power_failure(&mut |_| false));
             disk.heal();

@@ -1,12 +1,13 @@
-//! Runs the trials that a search asks for, each with as many seeds as its verdict needs.
+//! Runs the trials of `groundhog size`. A *trial* tests one value of the varied key, with as many seeds as
+//! its verdict needs.
 //!
 //! The bisection in `support::sizing::search` chooses the values of the varied key, and has `Simulation` test
 //! them through the `Oracle` trait. A trial starts with a few seeds and doubles them while its verdict is in
 //! doubt. If there is a confirmation phase, its longer trials are *decisive*: the answer rests on them, and
 //! the trials of the search phase only guide the bisection.
 //!
-//! A `Check` is a requirement whose metric has been looked up in the first results. `Exit::Wrong` is the
-//! status for invalid input.
+//! A `Check` is a `--require` expression with its metric resolved. Only a run reveals which metrics a
+//! protection has, so there are no checks until the first results arrive.
 
 use super::{Measurements, SearchTrials, Trial};
 use crate::cli::size::confirmation;
@@ -32,7 +33,8 @@ const OVERLOAD_METRICS: [&str; 3] = ["offered", "goodput", "backlog"];
 /// ends.
 const BATCH_SEEDS: u64 = 256;
 
-/// Runs every search of the experiment. If one is stopped, the result keeps the trials up to there.
+/// Runs one search for each combination of `--by` values. If one stops early, the result keeps the trials so
+/// far.
 pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Result<Measurements> {
     let mut measurements = Measurements::default();
     for by_settings in experiment.by_combinations() {
@@ -50,6 +52,7 @@ pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Resul
             if has_no_trials {
                 return Err(error);
             }
+            // Keep the earlier trials, and report the invalid input (`Exit::Wrong`) beside them.
             measurements.failures.push(Failure::new(Exit::Wrong, "size", error.to_string()));
         }
         break;
@@ -142,18 +145,19 @@ impl Simulation<'_> {
         })
     }
 
-    /// The seeds that a trial runs next, which are none once it has its verdict.
+    /// The seeds that a trial runs next, as offsets from the first seed. Empty once the trial has its
+    /// verdict.
     fn next_seeds(&self, trial: &Trial) -> std::ops::Range<u64> {
         // A trial that decides the answer may need more seeds, depending on the requirements.
         let decides_answer =
             self.experiment.is_decisive(trial.phase) && !self.experiment.requirements.is_empty();
         let checks = if decides_answer { Some(&self.measurements.checks[..]) } else { None };
-        let range = self.experiment.sampling.range(trial.phase, trial.randomness, checks);
-        if !trial.needs_more_seeds(range) {
+        let seed_limits = self.experiment.sampling.range(trial.phase, trial.randomness, checks);
+        if !trial.needs_more_seeds(seed_limits) {
             return trial.seeds..trial.seeds;
         }
-        // Start with `range.first` seeds and then double their number, but add at most one batch at a time.
-        let doubled = (2 * trial.seeds).clamp(range.first, range.max);
+        // Start with `first` seeds and then double their number, but add at most one batch at a time.
+        let doubled = (2 * trial.seeds).clamp(seed_limits.first, seed_limits.max);
         trial.seeds..doubled.clamp(trial.seeds, trial.seeds + BATCH_SEEDS)
     }
 
@@ -184,7 +188,7 @@ impl Simulation<'_> {
             return Err(Stop::Incomplete);
         }
 
-        // The first results show which metrics exist.
+        // There are no columns before the first results, which show what metrics exist.
         if self.measurements.columns.is_empty() {
             self.measurements
                 .resolve_metrics(self.experiment, &Vec::from_iter(&metrics_by_run))

@@ -1,11 +1,12 @@
 //! Judges each route for `recovery/delivers` at the end of a run. A *route* is a sender and a receiver.
 //!
-//! A route passes if any message that was sent after the faults ended (*quiescence*) was delivered. It is
-//! skipped if all of those messages are *excused*, which means lost or refused for a reason that is unrelated
-//! to recovery. It is also skipped if a lasting effect of a fault explains the last failure.
+//! Only the messages that were sent after the faults ended (*quiescence*) count. A route passes if any of
+//! them was delivered. It is skipped if all are *excused*, which means lost or refused for a reason that is
+//! unrelated to recovery. Otherwise the last message without an excuse decides: the route is skipped if a
+//! lasting effect of a fault explains it, and violates the invariant if not.
 //!
-//! A message is *withheld* if its own sender refuses to send it, for example because it cannot read its
-//! *lease*: the stored record that it needs in order to send.
+//! A message is *withheld* if its own sender refuses to send it. A program can declare one stored record as
+//! its *lease*, without which it withholds its messages.
 
 use super::{Delivers, Fate, NewMessage, Route, WITHHELD};
 use crate::invariants::{EffectCause, FileId, LoadedRecord, RecordImage, View};
@@ -25,8 +26,8 @@ impl Delivers {
         if messages.iter().any(|message| message.fate == Fate::Delivered) {
             return found.checked();
         }
-        let failed = messages.iter().filter(|message| message.fate != Fate::Excused);
-        let Some(last) = failed.max_by_key(|message| message.sent_at) else { return found.skipped() };
+        let unexcused = messages.iter().filter(|message| message.fate != Fate::Excused);
+        let Some(last) = unexcused.max_by_key(|message| message.sent_at) else { return found.skipped() };
         if self.is_explained_by_fault(last, quiesced_at, found.view) {
             return found.skipped();
         }
@@ -37,15 +38,16 @@ impl Delivers {
     /// Whether a lasting effect of a fault explains why this message was not delivered.
     fn is_explained_by_fault(&self, message: &NewMessage, quiesced_at: SimTime, view: &dyn View) -> bool {
         let Route { from, to } = message.route;
-        // `recovery/ready` reports a node that is still not running.
+        // A node that is still not ready is left to `recovery/ready`, so that it is not reported twice.
         let are_ready = [from, to].iter().all(|node| self.recovery.node(*node).ready_since.is_some());
         let is_skewed =
             matches!(message.fate, Fate::Refused { .. }) && message.may_be_skewed(view, quiesced_at);
         // Only the sender's state can make it withhold a message.
         let suspects: &[NodeId] = if message.is_withheld() { &[from] } else { &[from, to] };
         let is_damaged = match self.lease {
-            // The program has declared which record it needs in order to send, so only damage to that lease
-            // excuses withholding. A fault must have caused the damage, and a second read must not help.
+            // Only damage to the declared lease excuses withholding. `is_bad` means that this boot could not
+            // load it, and `damage` lists the faults that the read met. A lease that a second read would load
+            // is no excuse, because the program could have retried.
             Some(name) if message.is_withheld() => {
                 let lease = view.loaded_record(from, name);
                 lease.is_bad() && !lease.damage.is_empty() && !is_readable_again(view, from, &lease)
@@ -91,7 +93,8 @@ impl NewMessage {
     }
 
     /// Whether a clock fault may still have affected this message. That is so if the sender's or the
-    /// receiver's clock was once ahead, and too little time has passed since quiescence to correct it.
+    /// receiver's clock was once ahead, and too little time has passed since quiescence to correct it. A
+    /// clock that is behind is corrected at once.
     fn may_be_skewed(&self, view: &dyn View, quiesced_at: SimTime) -> bool {
         let elapsed_ms = (self.sent_at.0 - quiesced_at.0) / 1_000_000;
         let ahead_ms = |node| view.clock_span(node, SimTime(0), self.sent_at).ahead_ms;

@@ -1,9 +1,12 @@
 //! Generates floods: transactions from many new accounts, which try to fill a victim's table of streams.
 //!
-//! A *party* is one attacker, with its own nodes, connections, accounts and rate. Its victim is a *hub*, a
-//! node with many honest neighbours (*spokes*), and its own nodes are neither hubs nor spokes. On a ring, the
-//! victim is a random member, and the attacker's nodes are ordinary members that reach it directly or through
-//! its predecessor.
+//! A *party* is one attacker, with its own nodes, connections, accounts and rate. It floods in *waves*, in
+//! which all of its nodes send at once. Its victim depends on the topology:
+//!
+//! - Without a ring, the victim is a *hub*, a node with many honest neighbours (*spokes*). The party's nodes
+//!   are neither hubs nor spokes.
+//! - On a *ring*, an overlay that routes messages between its members, the victim is a random member. The
+//!   party's nodes are ordinary members that reach it directly or through its predecessor.
 //!
 //! The `draft` is the plan under construction. Its *fault period* lasts from the start of the run until
 //! `draft.chaos_us`. `draft.roll` samples a scenario key from `dice`, which is a seeded random stream.
@@ -11,7 +14,8 @@
 //! Swarm testing gives each kind of fault a *swarm level* in each seed, which can turn it off or multiply it.
 //! `draft.intensity` returns that level for a key, and its methods scale a sampled value accordingly.
 //!
-//! An account is a signing key, so the names `flood_keys`, `keys` and `first_key` all refer to accounts.
+//! An account is a signing key, so `flood_keys` and `first_key` count accounts. Accounts come in numbered
+//! *series*, and the field `keys` of an action selects one.
 
 use super::adversaries::{ADVERSARIES, add_reconnect, generate_backup_restores, generate_reconnects};
 use super::draft::prelude::*;
@@ -20,9 +24,9 @@ use crate::plan::traffic::TRAFFIC;
 use crate::protections::streams::{Flood, Forgery};
 use crate::sorted::SortedSet;
 
-/// Added to a party's number to select the accounts of its signals, so that they differ from those of its
-/// floods.
-const FIRST_SIGNALLING_PARTY: u32 = 1_000;
+/// Added to a party's number to select the series of accounts for its signals (see `add_signals`), so that it
+/// differs from the series for its floods.
+const SIGNAL_SERIES_OFFSET: u32 = 1_000;
 
 /// How long before its flood a node on a ring opens its connection.
 const CONTACT_BEFORE_US: u64 = 200_000;
@@ -35,7 +39,7 @@ const FLOOD_BYTES: u32 = 32;
 
 /// One attacker, with its nodes and its victim.
 struct Party {
-    /// Selects the party's accounts.
+    /// The party's index, which is also the series of accounts for its floods.
     number: u32,
     victim: NodeId,
     nodes: Vec<NodeId>,
@@ -83,13 +87,14 @@ fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
         let Some((victim, relays)) = target else { break };
         let attacks_steady_receiver = number == 0 && draft.steady.is_some() && !on_ring;
         if attacks_steady_receiver {
-            // Like the senders of steady traffic, this party gets extra nodes if the scenario has too few.
+            // The first hub receives the scenario's steady traffic. Like the senders of that traffic, its
+            // attacker gets extra nodes if the scenario has too few.
             while free_nodes.len() < party_size {
                 free_nodes.push(draft.add_node());
             }
         }
         let nodes = free_nodes.split_off(free_nodes.len().saturating_sub(party_size));
-        // Reports if the party got fewer nodes than requested.
+        // Warn if the party got fewer nodes than requested.
         draft.report_change(ADVERSARIES.party_slots.path, party_size, nodes.len(), MORE_NODES);
         party_size = party_size.saturating_mul(growth_factor);
         if on_ring || !nodes.is_empty() {
@@ -135,16 +140,18 @@ fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     // Start at a random time between 1/16 and 1/8 of the fault period.
     let mut first_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
     let scenario_sets = |key: &Key| draft.scenario.draws.contains_key(key.path);
-    // A scenario can delay its steady traffic until after the first wave, to measure how much room a flood
-    // leaves for later senders. Otherwise the waves move into `window_us`, in which that traffic is measured.
+    // With steady traffic, the waves move into `window_us`, in which that traffic is measured. The exception
+    // is a scenario that delays its traffic until after the first wave, to measure how much room a flood
+    // leaves for later senders.
     let precedes_traffic =
         |traffic_start_us: u64| scenario_sets(&TRAFFIC.start_ms) && first_us < traffic_start_us;
     if let Some(steady) = &draft.steady
         && !precedes_traffic(steady.start_us)
     {
         if !scenario_sets(&ADVERSARIES.flood_wave_ms) {
-            // Without an interval, the waves are spread over the measured time like other faults. Each wave
-            // gets a random stream whose `aim` holds the time chosen for the wave.
+            // Without an interval, the waves are spread over the measured time like other faults.
+            // `occurrence_streams` returns one `Dice` per wave, and only its `aim`, the chosen time, is
+            // needed.
             let occurrences = draft.occurrence_streams(key, waves, "flood-wave");
             return occurrences.iter().filter_map(|dice| Some(dice.aim?.at_us)).collect();
         }
@@ -206,8 +213,6 @@ fn sample_flood(
         to: party.victim,
         via: if is_relayed { relay } else { None },
         class,
-        // Each party has its own numbered series of accounts. `keys` selects the series, and the flood uses
-        // `count` accounts from the index `first_key` on.
         keys: party.number,
         first_key: account_block.saturating_mul(saturating_u32(block_size)),
         sequence: 0,
@@ -238,8 +243,8 @@ fn add_flood(draft: &mut Draft<'_>, node: NodeId, at_us: u64, sampled: SampledFl
     }
 }
 
-/// Makes some accounts of the flood that starts at `at_us` send a second transaction after the flood, through
-/// the honest relay.
+/// Makes some accounts of the flood that starts at `at_us` send a second transaction after the flood. It goes
+/// through the honest relay, so a stream of a direct flood then arrives through a second slot.
 fn add_second_round(draft: &mut Draft<'_>, node: NodeId, at_us: u64, sampled: &SampledFlood) {
     let Some(relay) = sampled.relay else { return };
     let share_of =
@@ -273,7 +278,7 @@ fn add_signals(draft: &mut Draft<'_>, party: &Party) {
     if count > 0 {
         let every_us = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
         let at_us = dice.below(draft.chaos_us / 2 + 1);
-        let keys = FIRST_SIGNALLING_PARTY + party.number;
+        let keys = SIGNAL_SERIES_OFFSET + party.number;
         draft.add_action_in_fault_period(at_us, party.victim, Act::Signalling { keys, count, every_us });
     }
 }

@@ -1,11 +1,12 @@
 //! Builds the plan for one run of `size custody`.
 //!
-//! The run shows whether lost mail keeps a node from admitting new mail. In the first minutes, one node
-//! admits some mail, and every carrier loses that mail before the node's application takes it. Each lost mail
-//! keeps a custody entry until it is spent. The node is then sent one new mail a day for a week.
+//! The run shows whether lost mail causes a *custody stall*, in which a node's custody is full and it cannot
+//! admit new mail. In the first minutes, one node admits some mail, and every carrier loses that mail before
+//! the node's application takes it. Each lost mail keeps a custody entry until it is spent, which takes seven
+//! days plus its transaction's lifetime. Meanwhile the node is sent one new mail a day.
 //!
 //! The node fetches its mail from the carriers in a periodic *drain pass*. A message becomes mail only if its
-//! destination is down, so the plan crashes the node whenever it sends one.
+//! destination is down, so the plan crashes the node whenever another node sends it one.
 
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_engine::streams::key::Class;
@@ -33,7 +34,7 @@ const RUN_TAIL_MS: u64 = 600_000;
 const TAKE_DELAY_US: u64 = 10_000;
 
 /// The downtime of the crash that follows the loss.
-const RESTART_US: u64 = 30_000;
+const SHORT_DOWNTIME_US: u64 = 30_000;
 
 /// The number of days on which one new message is sent. The loss occurs early on the first.
 pub const DAYS: u64 = 7;
@@ -54,7 +55,7 @@ pub fn lost_mail_plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
         config.delegation_lifetime_ms = 30 * DAY_US / 1_000;
         config.mail = Some(MailPlan {
             lifetime_ms: RELAY_INBOX_MAX_MS,
-            // So large that no carrier evicts mail.
+            // So large that no carrier refuses mail.
             carrier_bytes: 1 << 30,
             drain_every_us: DRAIN_INTERVAL_US,
             take_after_us: TAKE_DELAY_US,
@@ -79,7 +80,7 @@ fn add_lost_mail(plan: &mut Plan, lost: u32) {
     // drain intervals to admit them.
     let crash_us = BEGIN_US + DOWNTIME_US + 5 * DRAIN_INTERVAL_US / 2;
     add_crash(plan, BEGIN_US, DOWNTIME_US);
-    add_crash(plan, crash_us, RESTART_US);
+    add_crash(plan, crash_us, SHORT_DOWNTIME_US);
 
     // The application takes no mail until that second crash, and the carriers lose it 1 ms before.
     let stop_taking = MailAct::Taking { after_us: None };

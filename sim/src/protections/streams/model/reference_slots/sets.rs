@@ -2,16 +2,18 @@
 //!
 //! The model cannot see when the engine retires a spent stream, so it cannot know the exact number. It keeps
 //! the *certainly* charged streams for the lower bound, and the *possibly* charged ones for the upper bound.
-//! A `stream` here is an index into `ReferenceSlots::streams`.
 //!
-//! Among the possible charges, a stream has one *main entry*, under the introducer that the results of its
-//! admissions show. If those leave the introducer or the spent time open, for example because two introducers
-//! delivered identical copies, it also has an *extra entry* for each alternative.
+//! Each set holds entries `(key, stream)`, where `stream` is an index into `ReferenceSlots::streams`. The
+//! *key* is the stream's spent time when the entry was inserted. A stream's state has its current introducer
+//! and spent time in `charge`, and locates its entries by `certain_key` and `possible_key`.
 //!
-//! The sets are ordered by *key*: a stream's spent time when it was inserted. A key has *passed* once it is
-//! below `highest_clock`, the highest wall clock reading at any admission. A later admission can extend the
-//! real spent time without updating the sets. An entry whose key has passed is therefore corrected first, and
-//! dropped only if it is still spent.
+//! Among the possible charges, a stream has one *main entry*, which follows its `charge`. If the results of
+//! its admissions leave the charge in doubt, for example because two introducers delivered identical copies,
+//! it also has an *extra entry* for each alternative. Extra entries are never updated.
+//!
+//! A key has *passed* once it is below `highest_clock`, the highest wall clock reading at any admission. An
+//! admission can extend a stream's spent time without updating its key. A passed key is therefore corrected
+//! first, and its entry is dropped only if the stream is still spent.
 
 use super::ReferenceSlots;
 use crate::protections::streams::model::prelude::*;
@@ -104,7 +106,7 @@ impl ReferenceSlots {
         self.possible.entry(introducer).or_default().insert((spent, stream));
     }
 
-    /// Updates the stream's key among the possible charges to its real spent time.
+    /// Updates the stream's key among the possible charges to its current spent time.
     fn refresh_key(&mut self, stream: usize) {
         let state = &mut self.streams[stream];
         if let (Some((introducer, spent)), Some(key)) = (state.charge, state.possible_key)
@@ -135,7 +137,7 @@ impl ReferenceSlots {
             possible.pop_first();
             let state = &mut self.streams[stream];
             // The entry may instead be an extra one from `add_possible_charge`.
-            let is_main_introducer = state.charge.is_some_and(|(charged, _)| charged == introducer);
+            let is_main_introducer = state.charge.is_some_and(|(main, _)| main == introducer);
             if is_main_introducer && state.possible_key == Some(spent) {
                 state.possible_key = None;
             }
