@@ -56,7 +56,8 @@ pub trait Machine: Send + Sync + 'static {
     /// # Errors
     /// [`Unscheduled`] if the machine is shutting down.
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled>;
-    /// Performs a raw disk request. Prefer the typed methods of [`Host`].
+    /// Performs a raw disk request. Prefer the typed methods of [`Host`]. They panic if the kind of answer
+    /// does not fit the request.
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>>;
     /// Performs an operation that updates or reads part of a file. A machine that is used only with whole
     /// files need not implement it: the default implementation refuses every request.
@@ -64,7 +65,8 @@ pub trait Machine: Send + Sync + 'static {
         Box::pin(std::future::ready(Err(DiskError {
             kind: DiskErrorKind::PermissionDenied,
             operation: "use the unimplemented Machine::file_operation on",
-            // The paths of handles are unknown here, so an error about a handle names the root directory.
+            // The closure would look up the path of a handle. None is known here, so an error about a handle
+            // names the root directory.
             path: request.path(|_| None),
         })))
     }
@@ -78,7 +80,8 @@ pub trait Machine: Send + Sync + 'static {
     fn charge(&self, _: Work) -> BoxFuture<'static, ()> {
         Box::pin(std::future::ready(()))
     }
-    /// Reports a store or commit event to an observer. The default ignores it.
+    /// Reports an event of the record store or group commit, which protections share, to an observer such as
+    /// the simulator. The default ignores it.
     fn observe(&self, _: CommitEvent<'_>) {}
     /// Reports a protection-specific event to an observer. The default ignores it.
     fn report(&self, _: &dyn Reported) {}
@@ -111,7 +114,7 @@ impl Host {
         Self(machine)
     }
 
-    /// Starts a detached task.
+    /// Starts a detached task. `name` identifies it in the simulator, and a real machine ignores it.
     ///
     /// # Errors
     /// [`Unscheduled`] if the machine is shutting down. The task is then dropped without being polled.

@@ -1,10 +1,9 @@
 //! Loads the metrics to compare from a run's folder or from a baseline.
 //!
-//! A run provides every metric of its summary except real time and derived values. A baseline keeps a subset.
-//!
-//! The nested JSON of a summary is flattened into one map. Each key is the path of a value, joined with
-//! spaces, such as `latency control p99_ns`. That map is `Measured::figures`. It holds the summary's own
-//! `figures` field, and also the summary's other counts.
+//! The nested JSON of a run's summary is flattened into one map, `Measured::figures`. Each key is the path of
+//! a value, joined with spaces, such as `latency control p99_ns`. The map has every value except real time
+//! and derived values, so it holds more than the summary's own field named `figures`. A baseline keeps a
+//! subset.
 
 use super::key::{MetricKey, UNCORRECTED};
 use crate::compat::summary_format_1;
@@ -37,7 +36,7 @@ pub struct Measured {
     pub may_rise_percent: BTreeMap<String, u64>,
     /// Metric values by key, in display order. A percentile with too few samples is null.
     pub figures: Map<String, Value>,
-    /// The checkpoints of a single run: a digest every 1,024 events.
+    /// The checkpoints of a single run: a digest every 1,024 events. They show where two runs diverge.
     #[serde(skip)]
     pub checkpoints: Vec<[u8; 8]>,
     /// The plan of a single run, as it was written.
@@ -79,6 +78,7 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
     }
     let files = fs::read_dir(path).map_err(read_error(path))?.flatten().map(|file| file.path());
     let mut baselines: Vec<PathBuf> = files.filter(|path| has_extension(path, "json")).collect();
+    // A folder without baselines is read as an output folder, so that the error names its missing summary.
     // `locate` also finds a summary that was compressed with gzip.
     let is_output_folder = baselines.is_empty() || locate(&path.join(SUMMARY)).exists();
     if is_output_folder {
@@ -108,6 +108,7 @@ fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
         let problem = format!("expected format {FORMAT}, found {}", summary["format"]);
         return Err(malformed(problem));
     }
+    // `size-ramp` is the summary of a subcommand of `size` that runs a fixed series.
     if summary["kind"] == "size" || summary["kind"] == "size-ramp" {
         return Err(malformed("expected the summary of `run`, found that of `size`".to_owned()));
     }
@@ -129,21 +130,21 @@ fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
 /// Extracts the metrics from the summary of one scenario or of a single run.
 fn from_summary(summary: &Value, command: &Value) -> Measured {
     let string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let mut figures = Map::new();
-    // Insertion order is display order. `figures` holds the latencies, so it goes before the other fields.
-    for (id, figure) in fields_of(&summary["figures"]) {
-        insert_metric(id, figure, &mut figures);
+    let mut metrics = Map::new();
+    // Insertion order is display order. The summary's `figures` has the latencies, so it goes first.
+    for (id, metric) in fields_of(&summary["figures"]) {
+        insert_metric(id, metric, &mut metrics);
     }
     let is_metric = |name: &str| NON_METRIC_FIELDS.iter().all(|group| !group.contains(&name));
     for (name, value) in fields_of(summary).filter(|(name, _)| is_metric(name)) {
-        flatten(name, value, &mut figures);
+        flatten(name, value, &mut metrics);
     }
     Measured {
         scenario: string(&summary["scenario"]),
         command: string(command),
         fingerprints: BTreeMap::deserialize(&summary["fingerprints"]).unwrap_or_default(),
         may_rise_percent: BTreeMap::deserialize(&summary["may_rise_percent"]).unwrap_or_default(),
-        figures,
+        figures: metrics,
         ..Measured::default()
     }
 }
@@ -164,7 +165,7 @@ impl Measured {
     /// Serialises these metrics as a baseline file that records `reason`.
     pub fn baseline(&self, reason: &str) -> String {
         let mut baseline = Self { reason: Some(reason.to_owned()), ..self.clone() };
-        baseline.figures.retain(|figure, value| MetricKey::new(figure).is_in_baselines() && !value.is_null());
+        baseline.figures.retain(|key, value| MetricKey::new(key).is_in_baselines() && !value.is_null());
         serde_json::to_string_pretty(&baseline).expect("a baseline serializes to JSON") + "\n"
     }
 }
@@ -215,8 +216,8 @@ fn flatten(key: &str, value: &Value, metrics: &mut Map<String, Value>) {
 }
 
 /// Inserts the values of one entry of the summary's `figures`.
-fn insert_metric(id: &str, figure: &Value, metrics: &mut Map<String, Value>) {
-    for (field, value) in fields_of(figure) {
+fn insert_metric(id: &str, metric: &Value, metrics: &mut Map<String, Value>) {
+    for (field, value) in fields_of(metric) {
         match field.as_str() {
             // These fields describe the metric and hold no measurement.
             "title" | "unit" | "note" | "seed" => {}
@@ -236,7 +237,8 @@ fn insert_latencies(id: &str, latencies: &Value, metrics: &mut Map<String, Value
         let uncorrected_key = format!("{id} {class} {UNCORRECTED}");
         for (field, key) in [("from_intended", corrected_key), ("from_sent", uncorrected_key)] {
             flatten(&key, &latency[field], metrics);
-            // The histogram's digest would only repeat the other differences.
+            // The histogram's digest changes whenever a latency does, so it would only add noise to a
+            // comparison.
             metrics.shift_remove(&format!("{key} digest"));
         }
     }

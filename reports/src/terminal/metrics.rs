@@ -13,12 +13,12 @@ use std::collections::BTreeMap;
 
 impl SummaryWriter {
     /// Writes the description, main results and tables of one scenario. `descriptions` maps the names of
-    /// scenarios to their descriptions. `size_suffix` is appended to the `simulated` line.
+    /// scenarios to their descriptions. `real_time_suffix`, which may be empty, ends the `simulated` line.
     pub(super) fn scenario_metrics(
         &mut self,
         totals: &Totals,
         descriptions: &BTreeMap<&str, &str>,
-        size_suffix: &str,
+        real_time_suffix: &str,
     ) {
         if let Some(description) = descriptions.get(totals.scenario.as_str())
             && !description.is_empty()
@@ -33,7 +33,7 @@ impl SummaryWriter {
         for (label, text) in overview::period_lines(totals) {
             self.item(&label, &text);
         }
-        self.item("simulated", &format!("{}{size_suffix}", describe_size(totals)));
+        self.item("simulated", &format!("{}{real_time_suffix}", describe_size(totals)));
         self.counts("faults", &totals.faults);
         self.item("messages", &describe_messages(totals));
         for (label, text) in overview::load_lines(totals) {
@@ -57,8 +57,8 @@ impl SummaryWriter {
     fn metric_sections(&mut self, totals: &Totals) {
         let (inline, mut tables): (Vec<_>, Vec<_>) =
             sections(totals).into_iter().partition(Section::is_inline);
-        // `false` sorts first. The latency under steady traffic leads, and verbose-only tables come last. The
-        // tables that are specific to a scenario come before the latency that every scenario has.
+        // `false` sorts first, so the order is: the latency under steady traffic, the scenario's own tables,
+        // the latency that every scenario has, and the verbose-only tables.
         tables.sort_by_key(|table| {
             let is_steady_latency = table.id == STEADY_LATENCY;
             let is_verbose_only = !table.is_shown_by_default;
@@ -73,7 +73,7 @@ impl SummaryWriter {
     }
 }
 
-/// Describes the simulated time and the numbers of nodes and events.
+/// Describes the total simulated time, the number of nodes in the largest run, and the total of events.
 pub(crate) fn describe_size(totals: &Totals) -> String {
     let simulated = duration(u64::try_from(totals.covered_ns).unwrap_or(u64::MAX));
     let up_to = if totals.seeds > 1 { "up to " } else { "" };

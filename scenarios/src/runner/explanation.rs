@@ -1,15 +1,17 @@
-//! Explains a violation: the plan in words, what faults did to its subject, and the sequence diagram.
+//! Explains a violation with the plan in words, its cause, and a sequence diagram. The plan is run once more
+//! to collect these.
 //!
-//! The plan is run once more to collect these. The *subject* of a violation is the state that it concerns,
-//! such as a record on disk, and its [`FaultRecord`] lists the effects of faults on that state. A minimal
-//! case is recognised by `Plan::shows`, which names the invariant that it violates.
+//! The *subject* of a violation is the state that it concerns, such as a record on disk. The cause is what
+//! faults did to the subject ([`FaultEffects`]), or else a list of the faults that came before the violation.
+//! For an external program, an `Investigation` follows the run, and its `Diagnosis` can give a more precise
+//! cause.
 
 use crate::runner::{diagnosis, timeline};
 use crate::support::simulate::{RunSettings, gather_explained};
 use groundhog_reports::Failure;
 use groundhog_reports::timeline::{Diagram, Timeline, Until};
 use groundhog_sim::external::{Diagnosis, Investigation};
-use groundhog_sim::invariants::Explanation as FaultRecord;
+use groundhog_sim::invariants::Explanation as FaultEffects;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::ledger::observer::Line;
@@ -85,11 +87,13 @@ impl Explanation {
         let diagram = timeline::diagram(plan, Until::Invariant(invariant.to_owned()), BTreeSet::new());
         let investigation = plan.protection.is_external().then(|| Investigation::new(invariant));
         let gathered = Gathered { diagram, unplanned: BTreeMap::new(), investigation };
-        // `records` has the fault record of each violation, in the same order.
-        let ((outcome, records), gathered) = gather_explained(plan, run_settings, gathered, Gathered::add)?;
+        // `effects_by_violation` is in the same order as the outcome's violations.
+        let ((outcome, effects_by_violation), gathered) =
+            gather_explained(plan, run_settings, gathered, Gathered::add)?;
         let Gathered { diagram, unplanned, investigation } = gathered;
-        let mut violations = outcome.violations.iter().zip(&records);
-        let Some((violation, record)) = violations.find(|(violation, _)| violation.invariant == invariant)
+        let mut violations = outcome.violations.iter().zip(&effects_by_violation);
+        let Some((violation, on_subject)) =
+            violations.find(|(violation, _)| violation.invariant == invariant)
         else {
             return Ok(None);
         };
@@ -101,13 +105,14 @@ impl Explanation {
         let first_violation = first.map(|first| (first.invariant, describe(first)));
 
         // The diagnosis of an external program can replace or extend the general cause.
-        let general_cause = cause(record, faults_until(violation.at, plan, &outcome, unplanned));
+        let general_cause = cause(on_subject, faults_until(violation.at, plan, &outcome, unplanned));
         let diagnosis = investigation.map(|investigation| investigation.conclude(violation));
-        let cause = diagnosis::cause(diagnosis.as_ref(), record, general_cause);
+        let cause = diagnosis::cause(diagnosis.as_ref(), on_subject, general_cause);
         let cause = cause.iter().map(|sentence| names.sentence(violation.node, sentence)).collect();
         let description = describe(violation);
 
         let timeline = diagram.timeline(&outcome, TEXT_COLUMNS);
+        // Only a minimal case names the invariant that it violates, in `shows`.
         let is_minimal_case = plan.shows.is_some();
         // `story` is the sequence diagram, and `planned` is its description of the plan. That is empty for a
         // long plan, but a minimal case is always described.
@@ -225,9 +230,9 @@ fn truncated_lines(sentences: &[String]) -> String {
 }
 
 /// The recorded effects on the violation's subject. Without any, the faults that preceded the violation.
-fn cause(record: &FaultRecord, mut faults: Vec<String>) -> Vec<String> {
-    if !record.effects.is_empty() {
-        return record.effects.clone();
+fn cause(on_subject: &FaultEffects, mut faults: Vec<String>) -> Vec<String> {
+    if !on_subject.effects.is_empty() {
+        return on_subject.effects.clone();
     }
     if faults.is_empty() {
         return vec!["no fault was involved".to_owned()];
@@ -236,7 +241,7 @@ fn cause(record: &FaultRecord, mut faults: Vec<String>) -> Vec<String> {
         faults.splice(MAX_FAULTS.., [format!("and {} more", faults.len() - MAX_FAULTS)]);
     }
     let faults = faults.join("; ");
-    vec![match &record.subject {
+    vec![match &on_subject.subject {
         Some(subject) => format!("no fault damaged {subject}; the violation followed these faults: {faults}"),
         None => format!("the violation followed these faults: {faults}"),
     }]
@@ -256,11 +261,15 @@ fn unplanned_fault(event: &Event<'_>) -> Option<String> {
 
 /// The distinct labels of the faults that had taken effect by `at`.
 fn faults_until(at: SimTime, plan: &Plan, outcome: &Outcome, unplanned: UnplannedFaults) -> Vec<String> {
-    let clocks = plan.initial_clock_faults().into_iter().map(|fault| fault.label());
-    let spans = outcome.fault_spans.iter().filter(|span| span.from <= at).map(|span| span.label.clone());
+    let initial_clock_faults = plan.initial_clock_faults().into_iter().map(|fault| fault.label());
+    let planned = outcome.fault_spans.iter().filter(|span| span.from <= at).map(|span| span.label.clone());
     let unplanned = unplanned.into_iter().filter(|(_, first)| *first <= at).map(|(label, _)| label);
     let mut listed = BTreeSet::new();
-    clocks.chain(spans).chain(unplanned).filter(|label| listed.insert(label.clone())).collect()
+    initial_clock_faults
+        .chain(planned)
+        .chain(unplanned)
+        .filter(|label| listed.insert(label.clone()))
+        .collect()
 }
 
 #[cfg(test)]
@@ -279,14 +288,14 @@ mod tests {
 
     #[test]
     fn a_cause_denies_faults_only_if_there_was_none() {
-        let untouched = FaultRecord::new("record a".to_owned(), Vec::new());
+        let untouched = FaultEffects::new("record a".to_owned(), Vec::new());
         let crash = || vec!["process crash, node 1".to_owned()];
         assert_eq!(cause(&untouched, Vec::new()), ["no fault was involved"]);
-        for record in [untouched, FaultRecord::default()] {
-            let text = cause(&record, crash()).concat();
+        for on_subject in [untouched, FaultEffects::default()] {
+            let text = cause(&on_subject, crash()).concat();
             assert!(text.ends_with(": process crash, node 1") && !text.contains("involved"), "{text}");
         }
-        let damaged = FaultRecord::new("record a".to_owned(), vec!["a bit flipped".to_owned()]);
+        let damaged = FaultEffects::new("record a".to_owned(), vec!["a bit flipped".to_owned()]);
         assert_eq!(cause(&damaged, crash()), ["a bit flipped"]);
     }
 }

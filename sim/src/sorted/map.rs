@@ -2,7 +2,7 @@
 //! short vectors (chunks).
 //!
 //! A lookup is a binary search for the chunk and then one inside it. An insertion or removal moves only the
-//! entries of one chunk, so large maps stay fast. Each method does the same as its namesake in `BTreeMap`.
+//! entries of one chunk, so large maps stay fast. Undocumented public methods behave as in `BTreeMap`.
 
 use super::iter::{Chunk, Iter, Position};
 use std::borrow::Borrow;
@@ -10,7 +10,7 @@ use std::cmp::Ordering;
 use std::ops::{Bound, Index, RangeBounds};
 use std::{fmt, iter, mem, vec};
 
-/// A full chunk is split in two before an insertion.
+/// A full chunk is split in two before an insertion, unless the new key is the highest in the map.
 pub(super) const MAX_CHUNK_ENTRIES: usize = 64;
 
 /// A chunk gives back its spare memory once it has room for this many times its entries.
@@ -239,7 +239,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 }
 
-/// A key whose value is created if it is missing.
+/// The result of `SortedMap::entry`. It gives access to a key's value, and inserts one if there is none.
 pub(crate) struct Entry<'a, K, V> {
     map: &'a mut SortedMap<K, V>,
     key: K,

@@ -1,9 +1,9 @@
 //! The binary encoding of events, used for fingerprints and for comparing events.
 //!
 //! Different events have different encodings, and no encoding is a prefix of another, so a concatenation is
-//! unambiguous. The exception is that hashes are truncated: a digest to its first 16 bytes, and a DID or
-//! record name to its first 8. That is enough, because a fingerprint only guards against accidental
-//! collisions.
+//! unambiguous. The exception is that hashes are truncated: a digest to its first 16 bytes, and an account's
+//! identifier (DID) or a record name to its first 8. That is enough, because a fingerprint only guards
+//! against accidental collisions.
 
 use super::{BatchNumber, RecordName, Roles, Step, Table, TransitionNumber};
 use crate::host::disk::DiskErrorKind;
@@ -29,7 +29,8 @@ pub trait Encode {
     /// Appends the encoding to `out`.
     fn encode(&self, out: &mut Vec<u8>);
 
-    /// Appends the encoding of an optional value to `out`: by default, a presence byte and then the value.
+    /// Appends the encoding of an optional value to `out`: by default, a presence byte and then the value. A
+    /// type can override this to save that byte.
     fn encode_option(option: &Option<Self>, out: &mut Vec<u8>)
     where
         Self: Sized,

@@ -1,11 +1,12 @@
-//! Tests that each injected bug of the registry shows its symptom, and that the correct engine does not.
+//! Tests that each injected bug of the registry shows its symptom, and that the correct engine does not. Test
+//! names describe the symptom.
 //!
-//! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
-//! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
+//! Each test starts at the Unix second `START_S`. `message(id)` is a submission that has expired once
+//! `PAST_EXPIRY_MS` (61 s) have passed, and whose handler accepts it at once. Each submission uses a new
+//! connection. The registry *reserves* a message's id before it calls the handler.
+//!
+//! An *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
 //! finish.
-//!
-//! Each test starts at the Unix second `START_S`, and a `message` has expired `PAST_EXPIRY_MS` later. The
-//! registry *reserves* a message's id before it calls the handler.
 
 use super::{Handler, PAST_EXPIRY_MS, START_S, Server, Submission, message};
 use crate::bugs::{Bug, Bugs};
@@ -29,7 +30,8 @@ fn with_and_without(bug: Bug, config: RegistryConfig, schedule: impl Fn(&Server)
     Results { buggy: run(Bugs::NONE.with(bug)), correct: run(Bugs::NONE) }
 }
 
-/// A message that is signed under the certificate with this `number`.
+/// A message that is signed under the certificate with this `number`. All messages have the same signer, and
+/// reserving one invalidates the certificates with lower numbers.
 fn with_certificate(submission: Submission, number: u64) -> Submission {
     Submission { certificate: Some(number), ..submission }
 }
@@ -207,8 +209,8 @@ fn a_panic_keeps_an_id_that_a_rejection_frees() {
     assert_eq!(results.correct, "rejected accept; 2 handled");
 }
 
-/// Submits an old message whose handler outlasts its expiry, and three copies of a newer message with the
-/// same id. Copy A arrives while the old handler runs, and B and C arrive after it has ended.
+/// Submits an old message that expires at 61 s and is rejected at 70 s, and three copies of a newer message
+/// with the same id. Copy A arrives between those times, and B and C arrive at 71 s.
 fn reuse_id_around_late_rejection(bugs: Bugs) -> Server {
     let server = Server::start(RegistryConfig { bugs, ..releasing() });
     let old = Submission { handler: Handler::Rejects, handler_ms: PAST_EXPIRY_MS + 9_000, ..message(1) };

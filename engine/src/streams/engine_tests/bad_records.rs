@@ -64,8 +64,8 @@ async fn a_corrupt_record_refuses_its_own_stream_and_is_kept() {
     let mut node = node_with_two_streams().await;
     let path = record_path(&store_root(), record_of(ALICE));
     let mut content = node.machine.content(&path).expect("a record").to_vec();
-    let byte_in_record = 100;
-    content[byte_in_record] ^= 1;
+    let any_checksummed_byte = 100;
+    content[any_checksummed_byte] ^= 1;
     node.machine.put(&path, &content);
     node.restart().await;
     let reason = Unrestorable::File(BadReason::Undecodable(frame::FrameError::Checksum));
@@ -125,9 +125,9 @@ async fn a_valid_file_with_an_invalid_value_is_refused_with_the_right_reason() {
     let receiver_value =
         |origin| record::encode_receiver(&stream_from(origin), &window, &[], Introducer::Own, NOW);
     let valid = receiver_value(ALICE);
-    // A value ends with its introducer and spent time. Earlier builds did not write them, and such a value is
-    // rejected as `WithoutCharge`.
-    let introducer_and_spent_bytes = 5;
+    // A value ends with its *charge*: the introducer and the spent time, which take five bytes here. Earlier
+    // builds did not write them, and such a value is rejected as `WithoutCharge`.
+    let charge_bytes = 5;
     let undecodable_length = 50;
     let cases = [
         // The value of another stream, and of the other table.
@@ -135,10 +135,7 @@ async fn a_valid_file_with_an_invalid_value_is_refused_with_the_right_reason() {
         (record::encode_sender(&stream_from(ALICE), Sequence(ADMITTED)), Unrestorable::Misfiled),
         // A value that is truncated early, and one in the format of an earlier build.
         (valid.slice(..undecodable_length), Unrestorable::Value(record::RecordError::Undecodable)),
-        (
-            valid.slice(..valid.len() - introducer_and_spent_bytes),
-            Unrestorable::Value(record::RecordError::WithoutCharge),
-        ),
+        (valid.slice(..valid.len() - charge_bytes), Unrestorable::Value(record::RecordError::WithoutCharge)),
     ];
     for (value, reason) in cases {
         let mut node = node_with_two_streams().await;
@@ -159,8 +156,8 @@ async fn a_bad_record_counts_against_the_capacity_of_both_tables() {
     node.restart().await;
     assert_eq!(node.verdict(transaction_from(CAROL, 1)).await, "stream-capacity-exceeded");
     assert_eq!(node.verdict(transaction_from(BOB, ADMITTED + 1)).await, "advance");
-    // The bad record also takes one of the two places in the sender table. Reserving one sequence of Alice's
-    // application stream takes the other, so her control stream is refused.
+    // The bad record also takes one of the two places in the sender table. The node now sends as Alice:
+    // `reserve_range` gives the other place to her application stream, so her control stream is refused.
     assert_eq!(node.reserve_range(1).await, 0..=0, "the sender table has room for one stream");
     let refused = node.reserve_as(&signer_of(ALICE), Class::Control, 1).await.unwrap_err();
     assert_eq!(refused.id(), "stream-capacity-exceeded");

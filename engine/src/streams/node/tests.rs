@@ -1,11 +1,12 @@
 //! Tests of the node's public interface, driven by a scripted transport.
 //!
-//! A test signs frames on a sending node, and feeds them to a receiving node with the [`Route`] that their
-//! routing header would specify. It then checks the [`Script`]'s log, which has one entry per outcome:
-//! `dispatched`, `forwarded`, `held`, `timed-out` or the id of an error.
+//! A test signs frames on a sending node, and feeds them to the node under test, which normally signs as
+//! `receiver()`. Each frame comes with the [`Route`] that its routing header would specify: deliver it here
+//! (`Local`), relay it (`Forward`), or keep it as mail for an absent node (`Hold`). The test then checks the
+//! [`Script`]'s log, which has one entry per outcome: `dispatched`, `forwarded`, `held`, `timed-out` or the
+//! id of an error.
 //!
 //! A *lookup* is a message whose unsigned routing header, not its signed destination, decides where it ends.
-//! `receiver()` is the signer of the node to which messages are normally addressed.
 
 use super::*;
 use crate::bugs::Bugs;
@@ -90,6 +91,7 @@ impl Transport for Script {
     }
 
     fn source(&self, _: &usize) -> Source {
+        // The peer has no connection slot, so its streams are charged to the shared pool.
         Source::SLOTLESS
     }
 
@@ -182,7 +184,8 @@ async fn damaged_frames_do_not_stop_the_lane() {
     let mut forged = intact.to_vec();
     *forged.last_mut().unwrap() ^= 1;
     let node = boot(&TestMachine::new(), receiver()).await;
-    let truncated = intact.slice(..40);
+    let undecodable_length = 40;
+    let truncated = intact.slice(..undecodable_length);
     let log = receive(&node, Route::Local, &[truncated, forged.into(), intact]).await;
     assert_eq!(log, ["undecodable", "bad-signature", "dispatched"]);
 }
@@ -201,6 +204,7 @@ async fn a_lookup_ends_where_its_header_specifies_whether_whole_or_chunked() {
 #[tokio::test]
 async fn a_relay_splits_a_long_lookup_and_its_last_hop_dispatches_it_once() {
     let frames = signed_frames(LOOKUP, receiver().account(), 2 * LONG_BYTES).await;
+    // The relay is the lookup's signed destination, but the header sends the lookup further.
     let relay = boot(&TestMachine::new(), receiver()).await.with_chunk_bytes(CHUNK_BYTES);
     let script = Script::default();
     let forwarded = Arc::clone(&script.forwarded);
@@ -265,6 +269,7 @@ async fn a_timeout_does_not_undo_the_admission() {
     machine.block_operation("flush");
     let impatient = Script { timeout: Some(Duration::from_secs(1)), ..Script::default() };
     assert_eq!(impatient.run(&node, Route::Local, &frames).await, ["timed-out"]);
+    // The commit now completes, although its caller has stopped waiting.
     machine.unblock();
     assert_eq!(receive(&node, Route::Local, &frames).await, ["replay"]);
 }

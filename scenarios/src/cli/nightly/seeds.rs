@@ -1,15 +1,14 @@
-//! The phases of a nightly run that use new seeds: each scenario's first seed, random settings, and the rest
-//! of the seed list.
+//! The phases of a nightly run that use new seeds. They run in this order:
 //!
-//! One seed of each scenario runs early, so that every scenario is covered even if time runs out. Those runs
-//! also measure the machine's [`Pace`]. The remaining seeds run in *batches* of a few seconds, and new
-//! failures are shrunk between two batches.
+//! 1. The first seed of each scenario, so that all are covered even if time runs out. These runs also measure
+//!    the machine's [`Pace`]. A *long* scenario, whose one seed could take the time of many others, waits.
+//! 2. Random settings, if the command line fixes their number. Otherwise they alternate with the new seeds.
+//! 3. The remaining first seeds, and then all other seeds. They run in *batches* of a few seconds, and new
+//!    failures are shrunk between two batches.
 //!
-//! The *targets* are the scenarios under test. The *seed list*, `spec`, specifies which seeds each of them
-//! runs. A single run is written as a pair of its seed and the index of its target.
-//!
-//! The *backlog* lists what earlier nightly runs had no time for. A scenario is *long* if one seed has so
-//! many events that it could take the time of many others. A *shard* is one machine's part of a nightly run.
+//! The *targets* are the scenarios under test, and the *seed list*, `spec`, specifies their seeds. A run is a
+//! pair of a seed and the index of a target. A *shard* is one machine's part of the work, and the *backlog*
+//! lists what earlier nightly runs had no time for.
 
 use super::costs::{self, Item, Pace};
 use super::phases::Worker;
@@ -62,8 +61,8 @@ impl Worker<'_> {
         items
     }
 
-    /// Runs one seed of each scenario that is not long, and returns the speed at which they ran. With
-    /// `--seeds` the scenarios are not sorted, so this stops at the first long one.
+    /// Runs one seed of each scenario before the first long one, and returns the speed at which they ran.
+    /// Without `--seeds` the long ones are last. `run_new_seeds` runs the first seeds that remain.
     pub fn run_first_seeds(&self, deadline: Instant) -> Pace {
         let total_events =
             || self.results.tally().by_target.iter().map(|target| target.totals.events).sum::<u64>();
@@ -108,8 +107,8 @@ impl Worker<'_> {
             check_every: Some(CHECKED_EVERY),
         };
         self.run_until(deadline, &campaign.run_settings.stop, || {
-            // This returns whether any run was skipped or stopped. The result is not needed, because the
-            // monitor reports the reason for a stop.
+            // This returns whether any run was skipped or stopped. The result is not needed, because
+            // `monitor`, which stops runs on a signal or a limit, reports the reason.
             campaign.run(runs, &results.tally, self.monitor, || {
                 progress.step(|| results.tally().failed_runs());
                 results.write_so_far();
@@ -177,7 +176,8 @@ impl Worker<'_> {
         self.record_scenarios_without_seed();
     }
 
-    /// Leaves out the long scenarios that will probably not finish by `deadline`, unless all are long.
+    /// Leaves out the long scenarios that will probably not finish by `deadline`. If all are long, all are
+    /// kept, because no short scenario could use the time.
     fn first_seed_items_that_fit(&self, deadline: Instant, pace: Pace) -> Vec<Item> {
         let time_left = deadline.saturating_duration_since(Instant::now());
         let mut items = self.first_seed_items();
@@ -214,6 +214,7 @@ impl Worker<'_> {
 
     fn shrink_failures(&self, deadline: Instant, budget: &Budget) {
         if !self.monitor.is_stopped() {
+            // Write the results so far if the process must exit in the middle of shrinking.
             let on_forced_exit = || self.results.finish_early(self.monitor);
             self.results.shrink_causes(Some(deadline), budget, &on_forced_exit);
         }

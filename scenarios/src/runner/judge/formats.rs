@@ -21,7 +21,8 @@ use serde::de::IgnoredAny;
 /// A file with more text than this before its first record is probably not a log.
 const MAX_TITLE_LINES: u64 = 10;
 
-/// Fields that show a line to be a record about a message, and not a title.
+/// Fields that a title is unlikely to name. A skipped line with one of them was probably a record, so it is
+/// reported as an error.
 const MESSAGE_FIELDS: [&str; 3] = ["observed", "sequence", "expires_at"];
 
 /// Starts a terminal's colour code.
@@ -38,7 +39,7 @@ pub enum Item {
     },
     /// A line of other text before the first record.
     Title,
-    /// A blank line, a comment or a table's header.
+    /// A line to skip that is not a title: a blank line, a comment or a table's header.
     Blank,
 }
 
@@ -102,8 +103,8 @@ impl<'a> LineFormats<'a> {
         }
     }
 
-    /// Whether a record or a table header has been read. Either settles that the log is read line by line.
-    /// Titles and blank lines leave its layout open.
+    /// Whether a record or a table header has been read. The log is then known to be read line by line, and
+    /// not as one JSON array or as indented objects. Titles and blank lines do not show which it is.
     pub const fn is_line_based(&self) -> bool {
         self.has_records || self.table.is_some()
     }
@@ -183,8 +184,10 @@ impl<'a> LineFormats<'a> {
         if line.trim_ascii_start().starts_with(b"{") {
             return Ok(Item::untimed(Record::Json(line)));
         }
+        // A line that is not UTF-8 is treated as empty text here, so it matches no format.
         let text = str::from_utf8(&line).unwrap_or_default().trim_end();
         if let Some(item) = self.prefixed_json(text).or_else(|| self.logfmt_record(text)) {
+            // `after_spans` removes any spans from the start of the text.
             self.has_spans |= after_spans(text).len() < text.len();
             return Ok(item);
         }

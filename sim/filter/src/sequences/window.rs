@@ -1,18 +1,21 @@
-//! Systematic sequences for a sliding window. Each fills the window, jumps to a higher position, and then
-//! *scans* the new window twice by offering the positions in it and just below it.
+//! Systematic sequences for a sliding window.
+//!
+//! Each is a `Pattern` of four phases: fill the window, jump to a higher position, and *scan* the new window
+//! once in each direction. A scan offers the positions in the window and just below it, so the second scan
+//! replays the first. A pattern's *variation* adds something to the phases, such as a restart.
 //!
 //! A *position* is a sequence number that never wraps, and a *word* is 64 bits of a filter's bitmap. The
-//! *promise* is what the filter under test guarantees. A *pattern* lists the positions to offer in four
-//! phases. Its *variation* is what it adds to them, such as a restart.
+//! *promise* is what the filter under test guarantees.
 
 use super::builder::round_down;
 use super::pattern::{variations, Pattern};
 use super::positions::{boundary_distances, lead_in, reversed, start_positions, BELOW_WINDOW, WORD_BITS};
 use crate::promise::Promise;
 
-/// A longer range of numbers is sampled.
+/// The most consecutive positions that are all offered. A longer range is sampled to keep sequences short.
 const MAX_SCANNED: u64 = 400;
-/// The largest window in which every position is offered.
+/// The largest window in which every position is offered. A scan also covers `BELOW_WINDOW + 1` positions
+/// below the window.
 pub(crate) const MAX_SCANNED_WINDOW: u64 = MAX_SCANNED - BELOW_WINDOW - 1;
 
 /// How a window is filled before the jump: every `stride`th of `span` consecutive positions is offered.
@@ -22,21 +25,22 @@ struct Fill {
     stride: usize,
 }
 
-/// Patterns that fill a window of `size` positions with one, all or alternate items, jump, and then scan it
-/// in both directions.
+/// Patterns for a window of `size` positions. They fill it with one, all or alternate items, and jump by
+/// distances at which filters tend to fail.
 pub(super) fn window_patterns(promise: &Promise, size: u64) -> Vec<Pattern> {
     let fills = [Fill { span: 1, stride: 1 }, Fill { span: size, stride: 1 }, Fill { span: size, stride: 2 }];
     let mut patterns = Vec::new();
     for variation in variations(promise) {
         for fill in fills {
             for jump in boundary_distances(size).into_iter().filter(|jump| *jump <= promise.longest_jump()) {
-                for start in start_positions(promise, jump.saturating_add(fill.span), jump, variation) {
+                let pattern_length = jump.saturating_add(fill.span);
+                for start in start_positions(promise, pattern_length, jump, variation) {
                     let Phases { filling, jump_target, upwards, downwards } =
                         phases_from(promise, size, start, fill, jump);
-                    // A restart comes before the jump here, and after it in the second pattern.
+                    // Scan downwards first. If the variation is a restart, it comes before the jump.
                     let phases = [filling.clone(), vec![jump_target], downwards.clone(), upwards.clone()];
                     patterns.push(Pattern { phases, variation, restart_after_phase: 0 });
-                    // The second pattern scans upwards first, and starts only at the first number.
+                    // From one of the starts, also scan upwards first, with any restart after the jump.
                     if start == promise.first {
                         let phases = [filling, vec![jump_target], upwards, downwards];
                         patterns.push(Pattern { phases, variation, restart_after_phase: 1 });

@@ -5,7 +5,8 @@
 //! seeded latency, which orders the calls of different replicas.
 //!
 //! An outage, a lost reply or a crash of the server breaks connections. As on a real network, a replica
-//! learns of that only when it uses one, so Groundhog observes which request met the fault.
+//! learns of that only when it uses one. Groundhog can therefore tell which packet's decision met the fault,
+//! and allow the replica to refuse that packet.
 //!
 //! This file holds the simulated part: the calls and replies in flight. [`replica`] and [`server`] connect it
 //! to the real sockets at either end. A [`Mailbox`] holds the items for one end until they are due.
@@ -57,7 +58,7 @@ struct Call {
 enum ToServer {
     Call(Call),
     Broken(ConnectionId),
-    /// Lets the server's timers run, for a call that is still unanswered.
+    /// Lets the server run its timers that are due, because the reply to a waiting call may depend on one.
     Tick,
 }
 
@@ -82,7 +83,7 @@ struct Route {
     replies: Mailbox<ToReplica>,
     /// The calls that the server has not finished.
     calls_in_flight: u64,
-    /// The message of the packet that the replica is deciding.
+    /// The message of the packet that the replica is deciding. It is kept to detect races.
     message: Option<MessageId>,
     /// Whether latencies are skipped. They are during a boot, unless `exec.timed_boots` is set.
     is_instant: bool,
@@ -95,6 +96,7 @@ pub(super) struct Gate {
     server: NodeId,
     /// The longest latency of a call or a reply.
     max_latency_us: u64,
+    /// Whether the server has booted and is listening.
     is_server_ready: bool,
     calls: Mailbox<ToServer>,
     /// Indexed by node.
@@ -116,7 +118,7 @@ pub(super) fn with_gate<T>(world: &World, action: impl FnOnce(&mut Gate) -> T) -
     })
 }
 
-/// Like [`with_gate`], from a node's task.
+/// Like [`with_gate`], for a node's task. A `Peer` is such a task's handle to the simulation.
 fn with_peer_gate<T>(peer: &Peer, action: impl FnOnce(&mut Gate) -> T) -> T {
     with_world(peer, |world| with_gate(world, action))
 }
@@ -204,7 +206,7 @@ impl Gate {
         route.calls_in_flight > 0 || route.replies.first_due().is_some()
     }
 
-    /// Whether another replica is deciding a copy of the same packet.
+    /// Whether another replica is deciding a copy of the same packet. If so, the run has tested a race.
     fn is_racing(&self, replica: NodeId, message: MessageId) -> bool {
         let mut routes = self.routes.iter().enumerate();
         routes.any(|(index, route)| index != replica.index() && route.message == Some(message))

@@ -1,13 +1,14 @@
-//! Aims each fault and burst at the steady traffic: it strikes within the measured time, at the measured
-//! nodes.
+//! Aims each fault and burst at the steady traffic, so that it strikes the measured nodes within the measured
+//! time.
+//!
+//! A generator adds each fault or burst to the plan under construction, the [`Draft`], using a separate
+//! seeded random stream ([`Dice`]). This module attaches an [`Aim`] to that stream. The draft's methods that
+//! pick a node, link or time then return the aim, so the same generator works with and without steady
+//! traffic.
 //!
 //! A [`Series`] is all the occurrences of one kind of fault or burst. Its [`Subject`] is what that kind
-//! affects, such as a node or a link, and its [`Target`] is the scenario's choice of which ones. Most series
-//! are *placed*, which means that this module chooses their times and targets.
-//!
-//! Each occurrence is generated from its own random stream ([`Dice`]), which carries its [`Aim`]. The methods
-//! of [`Draft`] that pick a node, link or time return the aim if there is one, so a generator works with and
-//! without steady traffic.
+//! affects, such as a node or a link, and its [`Target`] is the scenario's choice of which ones. A series is
+//! *placed* if it is aimed at all, which most are.
 
 use super::keys::Target;
 use super::kinds::Subject;
@@ -32,7 +33,7 @@ pub(crate) struct Steady {
     pub start_us: u64,
     /// The measured time.
     pub window_us: Range<u64>,
-    /// A time after which evenly spaced traffic repeats.
+    /// The period of evenly spaced traffic. A fault should be equally likely at every point of it.
     pub cycle_us: u64,
 }
 
@@ -87,7 +88,7 @@ impl Steady {
         let senders = self.targeted_senders(target, turn).iter().copied();
         let targets_receiver = matches!(target, Target::Auto | Target::Receiver);
         match series.group.subject {
-            // The generators of these kinds choose their own targets.
+            // The generators of these kinds choose their own nodes. An attack is aimed only in time.
             Subject::Attack | Subject::Unplaced => vec![Place::RANDOM],
             Subject::Burst => senders
                 .map(|sender| Place { node: Some(sender), link: Some(self.last_link(sender)) })
@@ -117,7 +118,7 @@ impl Steady {
 
 impl Draft {
     /// The random streams of `count` faults or bursts. With steady traffic, there is one for each place that
-    /// they strike.
+    /// they strike. `purpose` names the streams, which keeps them independent of other generators' streams.
     pub(crate) fn occurrence_streams(&self, key: &Key, count: u64, purpose: &str) -> Vec<Dice> {
         if count > 0
             && let Some(steady) = &self.steady
@@ -126,7 +127,6 @@ impl Draft {
         {
             return self.aimed_occurrences(steady, &series, count, purpose);
         }
-        // Streams without an aim.
         self.random_streams(count, purpose)
     }
 
@@ -146,7 +146,8 @@ impl Draft {
             length_us: series.length_us(),
         };
         let mut timing_dice = self.dice(&format!("times of {}", series.count_key.path), 0);
-        let first_sender = timing_dice.below(steady.senders.len() as u64) as usize;
+        // Senders that are struck in turn start from a random one.
+        let first_turn = timing_dice.below(steady.senders.len() as u64) as usize;
         let starts_us = self.sample_starts_us(steady, series, &timing, count, &mut timing_dice);
         let mut streams = Vec::new();
         for (index, &at_us) in starts_us.iter().enumerate() {
@@ -155,7 +156,7 @@ impl Draft {
                 Some(next_us) => next_us.saturating_sub(timing.length_us),
                 None => timing.last_start_us(),
             };
-            for Place { node, link } in steady.places(series, first_sender + index) {
+            for Place { node, link } in steady.places(series, first_turn + index) {
                 // On a ring, the senders have no link to the receiver.
                 let link = link.filter(|(from, to)| self.are_linked(*from, *to));
                 // All places of one occurrence get the same random values, and differ only in their aim.

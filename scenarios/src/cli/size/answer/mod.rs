@@ -3,7 +3,7 @@
 //!
 //! A *trial* runs some seeds with one value of the varied key, and passes if it meets every requirement. A
 //! [`Check`] is one requirement, resolved to a metric. The search looks for a [`Boundary`]: a passing
-//! (`good`) value next to a failing (`bad`) one. The good value is the answer.
+//! (`good`) value and the nearest failing (`bad`) one. The good value is the answer.
 //!
 //! After the search, the *confirmation* repeats trials with more seeds or a longer run. The [`Finding`]
 //! records whether each tested value passed. Its *decisive* verdicts are those of the confirmation if there
@@ -72,7 +72,7 @@ pub struct Answer {
     pub clearly_bad: Option<i64>,
     /// The answer as one sentence.
     pub sentence: String,
-    /// A description of the interval up to `clearly_bad`, if it is wider than the precision.
+    /// A description of the interval from the answer to `clearly_bad`.
     interval: Option<String>,
     /// The traffic and faults under which the answer holds.
     pub assumptions: Option<String>,
@@ -150,7 +150,7 @@ struct Analysis<'a> {
 }
 
 impl Analysis<'_> {
-    /// The most thorough trial of a value.
+    /// The latest trial of a value, which is also its most thorough.
     fn last_trial(&self, value: i64) -> &Trial {
         self.trials.iter().rfind(|trial| trial.value == value).expect("every verdict comes from a trial")
     }
@@ -164,7 +164,7 @@ impl Analysis<'_> {
         let key = self.experiment.varied.path();
         let required: Vec<&str> = self.checks.iter().map(|check| check.requirement.text.as_str()).collect();
         let required = required.join(" and ");
-        let (qualifier, values) = match &self.experiment.values {
+        let (listed, values) = match &self.experiment.values {
             Values::Range { low, high } => {
                 ("", format!("from {} to {}", self.readable(*low), self.readable(*high)))
             }
@@ -181,9 +181,7 @@ impl Analysis<'_> {
                 let extreme = if good < bad { "highest" } else { "lowest" };
                 let bad_outcome = if self.certainly_fails(bad) { "fails" } else { "may fail" };
                 let [good, bad] = [good, bad].map(|value| self.readable(value));
-                format!(
-                    "the {extreme} {qualifier}{key} that meets {required} is {good}; {bad} {bad_outcome}."
-                )
+                format!("the {extreme} {listed}{key} that meets {required} is {good}; {bad} {bad_outcome}.")
             }
             (Status::AllPass, _) => format!("every tested {key} {values} meets {required}: {UNBRACKETED}."),
             _ => format!("no tested {key} {values} meets {required}: {UNBRACKETED}."),

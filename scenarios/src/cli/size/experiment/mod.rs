@@ -1,8 +1,8 @@
 //! Validates the question of `size` against its scenario, and builds the scenario of each trial.
 //!
-//! The *question* is `--vary`, `--by`, `--require` and the related options. An `Axis` is one key with its
-//! range or list of values. A `Draw` is a key's value in a scenario, which is either fixed or sampled for
-//! each seed. A `Target` is what a run takes as input: a loaded scenario with its settings, or a fixed plan.
+//! The *question* is `--vary`, `--by`, `--require` and the related options. The scenario's `[question]`
+//! section supplies their defaults. An `Axis` is one key with its range or list of values, and a `Setting` is
+//! one key with one value. A *trial* runs the scenario with one setting from each axis, loaded as a `Target`.
 
 mod keys;
 mod question;
@@ -45,7 +45,7 @@ pub struct Experiment<'a> {
     pub sampling: Sampling,
     /// The precision of the search, and whether a confirmation follows it.
     pub options: Options,
-    /// Whether trials raise the scenario's bound on refusals to 100 %, because it has become a requirement.
+    /// Whether trials set `REFUSAL_BOUND` to 100 %. They do if `refusal_bound` has made it a requirement.
     lifts_refusal_bound: bool,
     plan_options: &'a PlanOptions,
     first_seed: u64,
@@ -61,6 +61,7 @@ impl<'a> Experiment<'a> {
                 "{name} has no question of its own: add --vary KEY=LO..HI and --require, such as 'p99<100ms'"
             )
         })?;
+        // Only the command line's own options are checked, not the scenario's defaults.
         let has_range_options =
             arguments.question.precision.is_some() || arguments.question.confirm_seeds.is_some();
         if has_range_options && !vary.is_range {
@@ -176,11 +177,12 @@ fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) ->
     let target = target_with(name, &arguments.plan_options, &settings, arguments.from)?;
     let scenario = scenario_of(&target);
     let Some(key) = key_of(scenario, REFUSAL_BOUND) else { return Ok(None) };
-    let is_varied = settings.iter().any(|setting| setting.key == REFUSAL_BOUND);
+    let is_an_axis = settings.iter().any(|setting| setting.key == REFUSAL_BOUND);
+    // A scenario's value is either fixed or sampled for each seed.
     match scenario.distribution(key) {
         // A bound at its default value adds no requirement.
-        Draw::Fixed(bound) if !is_varied && bound == key.default => Ok(None),
-        Draw::Fixed(bound) if !is_varied => {
+        Draw::Fixed(bound) if !is_an_axis && bound == key.default => Ok(None),
+        Draw::Fixed(bound) if !is_an_axis => {
             Ok(Some(Requirement::parse(&format!("{REFUSED_NEW}<={}%", key.format(bound)))?))
         }
         _ => {

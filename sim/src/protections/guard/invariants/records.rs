@@ -1,7 +1,8 @@
 //! The records of a guard's store, and what faults did to them.
 //!
-//! The invariants use [`GuardRecord`] to decide whether a fault excuses a violation, and to explain those
-//! that remain. An [`Effect`] is the simulator's note of what one fault did to one file.
+//! A guard stores its own lease, and a record for each peer with the highest sequence accepted from it. The
+//! invariants use [`GuardRecord`] to decide whether a fault excuses a violation, and to explain those that
+//! remain. An [`Effect`] is the simulator's note of what one fault did to one file.
 //!
 //! An effect is *unavoidable* if even a correct guard loses data to it, as with a lying flush or a restored
 //! backup. Only such an effect excuses a violation. A power failure or a reported disk error does not.
@@ -55,24 +56,25 @@ impl GuardRecord {
         }
     }
 
-    /// The effects of faults on this record, starting with the incarnation `since`.
-    pub fn effects(&self, view: &dyn View, since: Life) -> Vec<Effect> {
-        view.effects_on(self.node, FileId::Record(self.name), since)
+    /// The effects of faults on this record, in boot `since_boot` or later.
+    pub fn effects(&self, view: &dyn View, since_boot: Life) -> Vec<Effect> {
+        view.effects_on(self.node, FileId::Record(self.name), since_boot)
     }
 
-    /// Whether an unavoidable effect, in the incarnation `since` or later, has replaced a version of this
-    /// record that protected the sequence with one that does not.
-    pub fn has_lost(&self, view: &dyn View, since: Life, sequence: u64, record_version: u32) -> bool {
-        // An unusable record protects too: it blocks the peer, or keeps the node from sending.
+    /// Whether an unavoidable effect, in boot `since_boot` or later, has replaced a version of this record
+    /// that protected the sequence with one that does not.
+    pub fn has_lost(&self, view: &dyn View, since_boot: Life, sequence: u64, record_version: u32) -> bool {
+        // A record protects the sequence if it covers it, or if it is unusable: it then blocks the peer, or
+        // keeps the node from sending.
         let protects = |image: &RecordImage| self.covers(image, sequence, record_version) != Some(false);
-        self.effects(view, since).iter().any(|effect| effect.destroyed(protects))
+        self.effects(view, since_boot).iter().any(|effect| effect.destroyed(protects))
     }
 
-    /// Whether the record or its marker has suffered an unavoidable effect in the incarnation `since` or
-    /// later. The marker is a second file, which lets the store notice that the record is missing.
-    pub fn has_fault_effect(&self, view: &dyn View, since: Life) -> bool {
-        let on_marker = view.effects_on(self.node, FileId::Marker(self.name), since);
-        self.effects(view, since).iter().chain(&on_marker).any(|effect| effect.cause.is_unavoidable())
+    /// Whether the record or its marker has suffered an unavoidable effect in boot `since_boot` or later. The
+    /// marker is a second file, which lets the store notice that the record is missing.
+    pub fn has_fault_effect(&self, view: &dyn View, since_boot: Life) -> bool {
+        let on_marker = view.effects_on(self.node, FileId::Marker(self.name), since_boot);
+        self.effects(view, since_boot).iter().chain(&on_marker).any(|effect| effect.cause.is_unavoidable())
     }
 
     /// The record as the subject of a violation. The report lists the effects of faults on the record and its
@@ -82,9 +84,10 @@ impl GuardRecord {
             effects.retain(|effect| effect.at >= since);
             effects
         };
-        let effects_on_file = |file| recent(view.effects_on(self.node, file, Life(0)));
+        let first_boot = Life(0);
+        let effects_on_file = |file| recent(view.effects_on(self.node, file, first_boot));
         // A new version of the record is first written to a temporary file.
-        let mut failed_writes = recent(view.effects(self.node, Life(0)));
+        let mut failed_writes = recent(view.effects(self.node, first_boot));
         failed_writes.retain(|effect| {
             matches!(effect.kind, EffectKind::Failed(_))
                 && FileName::parse(effect.path.name()) == FileName::Temporary(self.name)
@@ -100,9 +103,10 @@ impl GuardRecord {
 
 /// [`GuardRecord::covers`] for the fields of a lease.
 fn lease_covers(fields: &[u64], sequence: u64) -> Option<bool> {
-    let &[version, end] = fields else { return None };
+    let &[version, last_leased] = fields else { return None };
+    // A guard trusts a legacy lease, although it does not trust a peer's legacy record.
     let is_supported = version == u64::from(LEGACY_VERSION) || version == u64::from(CURRENT_VERSION);
-    is_supported.then_some(end >= sequence)
+    is_supported.then_some(last_leased >= sequence)
 }
 
 /// [`GuardRecord::covers`] for the fields of a peer's record.

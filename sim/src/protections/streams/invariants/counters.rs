@@ -45,7 +45,7 @@ impl Comparison {
     }
 }
 
-/// The results that one node has returned in its current boot.
+/// The calls and results observed at one node in its current boot.
 #[derive(Default)]
 pub struct Node {
     /// How often each verdict or refusal was returned. Only admissions have a class.
@@ -109,33 +109,33 @@ impl Node {
     }
 
     /// The first wrong counter among those that are kept for all classes together.
-    fn node_counter_mismatch(&self, counted: &EngineCounters) -> Option<Comparison> {
+    fn node_counter_mismatch(&self, counters: &EngineCounters) -> Option<Comparison> {
         let pending = self.pending_admissions();
         let pending_takes = u64::from(self.taking.is_some());
         // Only the results of admissions are kept per class. Those of reservations and takes have no class,
         // and neither has a failed batch.
-        let other_results = |result| self.times_returned(result, None);
+        let classless = |result| self.times_returned(result, None);
         let admissions = |result| {
             Class::ALL.into_iter().map(|class| self.times_returned(result, Some(class))).sum::<u64>()
         };
-        let unavailable = admissions(UNAVAILABLE) + other_results(UNAVAILABLE);
-        let EngineCounters { stream_capacity_exceeded: no_room, custody, .. } = counted;
+        let unavailable = admissions(UNAVAILABLE) + classless(UNAVAILABLE);
+        let EngineCounters { stream_capacity_exceeded: table_full, custody, .. } = counters;
         // Each row has a counter's name, its value, the number of returned results, and the allowed excess.
         let rows = [
-            ("replay", counted.replay, admissions("replay"), pending),
-            ("fork", counted.fork, admissions("fork"), pending),
-            ("stale", counted.stale, admissions("stale"), pending),
-            ("spent", counted.spent, admissions(SPENT), pending),
-            ("unavailable-stream", counted.unavailable_stream, unavailable, UNBOUNDED),
-            ("stream-capacity-exceeded", no_room.of_receivers(), admissions(CAPACITY), pending),
-            ("sender-table-full", no_room.sender_table, other_results(CAPACITY), UNBOUNDED),
-            ("sequence-exhausted", counted.sequence_exhausted, other_results(EXHAUSTED), UNBOUNDED),
+            ("replay", counters.replay, admissions("replay"), pending),
+            ("fork", counters.fork, admissions("fork"), pending),
+            ("stale", counters.stale, admissions("stale"), pending),
+            ("spent", counters.spent, admissions(SPENT), pending),
+            ("unavailable-stream", counters.unavailable_stream, unavailable, UNBOUNDED),
+            ("stream-capacity-exceeded", table_full.of_receivers(), admissions(CAPACITY), pending),
+            ("sender-table-full", table_full.sender_table, classless(CAPACITY), UNBOUNDED),
+            ("sequence-exhausted", counters.sequence_exhausted, classless(EXHAUSTED), UNBOUNDED),
             ("redelivered", custody.redelivered, admissions("redelivered"), pending),
             ("relay-custody-full", custody.refused_full, admissions(CUSTODY_FULL), pending),
-            ("taken", custody.taken, other_results("taken"), pending_takes),
-            ("not-in-custody", custody.not_in_custody, other_results(NOT_IN_CUSTODY), pending_takes),
+            ("taken", custody.taken, classless("taken"), pending_takes),
+            ("not-in-custody", custody.not_in_custody, classless(NOT_IN_CUSTODY), pending_takes),
             // One failed batch can fail many calls, so they prove only one failure.
-            ("persistence-failure", counted.persistence_failure, other_results(FAILED).min(1), UNBOUNDED),
+            ("persistence-failure", counters.persistence_failure, classless(FAILED).min(1), UNBOUNDED),
         ];
         let mut comparisons = rows.into_iter().map(|(name, counted, returned, allowed_excess)| Comparison {
             name,
@@ -148,12 +148,13 @@ impl Node {
     }
 
     /// The first wrong counter among those of the quota, which are kept per class.
-    fn quota_counter_mismatch(&self, counted: &EngineCounters) -> Option<Comparison> {
-        let quota = &counted.quota;
+    fn quota_counter_mismatch(&self, counters: &EngineCounters) -> Option<Comparison> {
+        let quota = &counters.quota;
         let quota_counters = [
             ("message-rate-exhausted", quota.message_rate_exhausted),
             ("byte-rate-exhausted", quota.byte_rate_exhausted),
             ("quota-table-capacity-exhausted", quota.table_capacity_exhausted),
+            // Despite its name, this counter counts only a clock that went backwards.
             ("quota-clock-regressed", quota.arithmetic_failure),
         ];
         for (name, counts_by_class) in quota_counters {
@@ -178,12 +179,13 @@ pub type Counters = PerNode<Node>;
 impl Counters {
     fn check_node(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
         let state = self.at(node);
-        let counted =
+        // This is `None` if the engine's counters cannot be read now.
+        let counters =
             now.view.published_state(node).and_then(|published| published.downcast::<EngineCounters>().ok());
-        findings.checked_if(counted.is_some() && !state.is_reported);
+        findings.checked_if(counters.is_some() && !state.is_reported);
         if !state.is_reported
-            && let Some(counted) = counted
-            && let Some(mismatch) = state.first_mismatch(&counted)
+            && let Some(counters) = counters
+            && let Some(mismatch) = state.first_mismatch(&counters)
         {
             state.is_reported = true;
             findings.violation(node, format!("{node} {mismatch}"));

@@ -1,13 +1,14 @@
 //! `streams/stall-ends`: custody holds at most `custody_entries` mails, 64 by default, and refuses mail only
-//! while it is full. A period of such refusals, called a *stall*, therefore ends with the first delivery
-//! after the earliest mail in custody is spent.
+//! while it is full. A period of such refusals is a *stall*. Mail leaves custody at the latest when it is
+//! spent, which makes room for the next one and ends the stall.
 //!
 //! The observed events do not always show whether a mail is in custody, so the check uses two bounds. A
-//! refusal is right only if the mails that *may* be in custody reach the limit, by the node's clock when the
-//! new mail arrives. An admission is right only if those that are *certainly* in custody stay below it.
+//! refusal is right only if the mails that *may* be in custody (`may_have_entered`) reach the limit. An
+//! admission is right only if those that *certainly* are (`is_held`) stay below it.
 //!
 //! The shared custody model keeps a *delivery* for each mail that has come from the inbox. Its `first_wall`
-//! and `wall` are the node's clock at the first and the latest attempt to admit it.
+//! and `wall` are the node's clock at the mail's first and latest arrival. Both bounds are taken at the
+//! `wall` of the mail that is being answered.
 
 use super::prelude::*;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
@@ -24,13 +25,13 @@ pub struct StallEnds;
 fn check_refusal(node: NodeId, life: Life, now: &Now<'_>) -> Option<String> {
     let current = now.custody.get(node, now.transaction())?;
     let lifetime_ms = now.plan.config.transaction_lifetime_ms;
-    // Mail is spent after its lifetime, plus the longest stay in an inbox, plus twice the clock tolerance.
-    // Skew between the clocks can add twice the tolerance again.
+    // Counted from its timestamp, mail is spent after its lifetime, the longest stay in an inbox, and twice
+    // the clock tolerance. The sender's clock, which set that timestamp, can be ahead of this node's by twice
+    // the tolerance again. Mail that stays any longer prolongs the stall beyond its bound.
     let longest_stay_ms = lifetime_ms + RELAY_INBOX_MAX_MS + 4 * CLOCK_TOLERANCE_MS;
     let mut possibly_held = 0;
     let mut has_overstayed = false;
     let mut possibly_held_in_stream = 0;
-    // `may_have_entered` is true for mail that may be in custody at the given time.
     let deliveries = now.custody.of_node(node);
     for delivery in deliveries.filter(|delivery| delivery.may_have_entered(life, current.wall)) {
         possibly_held += 1;
@@ -70,11 +71,12 @@ impl Monitor for StallEnds {
         } else if answer.admits() {
             let Some(current) = now.custody.get(*node, now.transaction()) else { return };
             findings.checked();
-            // `is_held` is true only for mail that is certainly in custody.
-            let held = now.custody.of_node(*node).filter(|delivery| delivery.is_held(current.wall)).count();
+            let certainly_held =
+                now.custody.of_node(*node).filter(|delivery| delivery.is_held(current.wall)).count();
             // Mail that is in custody already needs no further room.
-            if !current.is_held(current.wall) && held >= now.plan.tuning.custody_entries.get() {
-                let detail = format!("from its relay inbox, but custody was full with {held} mails");
+            if !current.is_held(current.wall) && certainly_held >= now.plan.tuning.custody_entries.get() {
+                let detail =
+                    format!("from its relay inbox, but custody was full with {certainly_held} mails");
                 findings.violation(*node, format!("{node} admitted {} {detail}", name()));
             }
         }

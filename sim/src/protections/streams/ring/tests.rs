@@ -1,9 +1,9 @@
 //! Tests of ring arithmetic, views and routing.
 //!
-//! As in Chord, each node has a 160-bit *position* on a ring. An `Order` lists all nodes by position. A
-//! `View` is what one member knows of the ring: its predecessor, its next few successors, and its *fingers*.
-//! To find its fingers, a member goes half way around the ring, then a quarter, an eighth and so on, and
-//! takes the first member at or after each point.
+//! As in Chord, each node has a 160-bit *position* on a ring. An `Order` lists all nodes by position, and the
+//! *members* are those that are currently present. A `View` is what one member knows of the ring: its
+//! predecessor, its next few successors, and its *fingers*. To find its fingers, a member goes half way
+//! around the ring, then a quarter, an eighth and so on, and takes the first member at or after each point.
 
 use super::*;
 use crate::units::NodeId;
@@ -100,8 +100,8 @@ fn a_view_has_the_nearest_on_either_side_and_a_finger_for_each_power_of_two() {
     let view = full_view();
     assert_eq!(view.predecessor, Some(NodeId(6)));
     assert_eq!(view.successors(), [1, 2, 3].map(NodeId));
-    // The fingers are at the positions 128, 64 and 32. The node at 16 is left out, because it is the first
-    // successor.
+    // The fingers are at the positions 128, 64 and 32. Node 1, at 16, would be next, but the first successor
+    // is never a finger.
     assert_eq!(view.fingers, [4, 3, 2].map(NodeId));
     assert_eq!(view.peers(), [1, 2, 3, 4, 6].map(NodeId));
 }
@@ -120,6 +120,7 @@ fn a_view_skips_unreachable_nodes() {
 fn data_for_an_absent_node_is_held_by_the_known_members_that_follow_it() {
     let order = seven_nodes();
     let view = partial_view();
+    // Node 0, whose view this is, counts as a known member too.
     for (absent, expected_holders) in [(3, [4, 5, 0]), (6, [0, 2, 4])] {
         let holders = view.holders_of(&order, NodeId(0), order.position(NodeId(absent))).take(3);
         assert_eq!(holders.collect::<Vec<_>>(), expected_holders.map(NodeId));
@@ -132,7 +133,7 @@ fn a_dropped_member_is_removed_everywhere_and_not_replaced() {
     view.drop_member(NodeId(4));
     assert_eq!(view.successors(), [2, 5].map(NodeId));
     assert!(view.fingers.is_empty());
-    assert!(!view.holds(NodeId(4)));
+    assert!(!view.holds(NodeId(4)), "it is no longer in the view");
 }
 
 #[test]

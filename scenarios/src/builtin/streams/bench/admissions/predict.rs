@@ -1,5 +1,5 @@
-//! `bench admissions --predict`: the same engine and load on the simulated and on the real disk, side by
-//! side.
+//! `bench admissions --predict` shows how well the simulator predicts a real machine. It runs the same engine
+//! and load on the simulated and on the real disk, and prints the results side by side.
 
 use super::Arguments;
 use super::closed_loop::{ClosedLoop, Timings};
@@ -147,7 +147,7 @@ impl Row {
 
     /// The cells of one table row per metric.
     fn table_rows(&self) -> [Vec<String>; 3] {
-        let line = |metric: &str, prediction: &Prediction, format: fn(u64) -> String| {
+        let table_row = |metric: &str, prediction: &Prediction, format: fn(u64) -> String| {
             let cells = [
                 Some(count(self.in_flight.into())),
                 Some(metric.to_owned()),
@@ -160,9 +160,9 @@ impl Row {
             cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).to_vec()
         };
         [
-            line("admitted/s", &self.admissions_per_s, count),
-            line("p50", &self.p50_ns, duration),
-            line("p99", &self.p99_ns, duration),
+            table_row("admitted/s", &self.admissions_per_s, count),
+            table_row("p50", &self.p50_ns, duration),
+            table_row("p99", &self.p99_ns, duration),
         ]
     }
 }
@@ -196,8 +196,8 @@ struct Spread {
 }
 
 impl Spread {
-    /// Returns `None` if any run lacks the metric. Such a run had too few samples, so it is among the
-    /// slowest, and omitting it would bias the result.
+    /// Returns `None` if any run has too few samples for the metric. Every run has the same length, so such a
+    /// run is among the slowest, and omitting it would bias the result.
     fn from_runs(runs: impl Iterator<Item = Option<u64>>) -> Option<Self> {
         let values: Vec<u64> = runs.collect::<Option<_>>()?;
         Some(Self {
