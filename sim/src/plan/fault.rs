@@ -66,7 +66,7 @@ pub enum When {
         node: NodeId,
         /// The node's incarnation.
         life: Life,
-        /// The step's id (see `Step::id` of the engine).
+        /// The step of a commit or of opening the store, such as `renamed`.
         step: Step,
         /// Only steps that touch this table.
         table: Option<Table>,
@@ -120,11 +120,11 @@ pub enum Death {
 
 /// Fixes the random choices of a crash, and so selects one surviving disk image.
 ///
-/// Each choice keeps or loses one change, and is made once, regardless of the earlier ones. The choices are
-/// indexed in this order:
+/// Each choice keeps or loses one change. The list of choices does not depend on their outcomes, so each has
+/// a fixed index, in this order:
 ///
 /// 1. the changes of the operation that the crash interrupts;
-/// 2. those of each other operation in flight, by number;
+/// 2. those of each other operation in flight, in order of submission;
 /// 3. in a power failure, the unflushed changes: name changes in order of issue, then sizes and sectors by
 ///    file.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

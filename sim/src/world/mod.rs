@@ -124,9 +124,11 @@ pub struct World {
     capacity: CapacityMeter,
     /// Schedules the messages of steady traffic.
     pacer: Pacer,
-    /// How often a clock was adjusted, which invalidates predictions of wall time.
+    /// The number of clock adjustments on all nodes. Code that relies on an earlier reading of a clock
+    /// compares this count to detect a change.
     clock_changes: u64,
-    /// The disk operations in flight, and the results that their tasks have not collected yet.
+    /// The disk operations in flight, and the results that their tasks have not collected yet. Each entry of
+    /// a `Slots` works like a one-shot channel from the world to a waiting task.
     disk_calls: Slots<DiskCallMeta, Result<DiskAnswer, DiskError>>,
     disk_queues: SortedMap<NodeId, DiskQueues>,
     timers: Slots<Timer, ()>,
@@ -146,13 +148,14 @@ pub struct World {
     resource_audit: Option<ResourceAudit>,
     /// Whether the disk operations of a node that is not ready yet take practically no time.
     has_instant_boots: bool,
-    /// Present once the run has passed its planned end with work in progress.
+    /// Present once the run has passed its planned end with a backlog. The run then continues while the
+    /// backlog shrinks, to tell a slow system from a stuck one.
     drain: Option<Drain>,
-    /// The latest arrival time of any frame sent so far.
+    /// The latest arrival time of any frame sent so far. After it, no frame is in flight.
     last_arrival_due: SimTime,
     ended: bool,
-    /// The task being polled, or else the latest queue entry. Tracked only if the ledger has a *sink*, which
-    /// receives each event as a line of the timeline.
+    /// What a timeline names as the cause of an event: the task being polled, or else the latest queue entry.
+    /// Tracked only if the ledger lists its events for a timeline.
     actor: Actor,
     /// Injected to test the determinism check.
     nondeterminism: Option<Arc<InjectedNondeterminism>>,

@@ -1,13 +1,13 @@
 //! Tests the migration of peers from in-memory counters to durable ones.
 //!
-//! A peer's *regime* is the kind of counter that it is known to have. `node.receive(peer, sequence)` judges a
-//! message whose connection declares no durable counter, and `receive_declaring_durable` one whose connection
-//! does. Both return "accept" or the id of the refusal. The first declaration quarantines the peer until
-//! just after `HORIZON_MS`, the longest time for which a message stays fresh. From then on, a message without
-//! the declaration is refused as "unproven". `stored_record` decodes a peer's file into a `Row`.
+//! A peer's *regime* is the kind of counter that it is known to have. When a peer first declares a durable
+//! counter, its regime becomes `Migrates`, and it is quarantined until just after `HORIZON_MS`, the longest
+//! time for which a message stays fresh. The regime becomes `Durable` once a message from the new counter is
+//! accepted. After the quarantine, a message without the declaration is refused as "unproven".
 //!
-//! The stored regime is `Migrates` from the first declaration, and `Durable` once a message from the new
-//! counter has been accepted. `run_until_idle` lets pending writes reach the disk.
+//! `receive(peer, sequence)` judges a message without the declaration, and `receive_declaring_durable` one
+//! with it. Both return "accept" or the id of the refusal, such as "floor" for a sequence that is too low.
+//! `run_until_idle` lets pending writes reach the disk, and `stored_record` decodes a peer's file.
 
 use super::*;
 use crate::guard::record::Row;
@@ -126,7 +126,8 @@ async fn no_migration_starts_through_a_relay() {
     let header = (Sequence(1), WallMs(START_MS));
     let envelope =
         Envelope::sign(&signer, header, (PAYLOAD_KIND, "".into()), NetworkId(1), Crypto::KeyedHash);
-    // Bob's connection declares Bob's counter, which proves nothing about the signer's.
+    // Bob relays another signer's message. His connection declares (`shown`) his own durable counter, which
+    // proves nothing about the signer's.
     let relay = Connection { peer: BOB, shown: Some(Shown::Durable) };
     assert_eq!(verdict(&node.guard.receive(&envelope, relay).await), "accept");
 }
@@ -173,7 +174,8 @@ async fn fresh_keys_neither_lock_out_newcomers_nor_displace_a_proven_regime() {
     let [.., last_new_key] = NEW_KEYS;
     for new_key in NEW_KEYS {
         clean_up_after_max_peer_age(&mut node).await;
-        // Records do not store which peers are dormant, so check that Alice's entry survives a restart too.
+        // Restart as well: records do not store which peers are dormant, so the guard must work that out
+        // again without losing Alice's entry.
         reopen_with_small_table(&mut node).await;
         assert_eq!(node.receive_declaring_durable(new_key, 1).await, "quarantined");
     }

@@ -3,8 +3,8 @@
 //! A *transfer* is one message, in one or more frames. A lane sends its frames in push order, one transfer
 //! after another. A lane is *runnable* if it has a frame that two limits allow it to send:
 //!
-//! - The *window* bounds reordering. By default, transfer k starts only once transfer k-8 and all earlier
-//!   ones are delivered.
+//! - The *lane window* bounds reordering. By default, transfer k starts only once transfer k-8 and all
+//!   earlier ones are delivered. It is distinct from the receiver's replay window.
 //! - *Credit* bounds the receiver's memory. Each frame uses one unit, which the receiver returns once it has
 //!   handled the frame.
 //!
@@ -137,7 +137,8 @@ impl<T> Outbound<T> {
         let LanesConfig { pool_channels, queue_max_frames, bugs } = config;
         assert!((1..=POOL_MAX_CHANNELS).contains(&pool_channels), "a pool of {pool_channels} channels");
         assert!(queue_max_frames > 0, "a queue of no frames");
-        // The injected bug also raises the credit, which would otherwise cap its wide window.
+        // The injected bug widens the window to 64 transfers. It also raises the credit to 64 frames, because
+        // the normal credit would keep the lane from filling that window.
         let (window, credit) = if bugs.has(Bug::LaneWindow64) {
             (lane::WINDOW_MAX, 4 * RECEIVE_CREDIT_FRAMES)
         } else {

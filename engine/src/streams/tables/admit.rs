@@ -47,7 +47,7 @@ pub struct ArrivingTransaction<'a> {
     /// When it can no longer be delivered.
     pub spent: WallMs,
     pub introducer: Introducer,
-    /// Which window checks it, and whether it needs a message token of the quota.
+    /// Whether it is link-local, and whether it counts against its origin's message rate.
     pub treatment: Treatment<'a>,
     /// The wall clock, read under the lock so that readings follow admission order unless the clock steps
     /// back.
@@ -75,7 +75,8 @@ impl ArrivingTransaction<'_> {
 }
 
 impl Tables {
-    /// Decides a transaction's verdict, and admits it if the verdict dispatches. Call `sweep` first.
+    /// Decides a transaction's verdict, and admits it if the verdict dispatches. Call `sweep` first, so that
+    /// spent streams make room for it.
     pub fn admit(
         &mut self,
         arriving: &ArrivingTransaction<'_>,
@@ -90,7 +91,8 @@ impl Tables {
         {
             return refusal_outcome(Some(record), refusal);
         }
-        // The stream may have been retired since verification, in which case no window would detect a replay.
+        // The transaction may have become spent since it was verified. Its stream may then be retired
+        // already, and no window would detect a replay, so refuse it.
         if is_spent {
             self.increment_counter(|counters| &mut counters.spent, staging);
             let error = AdmitError::Spent { stream: *stream, sequence, spent, now };
@@ -265,18 +267,19 @@ impl Tables {
         if !self.has_room(Table::Receiver) {
             return Err(CapacityLimit::Table { capacity: self.config.capacity });
         }
-        // Spent streams must not cause a refusal, but `sweep` retires only a limited number per admission, so
-        // some may remain. If the share is full, it is therefore checked again without them.
+        // Spent streams must not cause a refusal, but `sweep` retires at most `SWEPT_AT_A_TIME` per
+        // admission, so some may remain. A full share is therefore checked again without them.
         //
-        // The table cannot grow this way. Spent streams remain only if `sweep` has just retired its maximum,
-        // and this admission adds only one stream. Later admissions retire the rest.
+        // Ignoring them cannot make the table grow: if any remain, `sweep` has just removed that many
+        // streams, and this admission adds only one.
         if self.check_share(introducer, &self.charges).is_ok() {
             return Ok(());
         }
         self.check_share(introducer, &self.unspent_charges(now))
     }
 
-    /// How much of its floor each slot uses, excluding spent streams.
+    /// How much of its floor each slot uses, excluding spent streams. A new connection gets the least used
+    /// free slot.
     pub fn used_floors(&self, now: WallMs) -> Vec<u32> {
         let floor = self.config.slots.floor;
         self.unspent_charges(now).slots().iter().map(|charged| (*charged).min(floor)).collect()

@@ -62,7 +62,8 @@ impl Hash for RecordKey {
     }
 }
 
-/// A record's key and storage key. They are cached because a stream is written repeatedly.
+/// A record's key, and its *storage key*: the table and stream as text, from which the record's name is
+/// hashed. Both are cached because a stream is written repeatedly.
 pub(super) struct RecordId {
     key: RecordKey,
     storage_key: Arc<str>,
@@ -90,13 +91,15 @@ pub(super) struct ReceiverStream {
     introducer: Introducer,
     /// The time after which all its transactions are spent, so that it can be retired.
     spent: WallMs,
-    /// The time under which the lazily updated [`SpentIndex`] lists it. It is never later than `spent`.
+    /// The time under which [`SpentIndex`] lists it. An admission raises `spent` without updating the index,
+    /// so this time may be earlier than `spent`, but never later.
     indexed_time: WallMs,
 }
 
 /// A transition's result for its caller, and the details for its events.
 pub(super) struct TransitionOutcome<T, E> {
-    /// The stream's record; `None` if a link's window decided and no record was used.
+    /// The stream's record. `None` for link-local traffic, which only its connection's in-memory window
+    /// checks.
     pub(super) record: Option<RecordName>,
     /// The result in the form in which events record it.
     pub(super) decision: Decision,
@@ -112,6 +115,7 @@ type StreamMap<T> = IndexMap<StreamKey, T, FxBuildHasher>;
 /// Both tables of one node.
 pub(super) struct Tables {
     config: StreamsConfig,
+    /// The limits that `config` does not hold, such as the lease length and the size of custody.
     pub(super) tuning: Tuning,
     senders: StreamMap<SenderStream>,
     /// Boxed, so that the map's spare capacity does not reserve memory for whole streams.
@@ -126,9 +130,8 @@ pub(super) struct Tables {
     quota: Option<OriginQuota>,
     /// The bad records, each with its defect.
     unrestorable: BTreeMap<RecordName, Unrestorable>,
-    /// The newest stream of each table, indexed by [`Table`]. A refusal for lack of room must not rest on
-    /// streams that a failed batch could still remove, so it waits until this stream's record is durable. The
-    /// records of all older streams are then durable too.
+    /// The newest stream of each table, indexed by [`Table`]. Once its record is durable, so are those of all
+    /// older streams, and no failed batch can make the table smaller.
     newest_streams: [Option<RecordKey>; 2],
     counters: Counters,
     /// Receiver streams added or removed since the last [`TableUse`] report. It starts at 1, so that the
@@ -187,7 +190,8 @@ impl Tables {
         }
     }
 
-    /// Whether a table has room for another stream. Each bad record counts against both tables.
+    /// Whether a table has room for another stream. A bad record may not reveal which table it belongs to, so
+    /// each counts against both.
     fn has_room(&self, table: Table) -> bool {
         self.stream_count(table) + self.unrestorable.len() < self.config.capacity
     }
@@ -278,7 +282,8 @@ impl Tables {
         self.receivers.get(stream).map(|receiver| receiver.introducer)
     }
 
-    /// Encodes the value of a sender's record. It holds the end of the lease, where a restart resumes.
+    /// Encodes the value of a sender's record: the last sequence of the lease, after which a restart resumes.
+    /// The injected bug stores the last used sequence instead.
     fn encode_sender_value(&self, sender: &SenderStream) -> bytes::Bytes {
         let counter = &sender.counter;
         let last =

@@ -17,7 +17,7 @@ use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use std::sync::atomic::Ordering;
 
-/// The name of this phase in reports.
+/// The name of the regression cases in a report, which has one row (`Part`) per phase of a command.
 pub const PART: &str = "regression cases";
 
 /// The results of the regression cases.
@@ -43,8 +43,8 @@ impl CorpusResults {
     }
 }
 
-/// The failure for cases that were skipped. `why` is the start of its description, and names an interrupt or
-/// a timeout as the reason. The number of cases follows it.
+/// The failure for cases that were skipped after an interrupt or a timeout. Its description is `why`,
+/// followed by the number of cases.
 pub fn skipped_failure(cases: u64, why: &str) -> Failure {
     Failure::new(Exit::Incomplete, PART, format!("{why} {}", counted(cases, "case")))
 }
@@ -162,6 +162,7 @@ impl CaseChecker<'_> {
         let bugs = plan.bugs.join(", ");
         let schedules = format!("under any of {SCHEDULE_SEEDS} schedule seeds");
         let description = format!("no longer detects {bugs} in regression case {name}, {schedules}");
+        // A missed bug gets the same verdict as a violated invariant.
         Err(self.failure(Exit::Broken, invariant, description).into())
     }
 

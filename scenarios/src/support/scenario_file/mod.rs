@@ -1,4 +1,4 @@
-//! Parses a scenario file and the `--set` overrides into a [`Scenario`].
+//! Parses a scenario file and its *settings*, the `--set` overrides, into a [`Scenario`].
 //!
 //! [`reader`] collects the keys, and [`values`] converts their values. This file decides which keys exist,
 //! which depends on the scenario's protection. `combinations` checks the rules that span several keys. An
@@ -32,6 +32,9 @@ const NODES: RangeInclusive<i64> = 2..=MAX_NODES as i64;
 
 /// How many of 1,000 seeds a scenario may get.
 const SEEDS_PER_THOUSAND: RangeInclusive<i64> = 1..=1_000;
+
+/// The values that a key of `[may_rise_percent]` may have.
+const THRESHOLD_PERCENT: RangeInclusive<i64> = 0..=1_000_000;
 
 /// Signature schemes. The first is the default.
 const CRYPTO: [(&str, Crypto); 2] = [("ed25519", Crypto::Ed25519), ("keyed-hash", Crypto::KeyedHash)];
@@ -134,7 +137,7 @@ pub fn read_among(
     Ok(scenario)
 }
 
-/// The keys that a scenario for one protection can set, besides the top-level ones and the question.
+/// The keys that a scenario for one protection can set, besides the top-level ones and `[question]`.
 struct ProtectionKeys {
     section_keys: Vec<&'static Key>,
     /// `deviations.ID` for each tolerated deviation, in the protection's order. A *ceiling* limits how often
@@ -155,7 +158,7 @@ impl ProtectionKeys {
         Self { section_keys, ceilings, thresholds }
     }
 
-    /// The paths of these keys, of the top-level keys and of the question.
+    /// The paths of these keys, of the top-level keys and of those in `[question]`.
     fn all_valid_paths(&self) -> Vec<&str> {
         let mut paths: Vec<&str> = self.section_keys.iter().map(|key| key.path).collect();
         paths.extend(top_level_keys().map(|(name, ..)| name));
@@ -196,6 +199,7 @@ fn read_top_level(
         name: reader.required("name", string)?,
         about: reader.read("about", string)?.unwrap_or_default(),
         nodes: nodes as u32,
+        // The number of nodes for which the counts of faults and bursts are given.
         counts_for: nodes_in_file.unwrap_or(nodes) as u32,
         // `crypto` and `disk` are lists of choices, each with a weight.
         crypto: reader.read("crypto", crypto)?.unwrap_or_else(|| vec![(default_crypto, 1)]),
@@ -210,7 +214,7 @@ fn read_top_level(
     })
 }
 
-/// Stores the fixed value or the distribution of each key that is set.
+/// Stores the fixed value or the distribution (`Draw`) of each key that is set.
 fn read_section_keys(
     reader: &Reader<'_>,
     keys: &[&'static Key],
@@ -248,7 +252,7 @@ fn read_thresholds(
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
     for (label, path) in threshold_names().zip(paths) {
-        if let Some(percent) = reader.read(path, quantity(0..=1_000_000, Unit::PERCENT))? {
+        if let Some(percent) = reader.read(path, quantity(THRESHOLD_PERCENT, Unit::PERCENT))? {
             scenario.may_rise_percent.insert(label.to_owned(), percent.cast_unsigned());
         }
     }

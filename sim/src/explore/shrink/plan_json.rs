@@ -1,4 +1,5 @@
-//! Treats a plan as one JSON tree, so that the shrinker can edit and measure the fields of any protection.
+//! Treats a plan as one JSON tree, so that the shrinker can simplify the fields of any protection, and weigh
+//! how far a plan is from the simplest one.
 //!
 //! The functions here visit the values that may be simplified. The shrinker moves each towards its *default*,
 //! which is an unremarkable value for a field of that name, so that only the values that matter stand out in
@@ -23,8 +24,10 @@ fn simulator_default(field: &str) -> Option<Value> {
         "crypto" => "keyed-hash".into(),
         "disk" => "strict".into(),
         "death" => "process".into(),
+        // This is a link fault. In a disk or clock fault it does not parse, so the edit is discarded.
         "fault" => "partition".into(),
         "channels" | "count" => 1.into(),
+        // A slow processor's `factor` must be at least 2.
         "cores" | "factor" => 2.into(),
         "per_mille" | "latency_us" | "bytes_per_s" => 1_000.into(),
         "metadata_ns" => 15_000.into(),
@@ -109,7 +112,8 @@ pub(super) fn visit_values(
     visit: &mut dyn FnMut(&str, &mut Value),
 ) {
     visit_fields(&SIMPLIFIED_FIELDS, plan, vocabulary.nodes, visit);
-    // Skip durations: a shorter period makes a node's periodic work more frequent, and so the run slower.
+    // Skip the durations nested in a field of `config`: a shorter period makes a node's periodic work more
+    // frequent, and so the run slower.
     let skip = |field: &str| field.ends_with("_us") || field.ends_with("_ms");
     for (field, value) in plan.get_mut("config").and_then(Value::as_object_mut).into_iter().flatten() {
         visit_tree(field, value, &skip, visit);
@@ -149,5 +153,6 @@ pub(super) fn with_value_replaced(plan: &Plan, index: usize, replacement: &Value
 /// Parses an edited JSON tree of `plan`.
 pub(super) fn parse_tree(plan: &Plan, tree: Value) -> Option<Plan> {
     let parsed: Plan = serde_json::from_value(tree).ok()?;
+    // JSON holds only the protection's id, which resolves only to a registered protection. Keep the original.
     Some(Plan { protection: plan.protection, ..parsed })
 }

@@ -5,8 +5,8 @@
 //! a kind of crash, a table (sender or receiver) and a phase has its own point, to show that crashes strike
 //! every step of a commit. A crash reaches the points of every batch that it interrupts.
 //!
-//! `reads!` lists the events that the monitor receives. `now` is the model of the run at the current event,
-//! and `found` counts the points, which the parent module describes.
+//! `reads!` lists the events that the monitor receives. `Seen` events are observed outside the engine. `now`
+//! is the model of the run at the current event, and `found` counts the points that the parent module lists.
 
 use crate::plan::{ClockFault, Death, FaultKind};
 use crate::protections::streams::invariants::prelude::*;
@@ -23,7 +23,7 @@ pub struct NodeHistory {
     clock_fault_at: Option<SimTime>,
 }
 
-/// Counts the coverage points of crashes, boots, rejoins and failed batches.
+/// The monitor. `self.at(node)` returns the history of one node.
 pub type Restarts = PerNode<NodeHistory>;
 
 impl Monitor for Restarts {
@@ -52,8 +52,9 @@ impl Monitor for Restarts {
                 }
             }
             Event::World(World::FaultBegan { fault }) | Event::World(World::FaultEnded { fault }) => {
-                if let Some(FaultKind::Clock { node, fault }) = now.fault(fault).map(|fault| &fault.kind)
-                    && matches!(fault, ClockFault::Step { .. } | ClockFault::Freeze)
+                if let Some(FaultKind::Clock { node, fault: clock_fault }) =
+                    now.fault(fault).map(|fault| &fault.kind)
+                    && matches!(clock_fault, ClockFault::Step { .. } | ClockFault::Freeze)
                 {
                     self.at(*node).clock_fault_at = Some(now.at);
                 }
@@ -79,8 +80,8 @@ fn count_crash(node: NodeId, crash_kind: Death, now: &Now<'_>, found: &mut Found
     }
     let is_opening_store = !now.ready.contains(&node);
     found.reached_if(is_opening_store, Point::DeathWhileOpening);
-    // Look for mail that is certainly in custody. `is_held` tests for expiry at the given time. Passing the
-    // time of the mail's latest arrival means that mail counts even if it has expired since then.
+    // Mail counts even if it has expired by now, so `is_held` is asked about the time of the mail's latest
+    // arrival (`wall`).
     let has_untaken_mail = now.custody.of_node(node).any(|delivery| delivery.is_held(delivery.wall));
     found.reached_if(has_untaken_mail, Point::DiedBeforeTaking);
 }

@@ -1,8 +1,8 @@
 //! Decodes leases and windows from record files, and implements a reference window.
 //!
-//! The reference window follows `docs/streams.md` and shares no code with the engine's. It stores each digest
-//! as a *word*: its first 64 bits, with 0 replaced by 1 so that 0 can mark an empty slot. A record's *image*
-//! is the state of its file on the simulated disk.
+//! The reference window shares no code with the engine's. It has one *slot* per sequence, unrelated to the
+//! slots of connections. A slot holds a digest as a *word*: its first 64 bits, with 0 replaced by 1 so that 0
+//! can mark an empty slot. A record's *image* is the state of its file on the simulated disk.
 
 use super::prelude::*;
 use super::record_format::{parse, storage_key};
@@ -100,6 +100,7 @@ impl ReferenceWindow {
                 self.high = Some(sequence);
             }
             VerdictKind::Late => {}
+            // `classify` never returns `Redelivered`, which is a verdict of custody.
             VerdictKind::Replay | VerdictKind::Fork | VerdictKind::Stale | VerdictKind::Redelivered => {
                 return verdict;
             }
@@ -120,7 +121,7 @@ pub fn read_record(image: &RecordImage) -> Option<Stored> {
     parse(value).ok()
 }
 
-/// Whether the image is a valid record that belongs under `name`.
+/// Whether the image is a valid record that belongs under `name`, rather than the record of another stream.
 pub fn is_in_place(name: RecordName, image: &RecordImage) -> bool {
     read_record(image).is_some_and(|record| record_name_of(record.table(), record.key()) == name)
 }

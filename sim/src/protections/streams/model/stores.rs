@@ -2,13 +2,12 @@
 //! node must start from.
 //!
 //! A node *opens* its store once per boot (`Life`): it reads every record, and then works from memory. The
-//! models therefore ignore what happens to the disk until the next open, and then restart from what that open
-//! really read. The [`View`] provides this as the *image* of each record's file.
+//! models therefore ignore changes to the disk until the next open. Then they reload the records that a fault
+//! has touched from what that open really read, which the [`View`] provides as the *image* of each file.
 //!
-//! `Store::load` divides the records into restored and bad ones. For a bad record it also looks for the
-//! [`Effect`] that explains it: the change that a fault made to its file. Only an *unavoidable* effect
-//! counts. That is one that makes even a correct program lose data, unlike a power failure or a reported disk
-//! error.
+//! A record that cannot be restored is *bad*. An invariant may excuse it if an [`Effect`] explains it: a
+//! change that a fault made to its file. Only an *unavoidable* effect counts, which is one that makes even a
+//! correct program lose data. A power failure or a reported disk error is avoidable.
 
 use super::prelude::*;
 use crate::invariants::{Effect, EffectKind, FileId, LoadedRecord};
@@ -28,6 +27,7 @@ pub(crate) struct BadRecord {
 pub(crate) struct RestoredRecord {
     /// The number of the batch that wrote it.
     pub generation: u64,
+    /// The decoded value.
     pub stored: Stored,
 }
 
@@ -65,11 +65,15 @@ impl Store {
         self.open = Open::default();
     }
 
-    /// Loads what the current boot has read, unless that is already done. Returns the records that a fault
-    /// has touched. They may no longer hold what the node reserved or admitted in earlier boots.
+    /// Sorts the records that the current boot has read into restored and bad ones. Only the first call in a
+    /// boot has an effect.
+    ///
+    /// Returns the records that the other models must reload, because they may not match what those models
+    /// remember: the ones that are bad, were bad at the previous open, or were changed by a fault since that
+    /// boot.
     pub(super) fn load(&mut self, node: NodeId, view: &dyn View) -> SortedSet<RecordName> {
-        let previous_life = self.opened_in.replace(self.life);
-        if previous_life == Some(self.life) {
+        let previous_open_life = self.opened_in.replace(self.life);
+        if previous_open_life == Some(self.life) {
             return SortedSet::new();
         }
         let previously_bad = std::mem::take(&mut self.bad);
@@ -85,17 +89,18 @@ impl Store {
         }
         let mut touched: SortedSet<RecordName> =
             previously_bad.keys().chain(self.bad.keys()).copied().collect();
-        match previous_life {
-            Some(life) => touched.extend(view.effects(node, life).iter().filter_map(changed_record)),
+        match previous_open_life {
+            Some(since) => touched.extend(view.effects(node, since).iter().filter_map(changed_record)),
             // This is the node's first open. It can still find records, if the node is a second runtime: one
             // that runs with another node's account and a copy of its disk.
             None => touched.extend(restored.keys()),
         }
-        self.open = Open { restored, previous: previous_life.map(|life| (life, previously_bad)) };
+        self.open = Open { restored, previous: previous_open_life.map(|life| (life, previously_bad)) };
         touched
     }
 
-    /// Whether the store's directory was removed after the node had become ready.
+    /// Whether the store's directory was removed after the current boot became ready. The node then keeps
+    /// working from memory, but cannot write its records.
     pub fn is_removed(&self, node: NodeId, view: &dyn View) -> bool {
         let Some(ready_at) = self.ready_at else { return false };
         let effects = view.effects_on(node, FileId::Store, self.life);
@@ -111,6 +116,7 @@ fn restore(loaded: &LoadedRecord) -> Result<RestoredRecord, &'static str> {
         RecordImage::Whole { generation, .. } => generation,
     };
     let stored = read_record(&loaded.image).ok_or("not a valid record")?;
+    // `is_misfiled` is the result of checking the file. The stream in its value must match the name too.
     if loaded.is_misfiled || record_name_of(stored.table(), stored.key()) != loaded.name {
         return Err("the record of another stream");
     }
@@ -126,9 +132,9 @@ fn damage_of(loaded: &LoadedRecord, node: NodeId, life: Life, view: &dyn View) -
         // No fault has damaged the record itself. But a fault may have brought back the marker of a removed
         // record, which then looks lost.
         RecordImage::Absent => view.effects_on(node, FileId::Marker(loaded.name), life),
-        // The file is complete, but its value is invalid. When an open rewrites a record to make it durable,
-        // it copies the value without decoding it, so the fault may have struck many boots ago. Search all
-        // boots for the effect that `left` this value in the file.
+        // The file is complete, but its value is invalid. The fault may have struck many boots ago, because
+        // an open that is unsure whether a record is durable writes it again without decoding it. So search
+        // all boots for the effect that left this value in the file.
         RecordImage::Whole { .. } => {
             let mut effects = view.effects_on(node, FileId::Record(loaded.name), Life(0));
             effects.retain(|effect| effect.left.record() == loaded.image);

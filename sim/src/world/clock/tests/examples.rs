@@ -1,7 +1,8 @@
 //! Examples of each clock fault, of boots and of quiescence (the end of all faults).
 //!
 //! Times such as `at_s(5)` are true time, at which a correct wall clock shows `EPOCH_MS + 5_000`. `booted`
-//! returns a clock that has booted at time 0.
+//! returns a clock that has booted at time 0. `boot` takes the crash that preceded it, if any, and the
+//! machine itself boots unless that was a process crash.
 //!
 //! Each call that can alter a clock returns a `ClockChange`. Its `set` holds the old and the new reading if
 //! the wall clock stepped. `monotonic_changed` means that wake-up times must be recomputed, and `correct_at`
@@ -83,6 +84,7 @@ fn a_step_moves_a_frozen_clock_too() {
     let _ = clock.begin_fault(at_s(12), FaultId(2), ClockFault::Step { by_ms: -3_000 });
     assert_eq!(clock.wall_now(at_s(14)), WallMs(EPOCH_MS + 7_000));
     let _ = clock.end_fault(at_s(14), FaultId(1));
+    // The clock makes up for the freeze, but keeps the step: 14 s - 3 s.
     assert_eq!(clock.wall_now(at_s(14)), WallMs(EPOCH_MS + 11_000));
 }
 
@@ -157,6 +159,7 @@ fn quiescing_steps_a_clock_forwards_and_slows_one_that_is_ahead() {
     let mut behind = booted(ClockPlan { offset_ms: -800, ..ClockPlan::default() });
     let change = behind.quiesce(at_s(10));
     assert_eq!(change.set, Some((WallMs(EPOCH_MS + 9_200), WallMs(EPOCH_MS + 10_000))));
+    // A settled clock shows true time and will keep doing so.
     assert!(behind.is_settled_on_true_time(at_s(10)));
 
     let mut ahead = booted(ClockPlan { offset_ms: 800, drift_ppm: 0, ..ClockPlan::default() });
@@ -206,7 +209,7 @@ fn extremes_are_clamped_to_a_century() {
     // A century before the start of the run is before 1970, which a wall clock never shows.
     assert_eq!(clock.wall_now(at_s(1)), WallMs(0));
     assert_eq!(clock.monotonic_reaches(at_s(1), MonotonicNs(u64::MAX)), Some(SimTime(CENTURY_NS)));
-    // True time ends after less than six centuries, and the clock's error adds at most one more.
+    // `u64::MAX` nanoseconds are less than six centuries, and the clock's error adds at most one more.
     let wall_limit_ms = EPOCH_MS + 7 * CENTURY_MS;
     for by_ms in [i64::MAX, i64::MAX, i64::MIN] {
         let _ = clock.begin_fault(at_s(2), FaultId(1), ClockFault::Step { by_ms });

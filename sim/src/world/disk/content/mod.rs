@@ -2,8 +2,8 @@
 //! between them.
 //!
 //! This file implements reads, writes and resizes. A write changes the cache at once and adds a pending
-//! change. If nothing is pending, the cache equals the medium. `settling` makes pending changes durable, and
-//! `power_failure` computes what a power failure leaves of them.
+//! change, which consists of *parts*: its sectors and any new size. If nothing is pending, the cache equals
+//! the medium. `settling` makes pending parts durable, and `power_failure` computes which of them survive.
 //!
 //! The disk numbers its operations from 1. An `operation` is such a number, which orders the changes.
 //!
@@ -35,15 +35,17 @@ const LARGE_FILE_BYTES: usize = 256 << 10;
 /// The bytes of one file.
 #[derive(Clone, Debug)]
 pub(super) struct FileContent {
-    /// The inode number, which identifies the file in a `Choice`.
+    /// Identifies the file in a `Choice`, which names a part that a power failure may keep or lose.
     pub inode_number: u64,
     pub profile: DiskProfile,
-    /// The source of garbage for torn appends, if that fault is enabled.
+    /// Present if `machines.garbage_appends` is on. It supplies the random bytes that a reader gets if a new
+    /// size survives a power failure without its data.
     pub garbage: Option<RandomSource>,
     tag: Tag,
     /// The page cache, which is what a reader sees.
     pub visible: Bytes,
-    /// The content of the medium.
+    /// The content of the medium. Its `size` is stored apart from its data (`blocks`), which may be shorter
+    /// or longer.
     pub durable: StoredFile,
     /// `durable` parsed as a record. Updated whenever the medium changes.
     pub durable_record: RecordContent,
@@ -52,7 +54,8 @@ pub(super) struct FileContent {
     /// The operations that renamed this file over another and are still pending, in order. On the `ordered`
     /// profile, such a rename survives a power failure only together with the writes before it.
     pub replacing_renames: Vec<u64>,
-    /// Whether a misdirected write may leave the medium different from the cache once nothing is pending.
+    /// Whether a misdirected write has missed or hit this file. The medium may then differ from the cache in
+    /// a way that no pending change describes, so the two are reconciled once nothing is pending.
     pub may_diverge: bool,
 }
 
@@ -164,7 +167,8 @@ impl FileContent {
         misdirected_data
     }
 
-    /// Exposes a sector that changed on the medium to readers, unless the page cache has newer data for it.
+    /// Copies a sector from the medium to the cache, so that readers see the damage that a fault has done to
+    /// it. A pending change to the sector hides the damage.
     pub fn expose_sector(&mut self, sector: u32) {
         self.refresh_durable_record();
         let start = sector as usize * SECTOR_BYTES;
@@ -186,7 +190,7 @@ impl FileContent {
         self.durable_record = self.durable.parse_record(self.tag);
     }
 
-    /// Whether the whole file can be read. A bad sector is readable only while the page cache hides it.
+    /// Whether the whole file can be read. A bad sector is readable only while a pending change covers it.
     pub fn is_readable(&self) -> bool {
         self.can_read(&(0..self.visible.len()))
     }
@@ -197,7 +201,8 @@ impl FileContent {
         range.is_empty() || self.durable.bad_sectors.iter().all(is_harmless)
     }
 
-    /// Whether a pending write or truncation covers this sector.
+    /// Whether a pending write or truncation covers this sector, so that a read does not depend on the
+    /// medium.
     pub fn is_cached(&self, sector: u32) -> bool {
         self.changes.iter().any(|change| change.covers(sector))
     }

@@ -52,8 +52,9 @@ impl FileContent {
 
     /// The fast path of a flush, for a file without failed or damaged writes.
     ///
-    /// Usually the medium just shares the cache's buffer. The next small write must then copy the whole file,
-    /// so a large file gets its pending changes applied one by one instead.
+    /// The medium must become equal to the cache. Sharing the cache's buffer is free, but forces the next
+    /// write to copy the whole file. A large file avoids that copy by applying its pending changes one by
+    /// one, unless the medium has diverged, which those changes would not repair.
     fn copy_cache_to_medium(&mut self) {
         let size = self.visible.len();
         let has_diverged = std::mem::take(&mut self.may_diverge);
@@ -72,6 +73,7 @@ impl FileContent {
         self.settle_truncations_before(last);
         let needs_new_size = self.changes[last].written.end > self.durable.size;
         if needs_new_size {
+            // The new size must not precede the data of earlier writes.
             if self.orders_data() {
                 self.settle(|_, change| !change.flush_failed);
             }
@@ -122,7 +124,8 @@ impl FileContent {
         }
     }
 
-    /// Makes some parts of a change durable, which supersedes the same parts of earlier changes.
+    /// Makes some parts of a change durable. The same parts of earlier changes are superseded: they stop
+    /// being pending, so that old data cannot overwrite the new.
     fn settle_parts(&mut self, index: usize, parts: &[Part]) {
         if parts.is_empty() {
             return;
@@ -160,6 +163,7 @@ impl FileContent {
             if std::mem::take(&mut self.may_diverge) {
                 self.visible = self.durable.content();
             }
+            // The check reads the whole file, which is too slow for a large one.
             if self.visible.len() <= LARGE_FILE_BYTES {
                 assert_eq!(
                     self.durable.content(),

@@ -1,9 +1,11 @@
 //! The effects that the disk records for faults.
 //!
 //! An effect names its cause, the version of the file that was `lost`, and the version that is `left`. It is
-//! *lasting* while it still affects what the file holds or could hold after a power failure. Every file here
-//! holds a short record whose generation identifies its version. Changes made inside `record_tampering` have
-//! the cause `Operator`.
+//! *lasting* while it still affects what the file holds or could hold after a power failure.
+//!
+//! `record_power_failure` and `record_tampering` run a closure and record the effects of its changes.
+//! Tampering has the cause `Operator`. A backup is a clone of the disk, and restoring it has the cause
+//! `Backup`.
 //!
 //! Each disk starts with the durable directory `d`. `create_flushed` flushes only a file's content, and
 //! `create_durable` also flushes its name. A power failure keeps the unflushed changes that its callback
@@ -16,6 +18,8 @@ use crate::world::disk::Disk;
 use EffectCause::{Backup, FlippedBit, LyingFlush, MisdirectedWrite, Operator, PowerFailure};
 use groundhog_engine::host::disk::DiskRequest;
 
+/// The length of every file's content: a record whose generation identifies its version. It fits in one
+/// sector, so a write of it is never torn.
 const RECORD_LEN: usize = 9;
 
 /// The index of the bit that the tests flip. Any bit of a record would do.
@@ -81,7 +85,8 @@ fn a_lying_flush_is_the_cause_only_of_the_changes_that_it_covered() {
         replace_by_rename(&mut disk, "d/before", SECOND_GEN);
         lying_directory_flush(&mut disk);
         replace_by_rename(&mut disk, "d/after", SECOND_GEN);
-        assert_eq!(lasting_causes(&disk, name).contains(&LyingFlush), cause == LyingFlush);
+        let is_covered_by_lie = cause == LyingFlush;
+        assert_eq!(lasting_causes(&disk, name).contains(&LyingFlush), is_covered_by_lie);
         fail_power_and_lose_all(&mut disk);
         let undone = EffectKind::Undone(FileChange::Rename);
         assert_eq!(

@@ -3,8 +3,10 @@
 //! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
 //! disk starts with the durable directory `d`. An empty file counts as a torn record.
 //!
-//! The last argument of `after_power_failure` selects the unflushed changes (`Choice`) that survive.
-//! `possible_contents` lists every outcome, and `disk.operations()` is the latest operation's number.
+//! The last argument of `after_power_failure` selects the unflushed changes that survive. Each is a `Choice`:
+//! a sector, a size, or the name change of one operation. `disk.operations()` is the latest operation's
+//! number. `possible_contents` lists the records that a power failure could leave in a file, so it has one
+//! entry once the file is durable. `surviving` lists the bytes instead.
 //!
 //! `create_flushed` flushes only a file's content, and `create_durable` also flushes its name. The path `""`
 //! is the root directory. `write_back` makes the selected changes durable without a flush, as the kernel may.
@@ -202,6 +204,7 @@ fn ordered_never_keeps_a_later_name_change_after_losing_an_earlier_one() {
     disk.create("d/b");
     let not_the_first = |choice| choice != Choice::Name { operation: first };
     assert_eq!(after_power_failure(&disk, "d/b", not_the_first), None);
+    // On the strict profile the second creation survives alone. The operations get the same numbers.
     let mut disk = new_disk(DiskProfile::Strict);
     disk.create("d/a");
     disk.create("d/b");

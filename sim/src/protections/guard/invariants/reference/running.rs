@@ -1,11 +1,13 @@
 //! Compares an open guard's reports, and the decisions of its node, with the model.
 //!
-//! [`RunningGuard`] has three inputs: the engine's reports, the events of its group commit, and the steps of
-//! calls as their callers saw them. For each, it predicts the result from [`Tables`], returns a mismatch if
-//! the guard differs, and updates the model.
+//! [`RunningGuard`] has three inputs: the engine's reports, the events of its group commit, and the `Step`s
+//! of calls as their callers saw them. For each, it predicts the result, returns a mismatch if the guard
+//! differs, and updates the model. A `Context` supplies the node's clocks, configuration and current call.
 //!
-//! A *transition* is one numbered step of the guard's state, such as judging a message or reserving
-//! sequences. Its result is *released* when it is returned to the caller, usually once its batch is durable.
+//! A *transition* is one numbered operation on the guard's state, such as judging a message or reserving
+//! sequences. The model attributes its own changes to the latest one, `tables.transition`. A transition's
+//! result is *released* when it is returned to the caller, usually once its batch is durable.
+//!
 //! [`Tables`] models the peer table and the lease, [`Commits`] models when each result may be released, and
 //! [`Reservations`] follows the calls that issue sequences.
 
@@ -47,6 +49,7 @@ fn describe_records(records: Vec<RecordName>) -> String {
 }
 
 impl RunningGuard {
+    /// `is_lease_unread` means that the boot failed to read the lease, so calls that send must read it again.
     pub fn new(tables: Tables, is_lease_unread: bool) -> Self {
         Self {
             reservations: Reservations::new(&tables, is_lease_unread),
@@ -68,6 +71,7 @@ impl RunningGuard {
     /// Compares a report of the engine with the model.
     pub fn on_report(&mut self, report: &GuardEvent, context: &Context<'_>) -> Result<(), Mismatch> {
         match *report {
+            // A cleanup has expired an idle peer. `check_expired` compares the whole list later.
             GuardEvent::Forgotten { transition, record, .. } => {
                 self.tables.transition = transition.0;
                 self.expired_peers.push(record);
@@ -96,6 +100,7 @@ impl RunningGuard {
                     return Err(format!("penalised peer {} without an invalid signature", peer.short()));
                 }
             }
+            // Restored peers are checked at startup, and a migration through the verdict that it causes.
             GuardEvent::Restored { .. } | GuardEvent::Migrates { .. } => {}
         }
         Ok(())
@@ -229,6 +234,7 @@ impl RunningGuard {
     pub fn on_step(&mut self, step: &Step, context: &Context<'_>) -> Result<(), Mismatch> {
         match step {
             Step::Decided(call, verdict) => self.check_returned_verdict(call, verdict),
+            // A call that asks for `count` sequences begins or resumes.
             Step::Issuing { call_id, count } => {
                 self.reservations.on_call_polled(*call_id, *count, &self.tables);
                 Ok(())

@@ -30,7 +30,8 @@ pub(super) fn engine_reports() -> Vec<Report<'static>> {
     all
 }
 
-/// The number of streams in each part of the table. `own` counts those of the node's own signalling.
+/// The number of streams in each part of the table: `fullest_slot` counts those of the slot with the most,
+/// and `own` those of the node's own signalling.
 fn table_use() -> Vec<Report<'static>> {
     let used = |used| Report::Own(EngineEvent::TableUse { used });
     let empty = TableUse::default();
@@ -129,8 +130,11 @@ fn decisions() -> Vec<Report<'static>> {
     ]
 }
 
-/// The steps of a batch, and the release of its callers. `Roles` counts the sender records (`leases`) and the
-/// receiver records (`windows`) that a step touches.
+/// The steps of a batch, and the release of its callers.
+///
+/// - `depends` lists the records that a result waited for, each with the batch that wrote it.
+/// - `records` lists what a batch writes, each with its length in bytes, or `None` for a removal.
+/// - `Roles` counts the sender records (`leases`) and the receiver records (`windows`) that a step touches.
 fn group_commit() -> Vec<Report<'static>> {
     vec![
         Report::Commit(CommitEvent::Released { transition: TRANSITION, depends: &[] }),
@@ -272,11 +276,12 @@ fn quota_charges() -> Vec<Report<'static>> {
 
 /// Records and stores that cannot be loaded, and the refusals that follow.
 fn damaged_stores() -> Vec<Report<'static>> {
+    // `spells` is the stream whose record a misfiled file really holds.
     let unrestorable_record = |record, reason, stream_in_file| {
         Report::Own(EngineEvent::Unrestorable { record, reason, spells: stream_in_file })
     };
-    let unavailable = |transition, record, refused| {
-        Report::Own(EngineEvent::UnavailableRefused { transition, record, refused })
+    let unavailable = |transition, record, refusals_so_far| {
+        Report::Own(EngineEvent::UnavailableRefused { transition, record, refused: refusals_so_far })
     };
     vec![
         unrestorable_record(RECORD, "missing", None),
@@ -294,7 +299,8 @@ fn damaged_stores() -> Vec<Report<'static>> {
     ]
 }
 
-/// Mail enters custody (`TakenIn`), leaves it (`Taken` by the application, for example), or stalls it.
+/// Mail enters custody (`TakenIn`) or leaves it, as when the application has `Taken` it. Custody *stalls*
+/// while it is full.
 fn custody_changes() -> Vec<Report<'static>> {
     let taken = |sequence, digest_byte| {
         Report::Own(EngineEvent::Transition {

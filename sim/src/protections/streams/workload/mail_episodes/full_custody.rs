@@ -1,10 +1,11 @@
 //! Generates custody stalls and store resets. Both begin by filling a hub's custody: mail arrives while the
 //! hub is offline, and its application does not take that mail after the hub has fetched it.
 //!
-//! A *hub* is a node with many neighbours, and an *episode* is a timeline of traffic and faults at one hub.
-//! An *absence* is a time in which the hub is offline. After a boot, the hub's engine opens within `OPEN_US`,
-//! which also serves as the downtime of a brief crash. The hub then waits `drain_every_us` before each
-//! *drain pass*, in which it fetches its mail. `draft.roll` samples a scenario key.
+//! A *hub* is a node with many neighbours. An *episode* is a timeline of traffic and faults at one hub, and
+//! an *absence* is a time in which the hub is offline.
+//!
+//! After a boot, the hub opens its store within `OPEN_US`, which also serves as the length of a brief
+//! downtime. It then fetches its mail in a *drain pass* every `drain_every_us`.
 
 use super::{CUSTODY_ENTRIES, MESSAGE_INTERVAL_US, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
 use crate::plan::When;
@@ -44,10 +45,12 @@ impl MailEpisode<'_, '_> {
         // The hub needs some time to open after its return, so three intervals leave time for two drain
         // passes.
         let crash_us = start_us + size.away_us + 3 * drain_every_us;
-        // Every carrier loses the mail, and the crash makes the application forget it. It stays in custody.
+        // Make the mail impossible to take: the crash erases the application's copy, and the carriers have
+        // lost theirs, so it is never redelivered. Its entries stay in custody.
         self.add_mail_act(crash_us - STEP_GAP_US, MailAct::Lose {});
         self.crash_hub(crash_us, OPEN_US);
 
+        // The application takes mail again, but custody has no room for the mail of the second absence.
         self.resume_taking(crash_us + STEP_GAP_US);
         let second_absence_us = crash_us + 2 * drain_every_us;
         self.send_while_offline(second_absence_us, size.away_us, &origins, |_| size.mails_per_origin);
@@ -71,7 +74,8 @@ impl MailEpisode<'_, '_> {
         let second_absence_us = custody_full_us + STEP_GAP_US;
         self.send_while_offline(second_absence_us, size.away_us, &origins, |_| size.mails_per_origin);
 
-        // After the reset, the mail that carriers still hold counts as new, and the streams continue.
+        // The reset empties custody, and the mail that carriers still hold counts as new. Once the hub has
+        // had time to open and drain twice, each origin continues its stream.
         let reset_us = second_absence_us + absence_and_drains_us;
         self.remove_store(reset_us);
         self.resume_taking(reset_us + STEP_GAP_US);
@@ -80,6 +84,7 @@ impl MailEpisode<'_, '_> {
         }
     }
 
+    /// Samples the keys of `[mail]` that set the episode's size.
     fn sample_size(&mut self) -> EpisodeSize {
         EpisodeSize {
             away_us: self.draft.roll::<u64>(&MAIL.away_ms, &mut self.dice) * 1_000,
@@ -105,7 +110,8 @@ impl MailEpisode<'_, '_> {
         Some(FirstAbsence { start_us, origins })
     }
 
-    /// Removes the hub's store at `at_us`, or just before all faults end if that is earlier.
+    /// Briefly stops the hub and removes its store, at `at_us` or just before all faults end if that is
+    /// earlier.
     fn remove_store(&mut self, at_us: u64) {
         let when = When::Time { us: at_us.min(self.draft.chaos_us - 1) };
         let until_us = None;
