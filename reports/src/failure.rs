@@ -90,7 +90,7 @@ impl Serialize for Exit {
 /// The indent of a failure's continuation lines.
 const INDENT: usize = 9;
 
-/// The width to which a label is padded after its indent of two spaces.
+/// The width to which a label is padded. `LABEL_WIDTH` also includes its indent of two spaces.
 const LABEL_TEXT_WIDTH: usize = LABEL_WIDTH - 2;
 
 /// One reason why a command did not pass.
@@ -140,8 +140,9 @@ impl Failure {
     /// The label of the detail that states what faults did to the violation's subject, one effect per line.
     pub const CAUSE: &'static str = "cause";
 
-    /// The label of the detail that lists every operation that an external program lost.
-    /// [`CAUSE`](Self::CAUSE) has the most relevant ones, so this appears only in JSON.
+    /// The label of the detail that lists every disk operation of an external program that a power failure
+    /// undid. If there is a [`CAUSE`](Self::CAUSE), which has the most relevant ones, this appears only in
+    /// JSON.
     pub const LOST: &'static str = "lost";
 
     /// The label of the detail that quotes an external program's standard error.
@@ -293,7 +294,7 @@ mod tests {
         assert_eq!((exit(&failures), exit(&[])), (Exit::Broken, Exit::Passed));
         let text = block(&failures, 80, false);
         // The order is `Uncovered`, `Incomplete`, `Broken`. The first and the last both print as `FAILED`.
-        let heads: Vec<&str> = text.lines().filter(|line| !line.starts_with(' ')).collect();
-        assert!(heads[1].starts_with("INCOMPLETE") && heads[2].starts_with("FAILED"), "{text}");
+        let headings: Vec<&str> = text.lines().filter(|line| !line.starts_with(' ')).collect();
+        assert!(headings[1].starts_with("INCOMPLETE") && headings[2].starts_with("FAILED"), "{text}");
     }
 }

@@ -50,7 +50,7 @@ pub struct ScenarioPair<'a> {
     pub(super) has_different_plans: bool,
     /// The lowest common seed whose events differ.
     pub first_seed: Option<u64>,
-    /// The highest seed with a recorded fingerprint, if more seeds ran.
+    /// The highest seed of `after` that has a fingerprint, or `None` if all its seeds have one.
     pub(super) last_fingerprinted_seed: Option<u64>,
     /// For single runs, the range of events that contains the first difference.
     pub(super) divergent_events: Option<Range<u64>>,
@@ -78,6 +78,7 @@ impl Pair<'_> {
 
 impl<'a> ScenarioPair<'a> {
     pub(super) fn new(before: &'a Measured, after: &'a Measured) -> Self {
+        // `seeds` is the number of seeds that ran, and `fingerprints` is keyed by the lowest of them.
         let has_same_seeds = before.number("seeds") == after.number("seeds")
             && before.fingerprints.keys().eq(after.fingerprints.keys());
         let mut fingerprints = before.fingerprints.values().chain(after.fingerprints.values());
@@ -122,7 +123,7 @@ impl<'a> ScenarioPair<'a> {
         self.metrics.iter().filter(|pair| pair.before != pair.after)
     }
 
-    /// Whether nothing differs.
+    /// Whether nothing differs and there are no new metrics.
     pub fn is_same(&self) -> bool {
         self.is_unchanged() && self.new_metrics.is_empty()
     }
@@ -132,12 +133,13 @@ impl<'a> ScenarioPair<'a> {
         self.first_seed.is_none() && self.differences().next().is_none()
     }
 
-    /// Whether both ran the same seeds, at least one, and nothing differs.
+    /// Whether both ran the same seeds, at least one, and nothing differs apart from new metrics.
     pub(super) fn is_identical(&self) -> bool {
         self.has_common_seed && self.has_same_seeds && self.is_unchanged()
     }
 
-    /// The label of the percentile, or `max`, if the metric is a latency from the intended send time.
+    /// The label of a latency metric, such as `p99` or `max`. Returns `None` for other metrics and for
+    /// *uncorrected* latencies, which are not measured from the time at which a message was due to be sent.
     pub(super) fn percentile_label(&self, pair: &Pair<'_>) -> Option<&'static str> {
         let label = pair.key().percentile_label()?;
         // A count can be named like a percentile, but only a histogram has a number of samples.

@@ -5,8 +5,10 @@
 //!
 //! A *search* runs consecutive seeds of the bug's scenario until these expected invariants are violated. A
 //! bug passes if every search detects it, the same seeds pass without the bug, and a failing seed can be
-//! shrunk. A [`Case`] holds these results for one bug, with one *trial* for each expected invariant. A trial
-//! lists how many seeds each search needed.
+//! shrunk.
+//!
+//! A [`Case`] is the result for one bug, not a minimal case. It has one *trial* for each expected invariant,
+//! which lists how many seeds each search needed to violate it.
 
 use crate::runner::campaign::monitor::run_with_watcher;
 use crate::runner::campaign::{pool, signals};
@@ -102,7 +104,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         on_forced_exit: &on_forced_exit,
     };
     let cases = check_all(bugs, &config, |case| {
-        let is_shown = arguments.verbose || !arguments.bugs.is_empty() || !case.is_passed();
+        let is_named_by_user = !arguments.bugs.is_empty();
+        let is_shown = arguments.verbose || is_named_by_user || !case.is_passed();
         if is_shown && !json {
             text::out(&describe_case(case, width));
         }
@@ -174,7 +177,8 @@ pub fn check_all(
             Ok(None) => {}
             Ok(Some(case)) => {
                 progress.suspend(|| on_result(&case));
-                progress.step(/* failed */ || 0);
+                let failure_count = || 0;
+                progress.step(failure_count);
                 cases.push(case);
             }
             Err(error) => status = Err(error),
@@ -237,7 +241,8 @@ fn summary(cases: &[Case], allowed_seeds: u64) -> String {
     text
 }
 
-/// One failure for each injected bug whose self-test did not pass.
+/// One failure for each injected bug whose self-test did not pass. `repeat` returns the command that
+/// reproduces it.
 pub fn failures(cases: &[Case], repeat: &dyn Fn(&Case) -> String) -> Vec<Failure> {
     let failure = |case: &Case| {
         Failure::new(Exit::Uncovered, format!("injected bug {}", case.bug), failure_reason(case))

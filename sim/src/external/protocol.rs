@@ -11,7 +11,7 @@ pub const VERSION: u32 = 1;
 
 pub const MAX_ANSWER_BYTES: usize = 16_384;
 
-/// JavaScript represents every integer of this width exactly.
+/// The width of numbers. Programs that parse JSON numbers as doubles, as JavaScript does, hold them exactly.
 pub const NUMBER_BITS: u32 = 53;
 
 /// All numbers in the protocol are below this.
@@ -49,7 +49,9 @@ impl Request<'_> {
     }
 }
 
-/// The fields of a packet, which a replay repeats.
+/// The fields of a packet. A replay repeats them, except that it may change `unsigned`.
+///
+/// Some are present only if a program has *declared* a feature in its answer to `open`; see `Opened`.
 #[derive(Serialize)]
 pub struct Header {
     pub from: u16,
@@ -76,7 +78,7 @@ pub trait Answer: DeserializeOwned {
     const EXPECTED: &'static str;
 
     fn parse(line: &[u8]) -> Result<Self, String> {
-        // A struct would also accept an array, so require an object first.
+        // Serde would also read a struct from a JSON array, so parse the line as an object first.
         let object = serde_json::from_slice(line).map(serde_json::Value::Object);
         object.and_then(serde_json::from_value).map_err(|error| {
             let answer = excerpt(line);

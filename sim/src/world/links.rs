@@ -4,10 +4,10 @@
 //! A frame reaches the receiver's transport first (`Protection::arrives`), and then the receiver itself
 //! (`Protection::received`). A fault that stalls the receiver holds frames between these two steps.
 //!
-//! Each frame lost with a connection is recorded once, with its cause. When a connection ends, the world
-//! calls `Protection::disconnected` if a node closed it, or `Protection::peer_died` if a node crashed. Unless
-//! the protection overrides them, both call `World::other_end_notices`. That calls `Protection::closed` for
-//! the other end once the news or a timeout has reached it.
+//! When a connection ends, each frame lost with it is recorded once, with its cause. The world then calls
+//! `Protection::disconnected` if a node closed it, or `Protection::peer_died` if a node crashed. By default,
+//! both call `World::other_end_notices`, which calls `Protection::closed` for the other end once a
+//! notification of the close has reached it or it has timed out.
 
 use super::World;
 use super::completions::SlotKey;
@@ -145,6 +145,7 @@ impl World {
         match self.network.deliver(self.timeline.now(), handle) {
             Delivery::Delivered { frame, duplicate, again: second_delivery } => {
                 let to = frame.sent.to;
+                // The network may duplicate the frame, and deliver the copy later.
                 if let Some(Scheduled { handle, deliver_at }) = second_delivery {
                     self.timeline.schedule(deliver_at, QueueEntry::Deliver { to, frame: handle });
                 }
@@ -152,8 +153,8 @@ impl World {
                 self.record(&Event::FrameDelivered { frame: frame.number, message, to, duplicate });
                 self.protection().arrives(self, frame, duplicate);
             }
-            // A frame in a stalled channel is rescheduled when the fault ends. `Gone` means that nothing is
-            // left to deliver.
+            // `Held`: the channel is stalled, and the network reschedules the frame when that fault ends.
+            // `Gone`: the connection closed, the frame was rescheduled, or it was a duplicate that was lost.
             Delivery::Held | Delivery::Gone => {}
             // An earlier frame of its ordered channel must be delivered first.
             Delivery::Postponed(at) => {
@@ -196,8 +197,7 @@ impl World {
         // The frames that waited for the node's stalled receivers are lost too.
         let queues = self.held_frames.iter_mut().filter(|((direction, _), _)| direction.to == node);
         let held_frames: Vec<HeldFrame> = queues.flat_map(|(_, queue)| std::mem::take(queue)).collect();
-        // A duplicate is an extra copy that the network made. The original is accounted for separately, so
-        // losing the copy is not recorded.
+        // Only the loss of an original is recorded, so that no frame counts as lost twice.
         for held in held_frames.into_iter().filter(|held| !held.duplicate) {
             self.record_loss(&held.frame, LossCause::RECEIVER_CRASH);
         }
@@ -206,7 +206,7 @@ impl World {
     /// Starts a link fault. If the two nodes have no link yet, the protection may first supply one, as
     /// streams does on a ring.
     pub(super) fn begin_link_fault(&mut self, fault: &Fault) {
-        let FaultKind::Link { from, to, number, one_way, fault: kind } = fault.kind else {
+        let FaultKind::Link { from, to, number: link_number, one_way, fault: kind } = fault.kind else {
             unreachable!("the fault is a link fault");
         };
         if !self.network.are_linked(from, to)
@@ -214,11 +214,12 @@ impl World {
         {
             self.network.on_demand(link);
         }
-        self.network.begin_fault(fault.id, (from, to), number, one_way, kind);
+        self.network.begin_fault(fault.id, (from, to), link_number, one_way, kind);
         if kind == LinkFault::DropConnection {
             let open = self.network.connections(from, to);
             // A fault without a link number affects all links between the two nodes.
-            let affected = open.filter(|connection| number.is_none_or(|number| number == connection.number));
+            let affected =
+                open.filter(|connection| link_number.is_none_or(|number| number == connection.number));
             for connection in affected.collect::<Vec<_>>() {
                 self.close(from, connection);
             }

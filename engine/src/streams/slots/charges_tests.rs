@@ -72,7 +72,7 @@ fn a_slot_that_crosses_its_floor_counts_among_those_that_share() {
     add_streams(&mut charges, slot(0), FLOOR + HALF_POOL);
     assert_eq!(charges.room_for(slot(0)), Ok(()), "alone above its floor");
     assert_eq!(streams_that_fit(&mut charges, slot(1)), FLOOR + HALF_POOL);
-    assert_eq!(charges.pooled(), POOL, "two even shares are the whole pool");
+    assert_eq!(charges.pooled(), POOL, "two equal claims are the whole pool");
     assert_eq!(
         charges.room_for(slot(0)),
         Err(CapacityLimit::Pool { pool: POOL }),
@@ -92,7 +92,8 @@ fn a_shrinking_claim_keeps_existing_streams_and_refuses_new_ones() {
     let claim = CapacityLimit::Claim { claim: HALF_POOL, over_floor: 2 };
     let pool = CapacityLimit::Pool { pool: POOL };
 
-    // Slot 1 gets the rest of the pool. That halves the claim of slot 0, which keeps all its streams.
+    // Slot 1 gets the rest of the pool. Two slots now share it, which halves the claim of slot 0. That slot
+    // keeps all its streams.
     assert_eq!(fill(&mut charges, slot(1)), (FLOOR + (POOL - 3_000), pool));
     assert_eq!(charges.of(slot(0)), FLOOR + 3_000);
     assert_eq!(charges.room_for(slot(0)), Err(pool));
@@ -107,7 +108,7 @@ fn a_shrinking_claim_keeps_existing_streams_and_refuses_new_ones() {
 
 #[test]
 fn the_pool_is_never_exceeded_although_claims_are_rounded_up() {
-    // Each case has a number of slots, and the claim of each if they all share the pool.
+    // Each case has the number of slots that go above their floors, and their claim: ceil(POOL / slots).
     for (over_floor, claim) in [(100, 34), (SLOTS, 11)] {
         let mut charges = Charges::new(production_limits());
         // Add streams round-robin, so that all slots cross their floors before any reaches its claim.
@@ -118,7 +119,11 @@ fn the_pool_is_never_exceeded_although_claims_are_rounded_up() {
                 }
             }
         }
-        assert_eq!(charges.pooled(), POOL, "{over_floor} slots of {claim} each would be more");
+        assert_eq!(
+            charges.pooled(),
+            POOL,
+            "{over_floor} slots with a claim of {claim} must fill the pool exactly"
+        );
         assert_eq!(charges.over_floor(), u32::from(over_floor));
         // The pool ran out before the last slot reached its claim. The first slot did reach it.
         let last = slot(over_floor - 1);
@@ -161,7 +166,9 @@ fn a_slot_that_does_not_exist_keeps_its_charges_and_gets_no_more() {
     let mut charges = Charges::new(production_limits());
     // Slots are numbered from 0, so neither of these exists. A restart with fewer slots leaves such streams.
     add_streams(&mut charges, slot(SLOTS), 100);
-    charges.add(slot(SLOTS + 12));
+    let another_missing_slot = slot(SLOTS + 12);
+    charges.add(another_missing_slot);
+    // `streams_without_slot` adds up the streams of all missing slots.
     assert_eq!((charges.streams_without_slot(), charges.pooled(), charges.over_floor()), (101, 0, 0));
     assert_eq!(charges.room_for(slot(SLOTS)), Err(CapacityLimit::Floor { floor: 0 }));
     assert!(charges.slots().iter().all(|charged| *charged == 0));

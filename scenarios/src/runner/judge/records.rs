@@ -1,8 +1,11 @@
 //! Splits a log into records, holding only one in memory.
 //!
 //! The first bytes decide the [`Layout`]. A JSON array or a sequence of indented objects is split here. Any
-//! other log is read line by line, and [`LineFormats`] classifies each line as an [`Item`]: a record, a title
-//! or a blank. The log may be a pipe, so the reader avoids waiting for bytes beyond the current item.
+//! other log is read line by line, and [`LineFormats`] classifies each line as an [`Item`]: a record, a
+//! blank, or a *title*, which is text before the first record. A *table* is a CSV or TSV log.
+//!
+//! The log may be a pipe whose writer waits for each answer, so the reader avoids waiting for bytes beyond
+//! the current item.
 
 use super::formats::{Item, LineFormats, Record};
 use super::mapping::Mapping;
@@ -126,7 +129,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
         }
     }
 
-    /// Reads the rest of a line that starts with `line`.
+    /// Reads one line as an item. `line` holds any bytes of it that have already been consumed.
     fn read_line_item(&mut self, mut line: Vec<u8>) -> io::Result<Option<Item>> {
         let ending = self.read_line_keeping_cr_in_object(&mut line)?;
         let is_end_of_log = line.is_empty() && ending.is_none();
@@ -188,6 +191,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
         }
     }
 
+    /// Consumes the LF of a CRLF whose CR ended the previous read.
     fn skip_line_feed_of_split_crlf(&mut self) -> io::Result<()> {
         if std::mem::take(&mut self.line_feed_may_follow) && self.input.fill_buf()?.starts_with(b"\n") {
             self.input.consume(1);

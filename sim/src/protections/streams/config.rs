@@ -1,10 +1,11 @@
 //! The limits of the streams engines in a run: the `[config]` scenario keys, and the plan's `config` that is
 //! sampled from them.
 //!
-//! The released [`Config`] cannot gain fields, so the `options` module holds later settings.
+//! [`Config`] is part of a released API and cannot gain fields, so settings that were added later are in the
+//! `options` module.
 //!
-//! A `draft` is a plan that is being generated. `draft.dice(purpose, index)` returns a seeded random stream,
-//! and `draft.roll` samples a scenario key from it.
+//! A `draft` is a plan that is being generated. `draft.dice(purpose, index)` returns a seeded random stream.
+//! A scenario can give a key a range, and `draft.roll` uses that stream to sample the key's value.
 
 mod options;
 
@@ -22,6 +23,8 @@ use groundhog_engine::streams::lanes::MAX_LANE_WINDOW;
 use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig, ZeroLimit};
 use groundhog_engine::streams::slots::SlotLimits;
 use serde::{Deserialize, Serialize};
+
+const DAY_MS: u64 = 86_400_000;
 
 /// The limits of streams. A plan stores all of them, so changing a default does not affect existing plans.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +63,7 @@ impl Default for Config {
             network_id: 1,
             stream_capacity: specified::STREAM_CAPACITY,
             store_budget_bytes: specified::STORE_BUDGET_BYTES,
-            delegation_lifetime_ms: 30 * 86_400_000,
+            delegation_lifetime_ms: 30 * DAY_MS,
             transaction_lifetime_ms: specified::DEFAULT_LIFETIME_MS,
             clock_tolerance_ms: 3_000,
             quota: None,
@@ -91,8 +94,7 @@ pub struct Quota {
     pub bytes_per_s: u64,
     /// The maximum burst, in bytes of data.
     pub byte_burst: u64,
-    /// The maximum number of streams per class that have token buckets at one time. Each origin has one such
-    /// stream per class to this node, so the key `quota_records` counts origins.
+    /// The maximum number of origins per class whose token buckets a node keeps at one time.
     pub records: u32,
 }
 

@@ -109,7 +109,8 @@ impl Disk {
         let surviving_inodes: SortedSet<InodeId> =
             changed_entries.iter().filter_map(|entry| self.entries[*entry].durable).collect();
         for entry in changed_entries {
-            // Select the files that have unflushed changes and keep no name, here or anywhere else.
+            // Select the files that have unflushed changes and keep no name. `surviving_inodes` covers only
+            // the changed entries, but can save the scan of all entries by `has_durable_name`.
             if let Some(inode) = self.entries[entry].visible
                 && !surviving_inodes.contains(&inode)
                 && !self.is_directory(inode)
@@ -141,26 +142,26 @@ impl Disk {
         // The number of the last truncation that survived, or 0, which is below all operation numbers.
         let last_truncation =
             content.changes.iter().rfind(is_surviving_truncation).map_or(0, |change| change.operation);
-        // An interrupted write has one change for each sector.
+        // Group the changes by operation, because an interrupted write has one change for each sector.
         for changes in content.changes.chunk_by(|a, b| a.operation == b.operation) {
             let number = changes[0].operation;
             let is_dropped = |part: Part| dropped.contains(&part.choice(content.inode_number, number));
             // Data beyond the file's final size normally counts as lost. If a later truncation survived, the
             // program itself may have cut that data off, so only dropped sectors count.
-            let size = if number < last_truncation { usize::MAX } else { size };
-            if let Some(kind) = classify_loss(changes, is_dropped, size) {
+            let lost_from_offset = if number < last_truncation { usize::MAX } else { size };
+            if let Some(kind) = classify_loss(changes, is_dropped, lost_from_offset) {
                 self.lost_operations.push(LostOperation { number, path: path.clone(), kind });
             }
         }
     }
 }
 
-/// What was lost of the one operation that made `changes`, or `None` if it survived intact. `size` is the
-/// file's length after the power failure.
+/// What was lost of the one operation that made `changes`, or `None` if it survived intact. Bytes at or
+/// beyond `lost_from_offset` count as lost even if their sector survived.
 fn classify_loss(
     changes: &[ContentChange],
     is_dropped: impl Fn(Part) -> bool,
-    size: usize,
+    lost_from_offset: usize,
 ) -> Option<LostKind> {
     let last = changes.last()?;
     let written = changes[0].written.start..last.written.end;
@@ -176,11 +177,12 @@ fn classify_loss(
     let sectors_up_to = |end: usize| {
         (written.start / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES)).map(|sector| Part::Sector(sector as u32))
     };
-    let is_intact = written.end <= size && !sectors_up_to(written.end).any(&is_dropped);
+    let is_intact = written.end <= lost_from_offset && !sectors_up_to(written.end).any(&is_dropped);
     if is_intact {
         return None;
     }
     // The write is torn if one of its sectors survived within the file.
-    let torn = written.start < size && !sectors_up_to(written.end.min(size)).all(&is_dropped);
+    let torn = written.start < lost_from_offset
+        && !sectors_up_to(written.end.min(lost_from_offset)).all(&is_dropped);
     Some(LostKind::Write { offset: written.start as u64, length: written.len() as u64, torn })
 }

@@ -28,7 +28,7 @@ async fn log_of_batch(bug: Bug) -> Vec<String> {
     take_log_by_key(&machine, &["a", "b", "c"])
 }
 
-/// Opens a store in which `b` has no marker, and returns the log and the scan of that open.
+/// Opens a store in which `b` has no marker, and returns the log of that open and the records that it found.
 async fn open_unmarked(bug: Bug) -> (Vec<String>, Scan) {
     let (machine, store) = store_with_a_and_b(Bugs::NONE).await;
     store.close();
@@ -70,6 +70,7 @@ async fn record_removed_before_marker_reverses_the_order_of_removals() {
 #[tokio::test]
 async fn ancestors_not_flushed_skips_the_parent_directories() {
     let (log, _) = open_unmarked(Bug::AncestorsNotFlushed).await;
+    // `.` is the parent of `data`.
     assert_eq!(
         (line_index(&log, "flush directory data"), line_index(&log, "flush directory .")),
         (None, None)

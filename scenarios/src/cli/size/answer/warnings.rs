@@ -1,11 +1,12 @@
 //! Finds the reasons to distrust an answer of `size` that are not serious enough to withhold it.
 //!
-//! `size` varies one key. A *trial* runs one value of it, and passes if it meets the user's requirements
-//! (`checks`). After the search, a *confirmation* may test values again, possibly in longer runs.
+//! `size` searches the values of one key. A *trial* runs one value, and its *verdict* is whether it meets the
+//! user's requirements (`checks`). After the search, a *confirmation* may test values again, possibly in
+//! longer runs.
 //!
-//! A `Finding` records whether each tested value passed. Its `searched` verdicts come from the search, and
-//! its *decisive* ones from the confirmation, if there was one. A `Boundary` is a passing (`good`) value next
-//! to a failing (`bad`) one, and its good value is the answer.
+//! A `Finding` holds the verdicts. The `searched` ones come from the search. The *decisive* ones come from
+//! the confirmation if there was one, and otherwise from the search. A `Boundary` is a passing (`good`) value
+//! next to a failing (`bad`) one. The answer is the good value of the decisive boundary.
 
 use super::{Analysis, Warning};
 use crate::cli::size::bottleneck;
@@ -32,8 +33,8 @@ impl Analysis<'_> {
         warnings.into_iter().filter_map(|(kind, message)| Some(Warning { kind, message: message? })).collect()
     }
 
-    /// Warns of settings that the plan generator changed without invalidating the answer, such as a longer
-    /// run.
+    /// Warns of settings that the plan generator adjusted without invalidating the answer, for example by
+    /// lengthening the run. Uses the trial at the answer or, if there is no answer, the last adjusted trial.
     fn adjustment_warning(&self, finding: &Finding) -> Option<String> {
         let trial = match finding.decisive().boundary() {
             Some(boundary) => self.trials.iter().find(|trial| trial.value == boundary.good)?,
@@ -64,9 +65,9 @@ impl Analysis<'_> {
     /// Warns if the answer rests on a random trial with only one seed.
     fn single_seed_warning(&self) -> Option<String> {
         let mut decisive = self.trials.iter().filter(|trial| self.experiment.is_decisive(trial.phase));
-        let is_unchecked =
+        let rests_on_one_seed =
             !self.checks.is_empty() && decisive.any(|trial| trial.seeds == 1 && trial.randomness.is_random());
-        is_unchecked.then(|| {
+        rests_on_one_seed.then(|| {
             "The trials are random, and one seed does not show their spread. Leave out --seeds.".to_owned()
         })
     }
@@ -106,14 +107,14 @@ impl Analysis<'_> {
     /// Compares a lengthened trial with the shorter one of the same value, and describes the first peak that
     /// grew.
     fn describe_growth(&self, long: &Trial) -> Option<String> {
-        // Only a confirmation that was lengthened has such a setting. The warning suggests raising its key.
+        // `length_settings` are the settings that made a confirmation longer, so other trials have none.
         let length_setting = long.length_settings.first()?;
         let is_short_counterpart =
             |trial: &&Trial| trial.phase == Phase::Search && trial.value == long.value && trial.passed();
         let short = self.trials.iter().find(is_short_counterpart)?;
         let relative_load_increase = long.metrics.messages / short.metrics.messages - 1.0;
-        // Skip utilisations, and tables that are full by design unless a requirement names them. Their growth
-        // does not predict a failure.
+        // `can_bind` skips metrics whose growth predicts no failure: utilisations, and tables that are full
+        // by design unless a requirement names them.
         for (name, metric) in short.metrics.iter().filter(|(name, _)| bottleneck::can_bind(name, self.checks))
         {
             // A gauge is the use of a limit, and `most` is its peak. A level is a size that has no limit. The

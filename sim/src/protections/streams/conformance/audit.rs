@@ -82,7 +82,7 @@ pub struct Audit {
     tallies: [Tally; INVARIANTS.len()],
     /// The mismatches that the checkers have not taken yet.
     unreported: Mutex<Vec<AuditResult>>,
-    /// Avoids taking the lock at every event.
+    /// Lets the checkers poll for mismatches at every event without taking the lock.
     has_unreported: AtomicBool,
 }
 
@@ -151,7 +151,7 @@ impl Auditor {
         expected: T,
         describe: impl Fn(T) -> String,
     ) {
-        // A run has one thread, so this needs no atomic addition.
+        // Only the run's one thread uses the counter, so a load and a store can replace a slower `fetch_add`.
         let comparisons = &self.tally().comparisons;
         comparisons.store(comparisons.load(Relaxed) + 1, Relaxed);
         if actual != expected {

@@ -5,8 +5,8 @@
 //! that message. The *cost* of a buffered chunk is its length plus a fixed overhead, and is limited per peer
 //! and in total.
 //!
-//! The model predicts the outcome of each chunk, as the id that the engine uses for it, and the memory in
-//! use.
+//! The model predicts the memory in use and the *outcome* of each chunk. An outcome is one of the engine's
+//! ids: `waits`, `complete`, or the reason for a refusal.
 
 use super::Auditor;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
@@ -86,11 +86,12 @@ impl PeerModel {
     }
 }
 
-/// The reassembly state of one incarnation.
+/// The reassembly state of one boot of a node.
 ///
-/// Expired entries are removed only at these times:
-/// - A peer's own are removed when it sends a chunk.
-/// - Those of all peers are removed when a chunk would exceed the limit on the total cost.
+/// Expired entries count as memory in use until they are removed, so the model must remove them at the same
+/// times as the engine:
+/// - A peer's entries are removed when it sends a chunk.
+/// - The entries of all peers are removed when a chunk would exceed the limit on the total cost.
 /// - Peers that have nothing but expired tombstones are removed when a new peer is added.
 pub struct ReassemblyModel {
     /// Reports each difference between the engine and the model as a violation.
@@ -184,7 +185,7 @@ impl ReassemblyModel {
     /// Why the peer's earlier chunks rule this one out, if they do.
     fn conflict(&self, model: &PeerModel, envelope: &Envelope) -> Option<&'static str> {
         let key = (envelope.origin, envelope.id);
-        // A first chunk is checked against an empty message with its own header, which it always matches.
+        // `empty` has this chunk's header. It also stands in for the message if this is its first chunk.
         let empty = empty_message(envelope);
         let existing = model.partial.get(&key);
         let message = existing.unwrap_or(&empty);
@@ -243,8 +244,8 @@ mod tests {
     use super::super::audit::{Component, violated_by};
     use super::*;
 
-    /// Sends a message of one chunk twice to an engine with room for `engine_tombstones`, and reports
-    /// `second_outcome` for the repeat. Returns the violated invariants.
+    /// Sends a message of one chunk twice to an engine with room for `engine_tombstones`, and tells the model
+    /// that the engine answered the repeat with `second_outcome`. Returns the violated invariants.
     fn retransmit(engine_tombstones: usize, second_outcome: &str) -> Vec<&'static str> {
         violated_by(Component::Reassembly, |auditor| {
             let peer = Did([1; 20]);

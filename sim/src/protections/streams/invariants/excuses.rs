@@ -1,14 +1,13 @@
-//! The one rule for excusing a violation: a fault must really have damaged the record that the violation is
-//! about.
+//! Decides whether a fault excuses a violation. The fault must really have damaged the record that the
+//! violation is about. Each function returns the tolerated deviation that the violation then counts as, or
+//! `None`.
 //!
-//! Each function returns the tolerated deviation that the violation counts as, or `None` if nothing excuses
-//! it. The `Subject` of a violation is a record of one node, with the first boot (`since`) whose faults
-//! matter. `Now` gives access to the shared models, and its `view` to what faults have done to the disks.
+//! That record is the violation's `Subject`. `now.view.effects_on` returns its *effects*, the simulator's
+//! notes of what faults did to its file. These include the effects from boot `subject.since` onwards, and
+//! older ones whose damage still lasts. An effect is *unavoidable* if even a correct engine loses data to it.
 //!
-//! An *effect* is the simulator's note of what a fault did to a file. It is *unavoidable* if even a correct
-//! engine loses data to it. An *image* is one version of a record's file. The *evidence* is a fact that the
-//! record should hold, such as "sequence 7 was accepted". The caller passes `has_evidence`, which tests an
-//! image for it.
+//! The *evidence* is a fact that the record should hold, such as "sequence 7 was accepted". The caller's
+//! `has_evidence` tests for it in an *image*, which is one version of the file.
 //!
 //! A *second runtime* is another node that runs with the same account and a copy of the disk.
 
@@ -43,9 +42,8 @@ pub(super) fn rolled_back_or_cleared(
 ) -> Excuse {
     let effects = now.view.effects_on(subject.node, FileId::Record(subject.record), subject.since);
     let loss_index = effects.iter().position(|effect| destroyed(effect, subject, &has_evidence))?;
-    // The latest fault from the loss onwards that removed or replaced the record decides the deviation.
-    // `effects_on` also returns older damage that still lasts, but only faults from boot `since` onwards
-    // count here.
+    // Corruption may have destroyed the evidence before another fault removed or replaced the record. So look
+    // for the latest such fault from the loss onwards, but not before boot `since`.
     let since_loss = effects[loss_index..].iter().filter(|effect| effect.life >= subject.since);
     since_loss.rev().find_map(|effect| match effect.cause {
         EffectCause::LyingFlush => Some(ROLLED_BACK),
@@ -59,8 +57,7 @@ pub(super) fn rolled_back_or_cleared(
 /// Excuses the reuse of a sequence, if a second runtime signs in the stream or a lease that covered the
 /// sequence was lost. Also returns the sender's record as the subject, if a node has signed in the stream.
 pub(super) fn reused_sequence(sent: &Transaction, since: Life, now: &Now<'_>) -> (Option<Subject>, Excuse) {
-    // `numbers` gives each stream and record a small id. This is the id of the current event's stream, which
-    // is that of `sent`.
+    // This is the stream of the current event, which must be about `sent`.
     let stream = now.numbers.stream();
     let record = record_name_of(Table::Sender, &sent.stream);
     let subject = now.signers.first_signer(stream).map(|node| Subject { node, record, since });
@@ -74,8 +71,7 @@ pub(super) fn reused_sequence(sent: &Transaction, since: Life, now: &Now<'_>) ->
 }
 
 /// Excuses a record without a marker, or a marker without a record. A fault must have created or removed one
-/// of the two files in boot `excusable_from` or later. `subject.since` alone would not ensure that, because
-/// `effects_on` also returns older damage that still lasts.
+/// of the two files in boot `excusable_from` or later.
 pub(super) fn marker_or_record_changed(subject: Subject, now: &Now<'_>, excusable_from: Life) -> Excuse {
     let files = [FileId::Record(subject.record), FileId::Marker(subject.record)];
     let effects = files.into_iter().flat_map(|file| now.view.effects_on(subject.node, file, subject.since));
@@ -98,11 +94,11 @@ pub(super) fn damaged_at_open(subject: Subject, now: &Now<'_>) -> Excuse {
     })
 }
 
-/// Whether `effect` destroyed a version that satisfies `has_evidence`. A complete record of another stream
-/// counts as damaged.
+/// Whether `effect` was unavoidable, and replaced an image that has the evidence by one that lacks it.
 fn destroyed(effect: &Effect, subject: Subject, has_evidence: &impl Fn(&RecordImage) -> bool) -> bool {
     effect.destroyed(|image| {
-        // `is_in_place` tests for a valid record that belongs under this name. `Torn` stands for any damage.
+        // The engine cannot use an invalid record, or a valid one of another stream. Both are tested as
+        // `Torn`, which stands for any damage.
         let is_usable = *image == RecordImage::Absent || is_in_place(subject.record, image);
         has_evidence(if is_usable { image } else { &RecordImage::Torn })
     })

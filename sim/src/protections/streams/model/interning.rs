@@ -1,10 +1,11 @@
-//! Assigns dense indices to streams, records and transactions, so that monitors can use vectors instead of
-//! maps.
+//! Numbers the streams, records and transactions of a run from 0, so that monitors can keep their state in
+//! vectors instead of hash maps.
 //!
-//! An index is stable for the run. Two nodes that share an account have separate records and transactions.
+//! A number is stable for the run. Records and transactions are numbered per node, even if two nodes share an
+//! account.
 //!
-//! An index is also called a *number*. The [`Interner`] looks up the numbers for each event once, before the
-//! monitors run, and they read them from it.
+//! Before the monitors see an event, the [`Interner`] looks up the numbers of what it names. They stay
+//! *current* until the next event, so no monitor has to repeat the lookup.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::interning::*;
@@ -14,7 +15,7 @@ use groundhog_engine::streams::events::Decision;
 use indexmap::IndexSet;
 use std::marker::PhantomData;
 
-/// A dense index.
+/// An id that counts up from 0, and can therefore index a vector.
 pub trait Number: Copy {
     /// Converts the number to a vector index.
     fn index(self) -> usize;
@@ -59,7 +60,7 @@ impl Number for NodeId {
     }
 }
 
-/// A map from dense indices to values, which are created with their default on first access.
+/// A map from numbers to values, which are created with their default on first access.
 #[derive(Clone, Debug, Default)]
 pub struct DenseMap<N, T>(Vec<T>, PhantomData<N>);
 
@@ -90,13 +91,13 @@ impl<N: Number, T: Default> DenseMap<N, T> {
 
 /// The stream, record and transaction that one event refers to.
 #[derive(Clone, Copy, Debug, Default)]
-struct EventIndices {
+struct EventNumbers {
     stream: Option<StreamNumber>,
     record: Option<RecordNumber>,
     transaction: Option<TransactionNumber>,
 }
 
-/// The indices assigned so far, and those that the current event refers to.
+/// The numbers assigned so far, and those that the current event refers to.
 #[derive(Debug, Default)]
 pub struct Interner {
     /// The key of each stream, by its number.
@@ -113,7 +114,7 @@ pub struct Interner {
     /// The numbers for each transaction, by its receiver and digest.
     transactions: FxHashMap<(NodeId, DigestKey), (StreamNumber, RecordNumber, TransactionNumber)>,
     /// What the current event refers to.
-    current: EventIndices,
+    current: EventNumbers,
 }
 
 impl Interner {
@@ -123,7 +124,7 @@ impl Interner {
         records.map(|(record, stream)| (*record, self.key(*stream)))
     }
 
-    /// Assigns indices to what the event refers to, and makes them current until the next event.
+    /// Assigns numbers to what the event refers to, and makes them current until the next event.
     #[inline]
     pub(crate) fn event(&mut self, event: &Event<'_>) {
         self.current = match event {
@@ -134,6 +135,7 @@ impl Interner {
             | Event::Seen(Observed::Mail { node, transaction, .. }) => {
                 self.intern_transaction_event(*node, transaction)
             }
+            // A signed transaction leaves its sender. It gets a number only at its receiver.
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
                 self.intern_record_event(*node, Table::Sender, &transaction.stream)
             }
@@ -144,19 +146,19 @@ impl Interner {
                 EngineEvent::Transition { stream, decision: Decision::Reserved { .. }, .. } => {
                     self.intern_record_event(*node, Table::Sender, stream)
                 }
-                _ => EventIndices::default(),
+                _ => EventNumbers::default(),
             },
-            _ => EventIndices::default(),
+            _ => EventNumbers::default(),
         };
     }
 
-    /// Clears the current indices when the run ends.
+    /// Clears the current numbers when the run ends.
     pub(crate) fn forget_event(&mut self) {
-        self.current = EventIndices::default();
+        self.current = EventNumbers::default();
     }
 
-    /// Returns the indices of a transaction that `node` has received, and assigns them if it is new.
-    fn intern_transaction_event(&mut self, node: NodeId, transaction: &Transaction) -> EventIndices {
+    /// Returns the numbers of a transaction that `node` has received, and assigns them if it is new.
+    fn intern_transaction_event(&mut self, node: NodeId, transaction: &Transaction) -> EventNumbers {
         let key = (node, DigestKey::of(&transaction.digest));
         let (stream, record, number) = self.transactions.get(&key).copied().unwrap_or_else(|| {
             let (stream, record) = self.intern_record(node, Table::Receiver, &transaction.stream);
@@ -164,13 +166,13 @@ impl Interner {
             self.transactions.insert(key, numbers);
             numbers
         });
-        EventIndices { stream: Some(stream), record: Some(record), transaction: Some(number) }
+        EventNumbers { stream: Some(stream), record: Some(record), transaction: Some(number) }
     }
 
-    /// Returns the indices for an event that names only a record, and assigns them if the record is new.
-    fn intern_record_event(&mut self, node: NodeId, table: Table, key: &StreamKey) -> EventIndices {
+    /// Returns the numbers for an event that names only a record, and assigns them if the record is new.
+    fn intern_record_event(&mut self, node: NodeId, table: Table, key: &StreamKey) -> EventNumbers {
         let (stream, record) = self.intern_record(node, table, key);
-        EventIndices { stream: Some(stream), record: Some(record), transaction: None }
+        EventNumbers { stream: Some(stream), record: Some(record), transaction: None }
     }
 
     /// Returns the numbers of a stream and of its record in the node's table, and assigns them if they are

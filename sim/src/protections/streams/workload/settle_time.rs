@@ -12,8 +12,8 @@ use crate::units::NodeId;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::FRAME_MAX_BYTES;
 
-/// The estimate assumes that a batch writes its records one after another. It counts at most this many, which
-/// bounds the time that a node with many streams adds to the run.
+/// The most records that the estimate counts for one batch. It assumes that they are written one after
+/// another, so without this cap a node with many streams would make the run very long.
 const MAX_SERIAL_RECORDS: u64 = 64;
 
 /// Signatures verified for a message that arrives directly from its origin: the delegation's and the
@@ -25,7 +25,7 @@ const VERIFICATIONS: u64 = 2;
 const RELAYED_VERIFICATIONS: u64 = 4;
 
 /// The size of a frame without its data: delegations, proofs and headers.
-const PROOF_BYTES: u64 = 2_048;
+const FRAME_OVERHEAD_BYTES: u64 = 2_048;
 
 /// Estimates the latest time at which all nodes become idle, in microseconds from the start of the run.
 pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
@@ -43,7 +43,8 @@ pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
         backlog.add_action(action);
     }
     let disks_ns = backlog.remaining_writes_ns();
-    let done_us = backlog.queues.values().copied().max().unwrap_or(0).max(last_sent_us);
+    let queues_empty_us = backlog.queues.values().copied().max().unwrap_or(0);
+    let done_us = queues_empty_us.max(last_sent_us);
     done_us.saturating_add(disks_ns.div_ceil(1_000)).saturating_add(idle_latency_us(plan))
 }
 
@@ -74,7 +75,7 @@ pub(crate) fn idle_latency_us(plan: &Plan) -> u64 {
     // that each of them waits for.
     let disks_ns = plan.record_commit_ns().saturating_mul(4);
     let frames = 1;
-    let work_ns = plan.profile.processor_time_ns(frames, RELAYED_VERIFICATIONS, PROOF_BYTES);
+    let work_ns = plan.profile.processor_time_ns(frames, RELAYED_VERIFICATIONS, FRAME_OVERHEAD_BYTES);
     let processors_ns = work_ns.saturating_add(plan.profile.costs.handler_ns).saturating_mul(hops);
     links_ns.saturating_add(disks_ns).saturating_add(processors_ns).div_ceil(1_000)
 }
@@ -97,7 +98,7 @@ enum Queue {
 /// The work of the bursts that have been added so far.
 struct Backlog<'a> {
     plan: &'a Plan,
-    /// The listed links by their ends, lower id first.
+    /// The links in `plan.links` by their ends, lower id first.
     links: SortedMap<(NodeId, NodeId), &'a LinkPlan>,
     max_transit_ns: u64,
     /// The time at which each queue finishes the work added so far, in microseconds.
@@ -141,10 +142,11 @@ impl Backlog<'_> {
         let &Action { at_us, node: from, .. } = action;
         let &Burst { to, via, class, .. } = burst;
         let frames = (u64::from(burst.count) * u64::from(burst.copies)).saturating_mul(frames_per_message);
-        let bytes = frames.saturating_mul(PROOF_BYTES + u64::from(burst.bytes));
+        let bytes = frames.saturating_mul(FRAME_OVERHEAD_BYTES + u64::from(burst.bytes));
         let verifications = if burst.is_relayed() { RELAYED_VERIFICATIONS } else { VERIFICATIONS };
         let work_ns = self.plan.profile.processor_time_ns(frames, verifications, bytes);
         let handler_work_ns = frames.saturating_mul(self.plan.profile.costs.handler_ns);
+        // `via` is the relay, if the burst has one.
         let path: Vec<NodeId> = [Some(from), via, Some(to)].into_iter().flatten().collect();
         for (index, node) in path.iter().enumerate() {
             let work_us = work_ns.div_ceil(1_000 * u64::from(self.plan.nodes[node.index()].cores));
@@ -191,7 +193,8 @@ impl Backlog<'_> {
 fn max_transit_ns(plan: &Plan) -> u64 {
     let ring_transit_ns = plan.ring.iter().map(|RingPlan { links, .. }| {
         let min_bytes_per_s = match links.bandwidth_bytes_per_s {
-            // 0 means unlimited, so the slowest link of a range from 0 has 1 byte per second.
+            // Each link samples its bandwidth from this range. 0 means unlimited, so in a range that starts
+            // at 0 the slowest value is 1.
             (0, 0) => 0,
             (0, _) => 1,
             (least, _) => least,
@@ -285,7 +288,7 @@ mod tests {
                 set_counts(plan, count);
             })
         };
-        // The window is 8, so 80 messages need 10 round trips of 2 s instead of 1.
+        // The lane window is 8 frames, so 80 messages need 10 round trips of 2 s, and 8 messages need one.
         assert_eq!(with_slow_links_ms(80) - with_slow_links_ms(8), 9 * 2_000);
         let with_slow_handlers_ms = |count| {
             idle_at_ms(|plan| {

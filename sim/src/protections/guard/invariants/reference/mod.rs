@@ -42,9 +42,9 @@ use std::fmt::Display;
 /// A difference from the model, as a phrase that follows the node's name.
 type Mismatch = String;
 
-/// Returns a mismatch unless the values are equal. `did` is the phrase before them, such as `reserved`.
+/// Returns a mismatch unless the values are equal. `verb` starts its text, such as `reserved`.
 fn expect_equal<T: PartialEq>(
-    did: impl Display,
+    verb: impl Display,
     actual: T,
     expected: T,
     describe: impl Fn(T) -> String,
@@ -52,7 +52,7 @@ fn expect_equal<T: PartialEq>(
     if actual == expected {
         return Ok(());
     }
-    Err(format!("{did} {}; the model expects {}", describe(actual), describe(expected)))
+    Err(format!("{verb} {}; the model expects {}", describe(actual), describe(expected)))
 }
 
 /// The record that a mismatch concerns, if there is one, and the mismatch.
@@ -183,14 +183,16 @@ impl Judge for Verdicts {
     fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.read_validated();
         self.phases.resize_with(plan.nodes.len(), Phase::default);
-        // A store can start with records of `inherited_peers` peers, which may be more than the network has.
+        // Register the record names of each possible peer, under every spelling of its name. A store can
+        // start with records of `inherited_peers` peers, which may be more than the network has nodes.
         let named_nodes = self.config.inherited_peers.max(plan.nodes.len() as u16);
         for node in (0..named_nodes).map(NodeId) {
             let did = account(plan.seed, node);
             let record = self.names.add_spellings(did);
             self.names.peers.insert(did, KnownPeer { node, record });
         }
-        // The node `PROBER` makes the probes, whose senders are not nodes but still get records.
+        // Probes are calls that the node `PROBER` makes directly to its guard. Their senders are not nodes,
+        // but still get records.
         if self.config.is_probed(PROBER) {
             for sender in probes::sender_names() {
                 self.names.add_spellings(sender);

@@ -10,6 +10,8 @@
 //! - `Unproven`: the peer has not declared a durable counter.
 //! - `Migrates`: it has declared one, but no message from that counter has been accepted yet.
 //! - `Durable`: such a message has been accepted.
+//!
+//! An idle peer that has declared a durable counter becomes *dormant*: the guard keeps only its regime.
 
 use super::peer::{PeerModel, PeerStatus, Ruling};
 use crate::protections::guard::limits::GuardLimits;
@@ -39,8 +41,8 @@ enum Change {
     Extended { previous: Lease },
 }
 
-/// The end of the lease and each peer's highest sequence. The engine reports a digest of its state after each
-/// rollback. If the summaries after two rollbacks differ, those digests must differ too.
+/// The end of the lease and each peer's highest sequence. It serves to check the digest of its state that the
+/// engine reports after each rollback: if two summaries differ, their digests must differ too.
 pub(super) type Summary = (Option<u64>, Vec<(RecordName, u64)>);
 
 pub(super) struct Tables {
@@ -54,8 +56,8 @@ pub(super) struct Tables {
     pub dirty: Vec<RecordName>,
     /// The transition to which changes are attributed.
     pub transition: u64,
-    /// The number of changes that can no longer be rolled back. Two rollbacks must restore the same state
-    /// unless this has grown between them.
+    /// The number of changes that have become durable. If it is the same at two rollbacks, both must restore
+    /// the same state.
     pub committed_changes: u64,
     cleaned_at_ns: u64,
     /// The changes that can still be rolled back, oldest first, each with its transition.
@@ -70,9 +72,8 @@ impl Tables {
         lease: Option<Lease>,
         now_ns: u64,
     ) -> Self {
-        // A dormant peer's record has a declared counter but no sequence. Such peers start as dormant up to
-        // the limit: first those that have proved their counter durable, then those that were still
-        // migrating.
+        // A dormant peer's record has a regime but no sequence. Such peers start as dormant up to the limit,
+        // with `Durable` ones first.
         let mut free_dormant_slots = limits.max_dormant_peers;
         for regime in [Regime::Durable, Regime::Migrates] {
             for peer in peers.values_mut() {
@@ -130,14 +131,14 @@ impl Tables {
         expired
     }
 
-    /// The dormant peers to evict. Peers that never proved their regime go first, and then those that have
-    /// been idle longest. Quarantined peers stay.
+    /// The dormant peers to evict. Those that are not `Durable` go first, and within each group those that
+    /// have been idle longest. Quarantined peers stay.
     fn dormant_beyond_limit(&self, now_ns: u64) -> Vec<RecordName> {
         let mut candidates = Vec::new();
         for (name, PeerModel { status, .. }) in &self.peers {
             if status.is_dormant && now_ns >= status.quarantined_until_ns {
-                let is_proven = status.regime == Regime::Durable;
-                candidates.push((is_proven, status.idle_since_ns, *name));
+                let is_durable = status.regime == Regime::Durable;
+                candidates.push((is_durable, status.idle_since_ns, *name));
             }
         }
         candidates.sort_unstable();
@@ -201,6 +202,7 @@ impl Tables {
         peer.insert(sequence);
         peer.status.idle_since_ns = now_ns;
         peer.status.is_dormant = false;
+        // A guard that does not ask for counters (`None`) stores every sender as unproven.
         peer.status.regime = match advertised {
             Some(Shown::Durable) => Regime::Durable,
             Some(Shown::Unproven) | None => Regime::Unproven,
@@ -230,7 +232,7 @@ impl Tables {
         lease.end
     }
 
-    /// Replaces a peer by one with the same status and no sequences, or creates it.
+    /// Journals a peer and replaces it by one with the same status and no sequences. Creates a missing peer.
     fn discard_sequences(&mut self, name: RecordName, now_ns: u64) {
         let status = match self.peers.get(&name) {
             Some(peer) => peer.status.clone(),

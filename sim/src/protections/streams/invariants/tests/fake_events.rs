@@ -2,7 +2,9 @@
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 //! Its `Passage` describes how it got there, for example as the original or as a replay.
-//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
+//!
+//! A *transition* is the engine's handling of one call, which reserves a sequence, admits a transaction or
+//! takes mail out of custody. Each event is stamped with its node's current boot (`life`).
 
 use super::Ledger;
 use super::values::{RECEIVER, RETRANSMITTED, SENDER, message, record_of, transaction};
@@ -130,11 +132,12 @@ impl Ledger {
         }));
     }
 
-    /// Makes [`RECEIVER`] read `wall_ms` from its clock, by an arrival in an unrelated stream.
+    /// Shows the invariants that the clock of [`RECEIVER`] reads `wall_ms`. An arrival carries the wall time,
+    /// so this records one in an unrelated stream.
     pub fn receiver_reads_clock_ms(&mut self, wall_ms: u64) {
         let unrelated_origin = 7;
-        let unrelated_tag = 77;
-        let unrelated = transaction(unrelated_origin, RECEIVER, 0, unrelated_tag);
+        let unrelated_digest_tag = 77;
+        let unrelated = transaction(unrelated_origin, RECEIVER, 0, unrelated_digest_tag);
         self.arrived_at(RECEIVER, WallMs(wall_ms), &unrelated, RETRANSMITTED);
     }
 

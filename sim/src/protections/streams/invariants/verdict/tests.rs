@@ -2,16 +2,17 @@
 //!
 //! Each test feeds scripted events to the invariant through a fake `Ledger`, whose `finish` returns the
 //! violations. A transaction *arrives* when it is submitted for admission, and is *answered* when the result
-//! is returned.
-//!
-//! An admission is *abandoned* if its caller stops waiting for the result.
+//! is returned. An admission is *abandoned* if its caller stops waiting for the result.
 //!
 //! `HONEST` labels an arrival as the original copy, and `RETRANSMITTED` as a later one. The label does not
-//! affect the expected verdict. The invariant uses it to match an answer with its arrival, and assumes that
-//! only an original copy is abandoned.
+//! affect the expected verdict. It only matches an answer with its arrival, and an abandoned admission with
+//! an original.
 //!
-//! A *digest tag* is the byte from which a fake digest is built. An `Image` is the content of a record on the
-//! fake disk, and `Torn` means damaged. A `short_lived` transaction is spent after `SHORT_LIVED_SPENT_MS`.
+//! A *digest tag* is the byte from which a fake digest is built. A `short_lived` transaction is spent once
+//! the clock is past `SHORT_LIVED_SPENT_MS`.
+//!
+//! An `Image` is the content of a record on the fake disk, and `Torn` means damaged. Its `generation` is the
+//! batch that wrote it, and its `ends` are the stream's origin and destination.
 
 use super::*;
 use crate::invariants::EffectCause;
@@ -181,19 +182,20 @@ fn after_a_restart_the_window_is_the_one_on_disk() {
     }
 }
 
-/// Returns the number of violations in this history. A short-lived stream admits sequence 5. The receiver's
-/// clock then shows each of `clocks_ms` in turn. At the last reading, the long-lived sequence 6 gets
-/// `verdict`, and the earlier readings are made for another stream.
+/// Returns the number of violations in this history:
+/// - A short-lived transaction with sequence 5 is admitted.
+/// - The receiver's clock shows each of `clocks_ms` in turn.
+/// - At the last reading, a long-lived transaction with sequence 6 arrives and gets `verdict`.
 fn violations_after_clock_readings(clocks_ms: &[u64], verdict: VerdictKind) -> usize {
     let mut ledger = ledger();
     ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 5), RETRANSMITTED, VerdictKind::First);
-    let (last, before) = clocks_ms.split_last().unwrap();
-    before.iter().for_each(|clock_ms| ledger.receiver_reads_clock_ms(*clock_ms));
+    let (last_ms, earlier_ms) = clocks_ms.split_last().unwrap();
+    earlier_ms.iter().for_each(|clock_ms| ledger.receiver_reads_clock_ms(*clock_ms));
     let next = long_lived(6);
-    ledger.arrived_at(RECEIVER, WallMs(*last), &next, RETRANSMITTED);
+    ledger.arrived_at(RECEIVER, WallMs(*last_ms), &next, RETRANSMITTED);
     ledger.answered(RECEIVER, &next, RETRANSMITTED, Answer::Verdict(verdict));
     // Whether or not the stream started again, sequence 6 is now in its window.
-    ledger.arrived_at(RECEIVER, WallMs(*last), &next, RETRANSMITTED);
+    ledger.arrived_at(RECEIVER, WallMs(*last_ms), &next, RETRANSMITTED);
     ledger.answered(RECEIVER, &next, RETRANSMITTED, Answer::Verdict(VerdictKind::Replay));
     ledger.finish().len()
 }
@@ -248,8 +250,8 @@ fn a_failed_retirement_is_rolled_back() {
     let next = long_lived(6);
     ledger.arrived_at(RECEIVER, WallMs(SHORT_LIVED_SPENT_MS + 1), &next, RETRANSMITTED);
     ledger.answered(RECEIVER, &next, RETRANSMITTED, Answer::FailedBatch);
-    // That admission retired the spent stream, but its batch failed. The clock has since been set back, so
-    // the restored stream is not spent, and sequence 6 advances its window.
+    // That admission retired the spent stream, but its batch failed. The next arrival is at wall time 0, when
+    // the restored stream is not spent, so sequence 6 advances its window.
     ledger.arrived_and_judged(RECEIVER, &next, RETRANSMITTED, VerdictKind::Advance);
     assert_eq!(ledger.finish(), Vec::<String>::new());
 }

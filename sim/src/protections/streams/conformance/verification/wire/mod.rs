@@ -5,12 +5,13 @@
 //! |---|---|
 //! | Number | Unsigned LEB128 in the fewest bytes |
 //! | Seal | Delegator, delegatee, start, end, the delegator's signature, the delegatee's signature |
-//! | Transaction | Destination, id, sequence, optional reply path, length and data, time of issue, lifetime, seal |
+//! | Transaction | Destination, id, sequence, reply relay if any, length and data, issue time, lifetime, seal |
 //! | Payload | Marker, transaction, the hop's seal |
 //! | Mail | Marker, length and payload, hold time, the holder's seal |
 //! | Fork evidence | Marker, accepted digest, incoming transaction, time, the witness's seal |
 //!
-//! A *seal* is a signature together with the delegation that authorises its key. The *hop* is the node that
+//! A *marker* here is a fixed prefix that identifies the format. A *seal* is a signature together with the
+//! delegation that authorises its key, whose validity runs from *start* to *end*. The *hop* is the node that
 //! last sent a payload. All times are wall clock milliseconds.
 
 mod fields;
@@ -28,7 +29,7 @@ pub const PAYLOAD_MARKER: &[u8] = b"GROUNDHOG-PAYLOAD";
 pub const MAIL_MARKER: &[u8] = b"GROUNDHOG-HELD-MAIL";
 pub const EVIDENCE_MARKER: &[u8] = b"GROUNDHOG-FORK";
 
-/// The only kind of message that can be held as mail.
+/// The kind of an application's own message. Only this kind can be held as mail.
 pub const CUSTOM: u8 = 12;
 /// The kind of an *envelope*: a transaction that carries one chunk of a longer message.
 pub const CHUNK: u8 = 18;
@@ -58,7 +59,7 @@ pub struct WireTransaction {
     pub destination: Did,
     pub id: [u8; 16],
     pub sequence: u64,
-    /// The optional reply path.
+    /// The relay for replies, if any.
     pub reply_via: Option<Did>,
     pub data: Bytes,
     pub issued: u64,
