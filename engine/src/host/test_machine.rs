@@ -5,8 +5,8 @@
 //! or `flush directory`. A *blocked* operation completes when the test unblocks it. A *hung* disk completes
 //! nothing until the next crash.
 //!
-//! Operations are logged in the order in which they start, and otherwise complete at their first poll. No
-//! written data is ever lost; power failures are tested on the simulator's disk.
+//! Any other operation completes at its first poll. Operations are logged in the order in which they start.
+//! No written data is ever lost; power failures are tested on the simulator's disk.
 
 use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle};
 use super::memory::disk::{Disk, Failure};
@@ -198,7 +198,7 @@ impl TestMachine {
         self.locked().operations_until_hang = Some(operations);
     }
 
-    /// Removes the newest injected failure that has not fired. Returns `false` if there is none.
+    /// Cancels the newest injected failure that is still pending. Returns `false` if all have fired.
     pub(crate) fn take_failure(&self) -> bool {
         self.locked().disk.failures.pop().is_some()
     }

@@ -162,8 +162,8 @@ impl VerifiedDelegations {
         }
         let delegator = delegation.delegator.did();
         if self.known.len() == VERIFIED_DELEGATIONS_MAX {
-            // The last entry moves into the freed index, so the cursor must advance to visit each index in
-            // turn.
+            // `swap_remove_index` moves the newest entry into the freed index. Advance past it, or it would
+            // be the next to be evicted.
             self.known.swap_remove_index(self.next_eviction);
             self.next_eviction = (self.next_eviction + 1) % VERIFIED_DELEGATIONS_MAX;
         }

@@ -4,8 +4,9 @@
 //! Each is a `Seal`: a signature, with the delegation from an account to the key that made it. Admission
 //! accepts only a [`Verified`] payload.
 //!
-//! Both signatures are made over a `Statement`: the transaction's hash, issue time and lifetime, tagged with
-//! the network and a purpose.
+//! Both signatures are made over a `Statement`: the transaction's *signed hash*, issue time and lifetime,
+//! tagged with the network and a purpose. The signed hash covers its data and addressing. Its *digest* is a
+//! second hash, of the whole encoded transaction, by which a window tells a replay from a fork.
 //!
 //! The verifier also adds up its hashing and signature checks as `Work`, which the simulator turns into
 //! processor time.
@@ -159,7 +160,8 @@ impl Verifier {
         Ok(Verified { payload, stream, digest, at: now })
     }
 
-    /// Verifies the origin's proof over `transaction` at time `now`, and returns the origin.
+    /// Verifies only the origin's proof at time `now`, and returns the origin. Fork evidence needs this,
+    /// because it holds a transaction without its payload.
     pub(super) fn check_transaction(
         &mut self,
         transaction: &Transaction,
@@ -211,7 +213,7 @@ impl Verifier {
 }
 
 /// Checks a transaction's lifetime at `now`. The clock tolerance applies to the issue time but never to the
-/// expiry, because retiring streams relies on the expiry.
+/// expiry. A stream is retired at a time computed from the expiry, and no copy may verify after that.
 const fn check_lifetime(transaction: &Transaction, now: WallMs) -> Result<(), VerifyError> {
     let issued = transaction.issued;
     let lifetime_ms = transaction.lifetime_ms;

@@ -1,7 +1,8 @@
 //! Edge cases of the window, and a comparison with a simple model.
 //!
-//! A test transaction is a pair of a sequence and a seed for its digest. A *slot* here is the window's entry
-//! for one sequence, not a connection's slot. There are 32, and slot 31 belongs to the highest sequence.
+//! A test transaction is a sequence and a *seed*: the byte that fills its digest. A *slot* here is the
+//! window's entry for one sequence, not a connection's slot. There are 32, and slot 31 belongs to the highest
+//! sequence.
 //!
 //! `observe` judges a transaction, and creates the window if there is none. It returns the verdict, and an
 //! undo entry if it changed an existing window.
@@ -40,6 +41,7 @@ fn model_observe(state: &Option<Model>, sequence: u64, digest: Digest) -> (Verdi
         slots[31] = Some(digest);
         return (Verdict::Advance, Some(Model { high: sequence, slots }));
     }
+    // The lowest sequence that the window still covers.
     let retained_min = state.high.saturating_sub(31);
     if sequence < retained_min {
         return (Verdict::Stale { retained_min: Sequence(retained_min) }, Some(state.clone()));
@@ -172,6 +174,7 @@ fn the_window_passes_the_filter_check_for_32_slots() {
 
 /// Random arrivals: dense, near `u64::MAX`, or sparse. With three digest seeds, both replays and forks occur.
 fn arrivals() -> impl Strategy<Value = Vec<(u64, u8)>> {
+    // A reach of 40 exceeds the window, so stale arrivals occur too.
     let near = |high: u64| (high.saturating_sub(40)..=high.saturating_add(40), 0u8..3);
     prop_oneof![
         proptest::collection::vec((0u64..100, 0u8..3), 1..80),

@@ -146,6 +146,9 @@ enum Command {
 }
 
 /// Parses the arguments of this process. Exits if they are invalid or ask for help.
+///
+/// Beyond what `Cli` declares, it accepts `-- COMMAND` for an external program, units on integer flags, and
+/// the spellings of earlier releases.
 fn parse_arguments() -> clap::ArgMatches {
     // Report a negative number as an invalid value, not as an unknown option.
     let cli = exec::add_program_options(Cli::command())
@@ -158,14 +161,15 @@ pub fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|panic| {
         text::err(format_args!("error: internal error in groundhog, please report it: {panic}\n"));
     }));
+    // Register the captions of the built-in protections' events.
     #[cfg(feature = "builtin")]
     crate::builtin::register();
     let matches = parse_arguments();
     // Keep the parsed command line, so that other modules can ask which options were passed.
     invocation::record(Cli::command(), matches.clone());
     let command = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command;
-    // Two settings apply to the whole process: the time limit for shrinking, and the external program if the
-    // command line names one. `Exit::Wrong` is exit code 2, for invalid arguments or input.
+    // Set the time limit for shrinking, and prepare the external program if there is one. Both apply to the
+    // whole process. `Exit::Wrong` is exit code 2, for invalid arguments or input.
     if let Err(error) = options::apply_shrink_time(&matches).and_then(|()| exec::install(&matches)) {
         text::err(format_args!("error: {error}\n"));
         return Exit::Wrong.code().into();

@@ -1,13 +1,14 @@
 //! Resolves the delegation references in the frames that a node receives, with one table per connection.
 //!
-//! A *link frame* may carry the digest of a delegation that was sent earlier on its connection. It has two
-//! such fields, one for the origin's delegation and one for the last hop's. Each is a `Slot`, which is
-//! unrelated to connection slots. The resolver turns such a frame back into a plain payload. If the
-//! delegation is not in the table, the reference *misses* and the frame is dropped. A *generation* numbers
-//! the successive connections to one peer.
+//! A payload holds two delegations: the origin's and the last hop's. To save space, a peer can send it as a
+//! *link frame*, in which each of the two is either *inline* (in full) or a *reference* (only its digest).
+//! The type `Slot` is that choice, and is unrelated to connection slots.
 //!
-//! For each delegation that arrives in full, the resolver also returns an [`Answer`], from which the peer
-//! learns whether it may send the digest next time.
+//! The resolver turns a link frame back into the payload. It stores each inline delegation in the table, and
+//! returns an [`Answer`] that tells the peer whether it may send a reference next time. If a reference is not
+//! in the table, it *misses* and the frame is dropped.
+//!
+//! A *generation* numbers the successive connections to one peer.
 //!
 //! The code that holds frames back or resolves them late implements injected bugs, and never runs in
 //! production.
@@ -118,8 +119,8 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
         Resolution::unchanged(frame)
     }
 
-    /// The hook for [`Bug::MissedFrameHeld`]: resolves the held frames with delegations that the peer has
-    /// resent.
+    /// The hook for [`Bug::MissedFrameHeld`]: resolves the held frames with the delegations that the peer has
+    /// resent on request. A frame that still misses is dropped.
     #[doc(hidden)]
     pub fn release_held<'a>(
         &mut self,
@@ -169,7 +170,7 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
             Err(FrameError::Undecodable(_)) => resolution.payload = Some(frame.clone()),
             Err(FrameError::ReferenceMiss { miss, .. }) => {
                 if self.bugs.has(Bug::MissedFrameHeld) {
-                    // Disclaiming a digest tells the peer that this node does not have that delegation.
+                    // `Disclaimed` reports that this node lacks the delegation, and so serves as the request.
                     resolution.request = Some(Answer::Disclaimed { digest: miss.digest });
                 }
             }

@@ -26,6 +26,9 @@ const TEXT_OFFSET: usize = 2;
 /// The width that an arrow needs beside its label, for the arrowhead and some dashes on both sides.
 const ARROW_OVERHEAD: usize = 5;
 
+/// The indent for wrapping text that is positioned afterwards.
+const NO_INDENT: usize = 0;
+
 /// Starts each line of a violation.
 const VIOLATION_PREFIX: &str = "!!! ";
 
@@ -39,7 +42,7 @@ pub fn max_columns(width: usize) -> usize {
 
 /// The number of lines that a row takes.
 pub fn height_of(row: &Row, nodes: &[NodeId], width: usize) -> usize {
-    // Draw the row on a scratch canvas with all nodes running, and count its lines.
+    // Draw the row on a scratch canvas with all nodes running, and count the lines below its header.
     let mut canvas = Canvas::new(nodes, width);
     let down_nodes = BTreeSet::new();
     canvas.draw_step(&row.step(&down_nodes));
@@ -76,7 +79,7 @@ impl<'n> Canvas<'n> {
         canvas
     }
 
-    /// Draws a step's text (`words`) as a violation, across all columns, at one node, or on an arrow.
+    /// Draws a step's text (`words`) according to its `place`.
     fn draw_step(&mut self, step: &Step) {
         let omitted_before = step.passed;
         self.draw_omitted_count(omitted_before);
@@ -87,7 +90,7 @@ impl<'n> Canvas<'n> {
             Place::Broken(invariant) => self.draw_violation(step, invariant),
             Place::Across => {
                 let time = self.time_column(step.at);
-                self.push(&format!("{time}{}", wrapped(&step.words, self.width, TIME_WIDTH)));
+                self.push_line(&format!("{time}{}", wrapped(&step.words, self.width, TIME_WIDTH)));
             }
             Place::At(node, mark) => self.draw_event(step, node, &step.words, mark),
             Place::Between(from, to) => self.draw_arrow(step, from, to),
@@ -101,8 +104,8 @@ impl<'n> Canvas<'n> {
             self.push_with_time(step.at, self.lifelines(&step.down));
         }
         let text_width = self.width - VIOLATION_PREFIX.len();
-        for line in wrapped(&format!("{invariant}: {}", step.words), text_width, 0).lines() {
-            self.push(&format!("{VIOLATION_PREFIX}{line}"));
+        for line in wrapped(&format!("{invariant}: {}", step.words), text_width, NO_INDENT).lines() {
+            self.push_line(&format!("{VIOLATION_PREFIX}{line}"));
         }
     }
 
@@ -115,13 +118,13 @@ impl<'n> Canvas<'n> {
     fn draw_header(&mut self) {
         let name = |node: &NodeId| format!("{:<width$}", format!("n{}", node.0), width = self.column_width);
         let names: String = self.nodes.iter().map(name).collect();
-        self.push(&format!("{:TIME_WIDTH$}{names}", ""));
+        self.push_line(&format!("{:TIME_WIDTH$}{names}", ""));
         self.lines_since_header = 0;
     }
 
     fn draw_omitted_count(&mut self, events: u64) {
         if events > 0 {
-            self.push(&format!("{:TIME_WIDTH$}... {} not shown", "", counted(events, "event")));
+            self.push_line(&format!("{:TIME_WIDTH$}... {} not shown", "", counted(events, "event")));
         }
     }
 
@@ -165,7 +168,7 @@ impl<'n> Canvas<'n> {
             Mark::Fault => ('*', lifeline),
             Mark::Wrong => ('!', lifeline),
         };
-        for (index, part) in wrapped(text, text_width, 0).lines().enumerate() {
+        for (index, part) in wrapped(text, text_width, NO_INDENT).lines().enumerate() {
             let is_first_line = index == 0;
             let mut cells = self.lifelines(&step.down);
             cells[position] = if is_first_line { marker } else { lifeline_below };
@@ -173,7 +176,7 @@ impl<'n> Canvas<'n> {
             if is_first_line {
                 write_over(&mut cells, 0, &time);
             }
-            self.push(&cells.iter().collect::<String>());
+            self.push_line(&cells.iter().collect::<String>());
         }
     }
 
@@ -203,10 +206,10 @@ impl<'n> Canvas<'n> {
 
     fn push_with_time(&mut self, at: SimTime, mut cells: Vec<char>) {
         write_over(&mut cells, 0, &self.time_column(at));
-        self.push(&cells.iter().collect::<String>());
+        self.push_line(&cells.iter().collect::<String>());
     }
 
-    fn push(&mut self, line: &str) {
+    fn push_line(&mut self, line: &str) {
         self.text.push_str(line.trim_end());
         self.text.push('\n');
         self.lines_since_header += line.lines().count();

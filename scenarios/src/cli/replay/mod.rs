@@ -93,10 +93,10 @@ fn parse_event_count(text: &str) -> Result<usize, String> {
 impl Arguments {
     /// Runs the plan once to find its streams, the names of its messages and the verdict's invariant.
     fn prepare(&self, plan: &Plan, run_settings: &RunSettings) -> Result<(Filter, Until, MessageNames)> {
-        // `gather_with_logs` runs the plan, and passes each event (`Line`) to `on_event` with this state.
-        // `take`, here and on a `Diagram`, adds an event.
+        // `gather_with_logs` runs the plan, and calls `on_event` with its state and each event (`Line`).
         let on_event = |(traffic, names): &mut (Traffic, MessageNames), line: &Line<'_>| {
             traffic.record(line);
+            // `take`, here and on a `Diagram`, adds an event.
             names.take(line);
         };
         let (outcome, (traffic, names)) =
@@ -117,7 +117,7 @@ impl Arguments {
         invariant_in_verdict(plan, outcome).map_or(until_any_violation, Until::Invariant)
     }
 
-    /// A minimal case is drawn unless an option asks for events.
+    /// Whether to draw a diagram. A minimal case (`plan.shows`) gets one unless an option asks for a listing.
     fn draws_diagram(&self, plan: &Plan) -> bool {
         let asks_for_events =
             self.list || self.json || self.all || self.last.is_some() || self.around.is_some();
@@ -129,10 +129,10 @@ impl Arguments {
         self.last.unwrap_or(if self.list && plan.shows.is_some() { usize::MAX } else { DEFAULT_LAST })
     }
 
-    /// The command that repeats this replay, with these stream patterns.
+    /// The command that repeats this replay. It copies most options from the command line, and appends the
+    /// external program if there is one. `streams` replaces `--stream`, so that the caller can expand
+    /// abbreviated classes.
     fn repeat_command(&self, streams: &[StreamPattern]) -> String {
-        // These options are copied from the command line. `with_program` appends the external program, if
-        // any.
         const REPEATED_OPTIONS: [&str; 11] = [
             "node",
             "around",
@@ -160,6 +160,7 @@ fn invariant_in_verdict(plan: &Plan, outcome: &Outcome) -> Option<String> {
     // These failures are never printed, so they need neither a repeat command nor details.
     let no_repeat_command = "";
     let failures = failures_of_run(plan, outcome, no_repeat_command, |failure, _| failure);
+    // `Exit::Broken` marks a violation, whose `what` is the id of its invariant.
     let is_violation = |failure: &Failure| failure.exit == Exit::Broken;
     failures.into_iter().find(is_violation).map(|violation| violation.what)
 }
@@ -180,6 +181,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 /// Prints the diagram or the listing, and returns the failures of the run.
 fn replay(arguments: &Arguments, plan: &Plan, run_settings: &RunSettings) -> Result<Vec<Failure>> {
     let (filter, until, names) = arguments.prepare(plan, run_settings)?;
+    // Unlike the arguments, the filter has the full name of each class.
     let repeat = arguments.repeat_command(&filter.streams);
     let outcome = if arguments.draws_diagram(plan) {
         print_diagram(plan, run_settings, filter, until)?

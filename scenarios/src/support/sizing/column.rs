@@ -5,7 +5,9 @@
 //! the value from any trial.
 //!
 //! A [`Metric`] is a count of events, a gauge (the peak use of a limit), a *level* (a size without a limit),
-//! a rate or a time.
+//! a rate or a time. Related counts form a *counter*: `losses` has `losses.partition` and one count for each
+//! other cause. Some metrics cover the whole run, and others only the *measured time*, which is the load
+//! after the warm-up.
 
 use super::metrics::{Metric, Metrics, metric_name};
 use crate::support::names;
@@ -65,11 +67,11 @@ impl Selector {
     }
 
     /// Checks the name and the unit against what some runs measured.
-    pub fn resolve(&self, samples: &[&Metrics]) -> Result<Column, String> {
+    pub fn resolve(&self, runs: &[&Metrics]) -> Result<Column, String> {
         let name = &self.name;
-        let metric = match samples.iter().find_map(|metrics| metrics.get(name)) {
+        let metric = match runs.iter().find_map(|metrics| metrics.get(name)) {
             Some(metric) => metric,
-            None => zero_counter_or_error(name, samples)?,
+            None => zero_counter_or_error(name, runs)?,
         };
         // The units that the metric supports, its own unit first, and their description for an error.
         let (units, expected): (&[Unit], _) = match metric {
@@ -90,23 +92,23 @@ impl Selector {
             _ => "",
         };
         let is_total = unit == Unit::Number && matches!(metric, Metric::Count { .. });
-        let aggregate = Aggregate::for_metric(name, metric, samples);
+        let aggregate = Aggregate::for_metric(name, metric, runs);
         Ok(Column { label: format!("{name}{suffix}"), name: name.clone(), unit, is_total, aggregate })
     }
 }
 
-/// Resolves a name that no run measured: a count that stayed at zero, or else an error with a suggestion. A
-/// *counter*, such as `losses`, holds one count per name, such as `losses.partition`.
-fn zero_counter_or_error(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
-    let counters: BTreeSet<&str> = samples.iter().flat_map(|metrics| metrics.counters()).collect();
+/// Resolves a name that no run measured: a count that stayed at zero, or else an error with a suggestion.
+fn zero_counter_or_error(name: &str, runs: &[&Metrics]) -> Result<Metric, String> {
+    let counters: BTreeSet<&str> = runs.iter().flat_map(|metrics| metrics.counters()).collect();
     let possible_names = possible_count_names(&counters);
-    // A third-party protection does not declare what it counts, so any name is possible.
+    // `REGISTERED` is set for a third-party protection. It does not declare what it counts, so its counters
+    // can have any name.
     let is_third_party = REGISTERED.get().is_some();
     let is_undeclared = is_third_party && name.split_once('.').is_some_and(|(id, _)| counters.contains(id));
     if is_undeclared || possible_names.iter().any(|known| known == name) {
         return Ok(Metric::Count { count: 0.0, messages: 0.0, seconds: 0.0 });
     }
-    let measured = samples.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
+    let measured = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
     let mut known: Vec<&str> = measured.chain(possible_names.iter().map(String::as_str)).collect();
     // The first of equally near names wins: prefer `p99` to `latency.control.p99`.
     known.sort_by_key(|name| name.len());
@@ -154,14 +156,12 @@ pub enum Aggregate {
 }
 
 impl Aggregate {
-    fn for_metric(name: &str, metric: Metric, samples: &[&Metrics]) -> Self {
+    fn for_metric(name: &str, metric: Metric, runs: &[&Metrics]) -> Self {
         match metric {
             Metric::Count { .. } | Metric::Rate(_) => Self::Mean,
-            // Other levels are maxima, but these are already averaged over the seeds.
+            // These levels are averaged over the seeds. Any other level keeps its highest value.
             Metric::Level(_) if name == "backlog" || name.ends_with(".mean") => Self::Mean,
-            Metric::Time { .. } if samples.iter().any(|metrics| metrics.is_percentile(name)) => {
-                Self::Percentile
-            }
+            Metric::Time { .. } if runs.iter().any(|metrics| metrics.is_percentile(name)) => Self::Percentile,
             _ => Self::Peak,
         }
     }

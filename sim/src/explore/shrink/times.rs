@@ -19,12 +19,12 @@ const MAX_GAPS: usize = 64;
 /// The factors by which a whole plan is sped up.
 const SPEEDUPS: [u64; 5] = [1_000, 100, 10, 5, 2];
 
-/// The divisors by which the idle time before or after the end of the faults is shortened.
+/// The divisors by which the idle time on either side of `quiesce_us` is shortened.
 const ENDING_DIVISORS: [u64; 5] = [1_000, 100, 10, 4, 2];
 
 pub(super) const NS_PER_US: u64 = 1_000;
 
-/// The divisors by which one gap is shortened.
+/// The divisors by which one gap is shortened. The first removes any gap below 1,000 s.
 const GAP_DIVISORS: [u64; 8] = [1_000_000_000, 1_000, 100, 30, 10, 5, 3, 2];
 
 /// Ends the run at the violation, or as soon after it as still reproduces it.
@@ -33,31 +33,30 @@ pub(super) fn end_after_failure(search: &mut Search<'_>) -> Result<(), OutOfTime
     let violation_us = violation.at.0.div_ceil(NS_PER_US);
     let just_after_us = violation_us.saturating_add(1);
     let plan = &search.best;
+    // The second candidate is for a violation that needs the run to continue past its instant.
     let mut candidates = vec![truncated_at(plan, violation_us), truncated_at(plan, just_after_us)];
     let run_end = search.best_run.covered;
-    // Shorter endings help if the checks at the end of the run found the violation, or if the plan has time
-    // left after it. These are separate conditions, because a run can continue after `plan.end_us` to drain a
-    // backlog.
-    let is_found_before_run_ends = violation.at < run_end;
-    let plan_ends_by_violation = just_after_us >= plan.end_us;
-    let is_ending_irrelevant = is_found_before_run_ends && plan_ends_by_violation;
-    if !is_ending_irrelevant {
+    // The last checks of a run can follow `plan.end_us` by any time, because a backlog drains first. The end
+    // of the run and the end of the plan are therefore tested separately.
+    let is_found_at_run_end = violation.at >= run_end;
+    let plan_outlasts_violation = just_after_us < plan.end_us;
+    if is_found_at_run_end || plan_outlasts_violation {
         add_shorter_endings(plan, &mut candidates);
     }
     search.accept_first_failing(candidates).map(drop)
 }
 
-/// Adds candidates with less idle time after the end of the faults, or before it. They serve invariants that
-/// are checked at the end of the run, whose violation moves with the end.
+/// Adds candidates that shorten one of the last two gaps: the one that ends at `quiesce_us`, or the settling
+/// time after it. Truncation does not help an invariant that is checked when the run ends, but these can.
 fn add_shorter_endings(plan: &Plan, candidates: &mut Vec<Plan>) {
     let last_activity_us = instants(plan).into_iter().rfind(|us| *us < plan.quiesce_us).unwrap_or(0);
-    let idle_us = plan.quiesce_us - last_activity_us;
+    let gap_us = plan.quiesce_us - last_activity_us;
     let settle_us = plan.end_us - plan.quiesce_us;
     for divisor in ENDING_DIVISORS {
         let mut shorter = plan.clone();
         shorter.end_us = plan.quiesce_us + settle_us / divisor;
         candidates.push(truncated_at(&shorter, shorter.end_us));
-        candidates.push(moved_earlier(plan, plan.quiesce_us, idle_us - idle_us / divisor));
+        candidates.push(moved_earlier(plan, plan.quiesce_us, gap_us - gap_us / divisor));
     }
 }
 
@@ -115,7 +114,8 @@ fn sped_up(plan: &Plan, factor: u64) -> Plan {
     let mut faster = plan.clone();
     let first_us = plan.actions.iter().map(|action| action.at_us).min().unwrap_or(0);
     let scale_instant = |us: u64| if us <= first_us { us } else { first_us + (us - first_us) / factor };
-    // The protection lists the fields of its actions that are instants. Their other times are durations.
+    // An action can hold further times, in fields named `*_us`. The protection lists those that are instants,
+    // and the others are durations.
     let instant_fields = plan.protection.vocabulary().instants;
     for_each_instant(&mut faster, |us| *us = scale_instant(*us));
     for action in &mut faster.actions {

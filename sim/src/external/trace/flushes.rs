@@ -1,9 +1,12 @@
 //! Records `fsync`, `msync` and the other flushes.
 //!
 //! The [`Recorder`] follows the system calls of an external program. It collects the file operations between
-//! two answers of the program in a *batch*, for the simulated disk. These handlers turn each flush into
-//! [`Operation`]s of that batch. A call that makes nothing durable becomes an [`Operation::FalseFlush`], so
-//! that a failure report can point it out.
+//! two answers of the program in a *batch* (unrelated to a group commit), for the simulated disk. These
+//! handlers turn each flush into [`Operation`]s of that batch. A call that makes nothing durable becomes an
+//! [`Operation::FalseFlush`], so that a failure report can point it out.
+//!
+//! A flush is recorded when it ends, but covers only the operations that ended before it began. If another
+//! thread changes the path meanwhile, the flush is therefore inserted before that change.
 //!
 //! A `Task` is a traced thread. `self.directory` tracks the files on the node's disk, and its `id` method
 //! returns the file at a path, or `None` for a missing path or a directory.
@@ -17,7 +20,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 /// The id of the file system that holds a path, or that held it before it was removed.
-fn device(path: &Path) -> Option<u64> {
+fn file_system_id(path: &Path) -> Option<u64> {
     let mut ancestors = path.ancestors().filter(|path| path.is_absolute());
     ancestors.find_map(|path| path.metadata().ok()).map(|metadata| metadata.dev())
 }
@@ -25,6 +28,7 @@ fn device(path: &Path) -> Option<u64> {
 impl Recorder {
     /// Records a flush that has ended.
     pub(super) fn flush(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
+        // `flush_starts` holds the length that the batch had when the call began.
         let start = self.flush_starts.remove(&call.thread).unwrap_or(self.batch.operations.len());
         let flushes = match call.name {
             "msync" => self.mapped_flushes(task, call)?,
@@ -36,14 +40,14 @@ impl Recorder {
         Ok(())
     }
 
-    /// Adds the flush of one path to the batch. The operations from index `start` on ended while the flush
-    /// was in progress, so it does not cover them. It goes before the first of them that changes its path.
+    /// Adds the flush of one path to the batch. The operations from index `start` on ended during the flush.
     fn insert_flush(&mut self, flush: Operation, start: usize) -> Result<(), String> {
         let path = flush.path();
         let concurrent_operations = &self.batch.operations[start..];
         let first_change = concurrent_operations.iter().position(|operation| operation.changes(path));
         let file = self.directory.id(path);
         let exists = file.is_some() || self.directory.is_directory(path);
+        // Without such a change the flush goes last, so its path must still exist there.
         if first_change.is_none() && !exists {
             return Err(format!("{path} was renamed or removed during its fsync, which is not modelled"));
         }
@@ -79,11 +83,14 @@ impl Recorder {
     fn file_flushes(&self, task: &Task, call: &Call<'_>) -> Vec<Operation> {
         let descriptor = call.argument(0);
         let file = descriptor.number().ok().and_then(|descriptor| task.file(descriptor));
-        // Linux returns EBADF for an `O_PATH` descriptor, but strace may have skipped the call and faked
-        // success.
+        // Linux refuses to flush an `O_PATH` descriptor. The trace can still show success, because strace
+        // fakes these calls to keep them from the real disk.
         let is_path_only = file.is_some_and(|file| file.access == Access::PathOnly);
-        let is_on_same_file_system =
-            || descriptor.last_target().is_some_and(|target| device(&target.path) == device(&self.root));
+        let is_on_same_file_system = || {
+            descriptor
+                .last_target()
+                .is_some_and(|target| file_system_id(&target.path) == file_system_id(&self.root))
+        };
         let flushes_everything =
             call.name == "sync" || (call.name == "syncfs" && !is_path_only && is_on_same_file_system());
         let paths = if flushes_everything {
@@ -115,6 +122,7 @@ impl Recorder {
             let length = self.directory.length(name);
             // The last page can extend beyond the end of the file.
             let range = region.offsets().start.min(length)..region.offsets().end.min(length);
+            // Only a shared mapping of a file that was opened for writing `can_flush`.
             let flush = if !call.has_flag("MS_SYNC") {
                 Operation::FalseFlush { path, call: "msync without MS_SYNC" }
             } else if !region.can_flush {

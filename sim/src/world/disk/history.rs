@@ -6,6 +6,7 @@
 //!
 //! A file or a directory entry has a `visible` state, which readers see, and a `durable` one, which is
 //! certain to survive a power failure. Its `changes` are *pending*: they are visible but not yet durable.
+//! Each is identified by the number of the disk operation that made it.
 //!
 //! A *false promise* marks a pending change whose loss would not be the program's fault. There are two
 //! sources. A lying flush reports the change as durable. A restored backup can make a change pending again,
@@ -57,8 +58,8 @@ pub(super) struct FalsePromise {
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     pub origin: EffectOrigin,
-    /// While a power failure records the loss at one path, this is the number of the newest disk operation
-    /// that was lost there. `record` copies it into the effect. At all other times it is `None`.
+    /// The newest disk operation that a power failure has undone at a path. It is set only while that loss is
+    /// recorded, so that `record` copies it into the effect.
     pub undone_operation: Option<u64>,
     /// The number of the latest effect.
     pub last_effect_number: u64,
@@ -66,7 +67,7 @@ pub(super) struct History {
     pub uncollected_effects: Vec<Effect>,
     /// The lasting damage of each file, by inode number.
     damage: SortedMap<u64, Vec<FileDamage>>,
-    /// Paths whose file a fault has removed, and that the program has not durably used again.
+    /// Each path whose file a fault has removed, with that effect, until the program durably reuses the path.
     pub missing_paths: SortedMap<DiskPath, Effect>,
     /// The false promises, keyed by the number of the operation that made the pending change.
     pub false_promises: SortedMap<u64, FalsePromise>,
@@ -235,7 +236,8 @@ impl Disk {
         entry.visible.into_iter().chain(entry.durable).chain(pending)
     }
 
-    /// The damage of a file, attributed to `path`.
+    /// The damage of a file, attributed to `path`. Overwritten damage is omitted if the file has no pending
+    /// writes, because no power failure can bring it back then.
     pub(super) fn damage_of(&self, inode: InodeId, path: &DiskPath) -> Vec<Effect> {
         let inode = &self.inodes[inode];
         let is_flushed = inode.file.as_ref().is_none_or(|content| content.changes.is_empty());
@@ -260,8 +262,7 @@ impl Disk {
         paths.flat_map(|path| self.visible_damage(path)).collect()
     }
 
-    /// The damage that a listing of the directory shows: files that a fault has removed or
-    /// brought back.
+    /// The damage that a listing of the directory shows: files that a fault has removed or brought back.
     pub(crate) fn listed_damage(&self, directory: &DiskPath) -> Vec<Effect> {
         let is_inside = |path: &&DiskPath| parent_path(path.as_str()) == directory.as_str();
         let removed =

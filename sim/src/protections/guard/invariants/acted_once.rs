@@ -28,34 +28,34 @@ impl ActedOnce {
         let config = self.history.config;
         let clocks = found.view.clock_span(decision.node, earlier.arrived_at, found.at);
         let elapsed_ns = found.at.0 - earlier.arrived_at.0;
-        // The guard measures its waits on the monotonic clock, which can have advanced by this much.
+        // The guard forgets by the monotonic clock, which can have advanced by this much.
         let monotonic_ns = clocks.most_elapsed_ns(elapsed_ns);
-        // How far the wall clock can have fallen behind the monotonic clock: the time that the wall clock
-        // lost, plus the time that the monotonic clock gained.
-        let lost_ns = clocks.lost_ms.saturating_mul(1_000_000).saturating_add(monotonic_ns - elapsed_ns);
-        // `damaged_at` is the time of the latest boot that found the sender's record damaged.
+        // It judges freshness by the wall clock, which lags by what it lost and what the monotonic clock
+        // gained.
+        let wall_lag_ns = clocks.lost_ms.saturating_mul(1_000_000).saturating_add(monotonic_ns - elapsed_ns);
+
+        // The guard normally remembers sequences until their sender expires as idle. It may remember them
+        // only for a quarantine if a later boot found the sender's record damaged, if nodes upgrade from the
+        // legacy release, or if the node may have started with old, unusable records of the sender.
         let was_damaged_since = decision.damaged_at > Some(earlier.at);
-        // `earlier_lives` is the most boots for which a node runs a legacy release before it upgrades.
         let has_upgrades = config.earlier_lives > 0;
-        // `inherits` is whether the node may have started with old, possibly unusable records of the sender.
         let forgets_after_quarantine =
             was_damaged_since || has_upgrades || config.inherits(decision.node, decision.signed.sender);
-        // In those three cases, only a quarantine protects the earlier messages. Otherwise the guard keeps
-        // their sequences until the sender expires as idle.
         let remembered_ns = if forgets_after_quarantine {
             config.limits.quarantine_ns()
         } else {
             config.limits.max_peer_age_ms * 1_000_000
         };
+
         // If the clock was set while the message waited, the guard may have read a time at which it was
         // fresh.
         let is_fresh = decision.arrived_ms <= decision.signed.stamped_ms + config.limits.max_age_ms
             || decision.was_clock_set;
         let may_have_forgotten = monotonic_ns >= remembered_ns;
-        // A quarantine lasts as long as a message can stay fresh. The guard remembers a message for this much
-        // longer, so a smaller loss of time excuses nothing.
+        // With correct clocks, a message is stale after the length of a quarantine. The guard remembers it
+        // for this much longer, so a smaller lag excuses nothing.
         let safety_margin_ns = remembered_ns - config.limits.quarantine_ns();
-        is_fresh && may_have_forgotten && lost_ns > safety_margin_ns
+        is_fresh && may_have_forgotten && wall_lag_ns > safety_margin_ns
     }
 }
 

@@ -1,8 +1,9 @@
 //! Tests three invariants that read the guard's own reports: `guard/verdict` (`Verdicts`), `guard/standing`
 //! (`Standings`) and `guard/commit-cost` (`CommitCost`). Each test has a passing and a violating history.
 //!
-//! A history is a list of [`Step`]s at one receiver with one peer. A *transition* is one numbered step of the
-//! guard's state. Here, each verdict is the transition whose number is its index in the history.
+//! A history is a list of [`Step`]s at one receiver with one peer. The guard numbers each atomic operation
+//! on its state, and calls it a *transition*. Here, a verdict's transition number is its index in the
+//! history.
 
 use super::tests::plan;
 use super::{CommitCost, Standings, Verdicts};
@@ -78,7 +79,7 @@ enum Step {
     Fail {
         digest: u8,
     },
-    /// The result of a transition is returned to its caller.
+    /// The result of a transition is returned to its caller. It depends on the write of the peer's record.
     Release {
         transition: u64,
     },
@@ -87,7 +88,7 @@ enum Step {
     Penalty(Standing),
     /// The disk completes this flush of a file or a directory.
     Flush(DiskOperation),
-    /// A call ends as `not-durable`, which means that its batch failed.
+    /// A call with sequence 5 ends as `not-durable`, which means that its batch failed.
     NotDurable,
 }
 use Step::{CloseBatch, Durable, Fail, Flush, NotDurable, Penalty, Release, Verdict, WaitNs};
@@ -96,7 +97,7 @@ use Step::{CloseBatch, Durable, Fail, Flush, NotDurable, Penalty, Release, Verdi
 struct Harness {
     invariant: Box<dyn Invariant>,
     node: FakeNode,
-    sender: Did,
+    peer: Did,
     now: SimTime,
     violations: Vec<Violation>,
 }
@@ -115,8 +116,9 @@ impl Harness {
     }
 
     fn step(&mut self, transition: TransitionNumber, step: Step) {
-        let peer = self.sender;
+        let peer = self.peer;
         let record = record_name(&peer_key(&peer));
+        // Only one batch is written at a time, so all share a number.
         let batch = BatchNumber(1);
         match step {
             Verdict(sequence, decision) => {
@@ -181,7 +183,7 @@ fn violations(judge: impl Judge, steps: &[Step]) -> String {
     let mut harness = Harness {
         invariant: judged(judge),
         node: FakeNode { current_call: None },
-        sender: account(plan.seed, NodeId(0)),
+        peer: account(plan.seed, NodeId(0)),
         now: SimTime(0),
         violations: Vec::new(),
     };
@@ -284,7 +286,7 @@ fn each_call_that_fails_was_rolled_back() {
 }
 
 #[test]
-fn a_batch_pays_for_one_flush_of_each_record_and_of_the_directory() {
+fn a_batch_may_flush_each_record_and_the_directory_only_once() {
     let file = Flush(DiskOperation::Flush);
     let directory = Flush(DiskOperation::FlushDirectory);
     let cost_violations = |steps: &[Step]| violations(CommitCost::default(), steps);

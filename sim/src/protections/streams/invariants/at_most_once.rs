@@ -1,12 +1,15 @@
 //! `streams/at-most-once`: a destination dispatches an exact signed transaction at most once, across crashes.
 //!
-//! If a node's clock passes a transaction's spent time and is then set back, the node may forget a
-//! transaction that can still arrive. A second dispatch then counts as the tolerated deviation
-//! `clock-excursion`.
-//!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! It may be dispatched again in three cases:
 //!
-//! `now.record()` and `now.transaction()` identify the current event's record and transaction.
+//! - It is mail that is still in custody.
+//! - The node's clock passed its spent time and was then set back, so the node may have forgotten it while it
+//!   can still arrive. This is the tolerated deviation `clock-excursion`.
+//! - A disk fault or an operator destroyed the record of its dispatch. `excuse` decides this.
+//!
+//! `now` is the shared model of the run, in which `now.record()` and `now.transaction()` identify the current
+//! event's record and transaction.
 
 use super::excuses;
 use super::prelude::*;
@@ -64,8 +67,8 @@ impl Dispatches {
     }
 }
 
-/// Checks that redelivered mail came from the inbox and may still be in custody. `passage` describes how the
-/// transaction arrived.
+/// Checks that redelivered mail came from the inbox and may still be in custody. `passage` is the route by
+/// which it arrived.
 fn check_redelivery(
     node: NodeId,
     life: Life,
@@ -88,18 +91,17 @@ fn check_redelivery(
 }
 
 /// Returns the id of the tolerated deviation that excuses a second dispatch, or `None` if it is a violation.
-/// It is excused only if a fault destroyed the version of the record that held the first dispatch, and a
+/// It is excused only if a fault destroyed the version of the record that held the previous dispatch, and a
 /// later boot restored the stream without it.
 ///
-/// `subject` names the node and the stream's record. `subject.since` is the boot of the first dispatch, and
-/// `life` that of the second.
+/// `subject` names the node, the stream's record and the boot of the previous dispatch. `life` is the current
+/// boot.
 fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>) -> excuses::Excuse {
-    let Subject { node, record, since: first_life } = subject;
+    let Subject { node, record, since: previous_life } = subject;
     // The model compares digests by their first 64 bits.
     let digest_word = DigestKey::word(&transaction.digest);
-    // A `RecordImage` is one version of the record's file. A version prevents the second dispatch if its
-    // window refuses the transaction and its stream is not yet spent. The engine retires a spent stream
-    // before the admission, so its window refuses nothing.
+    // A `RecordImage` is one version of the record's file. The engine retires a spent stream before an
+    // admission, so only an unspent version can refuse the transaction.
     let is_unspent = |image: &RecordImage| match read_record(image) {
         Some(Stored::Receiver { spent, .. }) => !now.lifespans.is_past(node, spent),
         _ => false,
@@ -108,7 +110,7 @@ fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>
         |image: &RecordImage| is_unspent(image) && record_refuses(image, transaction.sequence.0, digest_word);
     // No disk fault excuses two dispatches in one boot, because the window stays in memory. Nor is a record
     // that could not be restored an excuse, because the engine must then refuse the whole stream.
-    if life == first_life || now.bad_record(node, record).is_some() {
+    if life == previous_life || now.bad_record(node, record).is_some() {
         return None;
     }
     // The engine had no excuse if the record that it read at boot still held the transaction.
@@ -130,7 +132,7 @@ impl Monitor for AtMostOnce {
             }
             Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
                 let spent = spent(transaction);
-                // `is_past` is whether any earlier reading of the clock was past the spent time.
+                // The clock is not past the spent time now, but was at an earlier admission.
                 let is_excursion = *wall <= spent && now.lifespans.is_past(*node, spent);
                 self.at(now.transaction()).had_clock_excursion |= is_excursion;
             }
@@ -154,7 +156,7 @@ mod tests {
     use groundhog_engine::units::WallMs;
 
     /// Dispatches a transaction twice, with arrivals at the clock readings `clocks_ms` in between. Returns
-    /// the number of violations and of deviations.
+    /// `(violations, deviations)`.
     fn dispatch_twice(clocks_ms: &[u64]) -> (usize, u64) {
         let mut sent = sample_transaction();
         // The application class would keep the transaction unspent for days, because it may be held as mail.

@@ -1,5 +1,5 @@
-//! `streams/old-or-new`: after a crash, each record is complete and no older than what its node had
-//! acknowledged.
+//! `streams/old-or-new`: after a crash, each record is an old version or a new one, but never a partial one.
+//! Nor is it older than what its node had acknowledged.
 //!
 //! A sender *acknowledges* a sequence by *exposing* it: the signed transaction leaves the node. At a
 //! receiver, a transaction *arrives* when it is submitted for admission, and is *answered* when the result is
@@ -9,6 +9,9 @@
 //! content of its file) with what was acknowledged. Besides that, a receiver's record may hold only
 //! transactions that have arrived. If their batch was reported as failed, that counts as the tolerated
 //! deviation `failed-batch-landed`.
+//!
+//! A `ReferenceWindow` is the checkers' own model of a window. Its `taken` method lists each accepted
+//! transaction as its sequence and its *digest word*, the first 64 bits of its digest.
 //!
 //! A node may retire a stream once the highest wall clock reading at any of its admissions
 //! (`now.lifespans.latest`) has passed the stream's spent time. The record may then be gone, or may have
@@ -28,15 +31,15 @@ pub const FAILED_BATCH_LANDED: &str = "failed-batch-landed";
 
 /// What a node has acknowledged in one stream, and its record must therefore cover.
 enum Acknowledged {
-    /// The highest sequence exposed, and the incarnation that reserved it.
+    /// The highest sequence exposed, and the boot that reserved it.
     Sender { highest: u64, reserved_in: Life },
-    /// What was dispatched or refused as a replay, and the last instant at which any of it could be
-    /// delivered.
+    /// The transactions that were dispatched or refused as replays, and the latest of their spent times.
     Receiver { window: Box<ReferenceWindow>, spent: WallMs },
 }
 
 impl Acknowledged {
-    /// Describes the defect of a record that can be decoded, if it has one.
+    /// Describes the defect of a decoded record, if it has one: it covers less than was acknowledged, or it
+    /// holds a transaction that never arrived.
     fn find_defect(&self, record: &Stored, highest_clock: WallMs, now: &Now<'_>) -> Option<String> {
         match (record, self) {
             (Stored::Sender { leased, .. }, Self::Sender { highest, .. }) => (leased.0 < *highest)
@@ -81,8 +84,8 @@ impl Acknowledged {
                 excuses::lost_evidence(subject, now, |version| lease_in(version) >= Some(*highest))
             }
             Self::Receiver { window, .. } => {
-                // Find the first acknowledged transaction that the record no longer refuses.
-                // A record is usable if it is valid and is stored under its own name.
+                // Find the first acknowledged transaction that the record no longer refuses. An unusable
+                // record, which is invalid or stored under another name, refuses none.
                 let is_usable = is_in_place(subject.record, image);
                 let (sequence, digest_word) = window.taken().find(|(sequence, digest_word)| {
                     !is_usable || !record_refuses(image, *sequence, *digest_word)
@@ -95,7 +98,6 @@ impl Acknowledged {
 
 /// The first acknowledged sequence that the `stored` window would dispatch again.
 fn first_forgotten(stored: &ReferenceWindow, acknowledged: &ReferenceWindow) -> Option<u64> {
-    // `taken` lists each accepted transaction as its sequence and the first 64 bits of its digest.
     let would_dispatch =
         |(sequence, digest_word): &(u64, u64)| stored.classify(*sequence, *digest_word).dispatches();
     acknowledged.taken().find(would_dispatch).map(|(sequence, _)| sequence)
@@ -111,7 +113,7 @@ fn was_rolled_back(node: NodeId, record: RecordName, since: Life, now: &Now<'_>)
 }
 
 /// Counts a deviation for each transaction that the window holds although its batch failed.
-fn count_landed_failures(
+fn count_failed_but_stored(
     window: &ReferenceWindow,
     failed_digests: &mut FxHashSet<u64>,
     findings: &mut Found,
@@ -127,7 +129,7 @@ fn count_landed_failures(
 #[derive(Default)]
 pub struct OldOrNew {
     acknowledged: PerNode<IndexMap<RecordNumber, (StreamNumber, Acknowledged), FxBuildHasher>>,
-    /// The digest words (first 64 bits) of the transactions whose batches failed.
+    /// The digest words of the transactions whose batches failed.
     failed_digests: FxHashSet<u64>,
 }
 
@@ -187,7 +189,7 @@ impl OldOrNew {
                 let excuse = acknowledged.excuse(subject, &image, now);
                 findings.violation_unless_excused(excuse, node, subject, description);
             } else if let Some(Stored::Receiver { window, .. }) = decoded {
-                count_landed_failures(&ReferenceWindow::read(&window), &mut self.failed_digests, findings);
+                count_failed_but_stored(&ReferenceWindow::read(&window), &mut self.failed_digests, findings);
             }
             // Also stop tracking a record that was rolled back. An older version can pass for the lost one,
             // for example by refusing its transactions as forks.

@@ -2,6 +2,7 @@
 //! stream and table, and is durable at once.
 //!
 //! This file also declares the scenario keys of the `[store]` section, whose faults `store_faults` generates.
+//! After a key, `=> "kind" x 2` names its kind of fault for swarm testing, which may disable or double it.
 
 use crate::plan::scenario::COUNT;
 use crate::section;
@@ -83,7 +84,7 @@ pub enum StoreAct {
         /// Which bit, modulo the file's number of bits.
         bit: u32,
     },
-    /// One sector of the record's file can no longer be read, until every fault ends.
+    /// One sector of the record's file can no longer be read, until the plan's period with faults ends.
     Unreadable {
         /// The affected record.
         of: RecordOf,
@@ -122,7 +123,8 @@ impl fmt::Display for RecordOf {
 }
 
 impl StoreAct {
-    /// Returns the id under which the act is counted, and a description of it.
+    /// Returns the id under which the act is counted, and the start of a sentence that describes it. The
+    /// caller ends the sentence with when the act happens.
     pub(crate) fn kind_and_description(&self, node: NodeId) -> (&'static str, String) {
         let target =
             self.records().first().map_or_else(String::new, |record| format!("the {record} at {node}"));

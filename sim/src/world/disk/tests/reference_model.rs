@@ -37,7 +37,8 @@ struct EntryKey {
 struct FileTree {
     /// The inode of each name.
     names: BTreeMap<EntryKey, u64>,
-    /// The data of each file, by inode. It may be shorter or longer than the file.
+    /// The sectors of each file, by inode. Sectors and lengths survive separately, so `content` truncates or
+    /// pads these bytes to the length in `sizes`.
     blocks: BTreeMap<u64, Vec<u8>>,
     /// The length of each file, by inode.
     sizes: BTreeMap<u64, usize>,
@@ -61,7 +62,7 @@ struct PendingChange {
 }
 
 impl PendingChange {
-    /// The directory, for a name change.
+    /// The directory whose names it changes, or `None` if it changes a file's content.
     fn directory(&self) -> Option<u64> {
         match &self.change {
             Change::Create { entry, .. }
@@ -71,7 +72,7 @@ impl PendingChange {
         }
     }
 
-    /// The file, for a change of its bytes.
+    /// The file whose length or data it changes, or `None` for a name change.
     fn file(&self) -> Option<u64> {
         match self.change {
             Change::Size { inode, .. } | Change::Sector { inode, .. } => Some(inode),
@@ -160,8 +161,8 @@ impl FileTree {
 #[derive(Clone, Debug)]
 pub(super) struct Reference {
     profile: DiskProfile,
-    /// The number of the latest operation.
-    operation: u64,
+    /// Operations are numbered from 1.
+    last_operation_number: u64,
     durable: FileTree,
     visible: FileTree,
     /// The inodes that are directories.
@@ -173,7 +174,7 @@ impl Reference {
     pub(super) fn new(profile: DiskProfile) -> Self {
         Self {
             profile,
-            operation: 0,
+            last_operation_number: 0,
             durable: FileTree::default(),
             visible: FileTree::default(),
             directories: BTreeSet::new(),
@@ -202,18 +203,18 @@ impl Reference {
 
     /// Uses up the number of a failed operation, because the simulated disk numbers those too.
     pub(super) fn skip_operation(&mut self) {
-        self.operation += 1;
+        self.last_operation_number += 1;
     }
 
     /// Makes a change visible, but not durable.
     fn add_pending(&mut self, change: Change) {
         self.visible.apply(&change);
-        self.unflushed.push(PendingChange { operation: self.operation, change });
+        self.unflushed.push(PendingChange { operation: self.last_operation_number, change });
     }
 
     /// Creates or truncates a file, and returns its inode.
     pub(super) fn create(&mut self, path: &str) -> u64 {
-        self.operation += 1;
+        self.last_operation_number += 1;
         if let Some(inode) = self.visible.find(path) {
             if !self.visible.content(inode).is_empty() {
                 self.add_pending(Change::Size { inode, size: 0 });
@@ -221,7 +222,7 @@ impl Reference {
             return inode;
         }
         // Operation numbers are unique, so they also serve as inode numbers.
-        let inode = self.operation;
+        let inode = self.last_operation_number;
         self.add_pending(Change::Create { entry: self.entry_key(path), inode });
         inode
     }
@@ -232,7 +233,7 @@ impl Reference {
     }
 
     pub(super) fn write(&mut self, inode: u64, offset: usize, bytes: &[u8]) {
-        self.operation += 1;
+        self.last_operation_number += 1;
         let mut content = self.visible.content(inode);
         let old_length = content.len();
         let end = offset + bytes.len();
@@ -249,13 +250,13 @@ impl Reference {
     }
 
     pub(super) fn remove(&mut self, path: &str) {
-        self.operation += 1;
+        self.last_operation_number += 1;
         let inode = self.inode(path);
         self.add_pending(Change::Remove { entry: self.entry_key(path), inode });
     }
 
     pub(super) fn rename(&mut self, from: &str, to: &str) {
-        self.operation += 1;
+        self.last_operation_number += 1;
         let inode = self.inode(from);
         let replaces = self.exists(to);
         self.add_pending(Change::Rename {
@@ -267,7 +268,7 @@ impl Reference {
     }
 
     pub(super) fn flush(&mut self, inode: u64) {
-        self.operation += 1;
+        self.last_operation_number += 1;
         self.make_durable(|pending| pending.file() == Some(inode));
         if self.profile == DiskProfile::Ordered {
             self.commit_journal();
@@ -275,7 +276,7 @@ impl Reference {
     }
 
     pub(super) fn flush_directory(&mut self, directory: &str) {
-        self.operation += 1;
+        self.last_operation_number += 1;
         let directory = self.inode(directory);
         match self.profile {
             DiskProfile::Strict => self.make_durable(|pending| pending.directory() == Some(directory)),
@@ -285,11 +286,11 @@ impl Reference {
 
     /// Commits the journal: all name changes, and the data written before each rename over a file.
     fn commit_journal(&mut self) {
-        let renames = self.unflushed.iter().filter_map(|pending| match pending.change {
+        let replacing_renames = self.unflushed.iter().filter_map(|pending| match pending.change {
             Change::Rename { inode, replaces: true, .. } => Some((inode, pending.operation)),
             _ => None,
         });
-        for (inode, operation) in renames.collect::<Vec<_>>() {
+        for (inode, operation) in replacing_renames.collect::<Vec<_>>() {
             self.make_durable(|pending| pending.file() == Some(inode) && pending.operation < operation);
         }
         self.make_durable(|pending| pending.directory().is_some());
@@ -313,7 +314,7 @@ impl Reference {
         masks.filter(|mask| self.profile_allows(*mask)).map(|mask| self.image_after(mask)).collect()
     }
 
-    /// The image in which the changes in `mask` survive.
+    /// The image in which only the unflushed changes that `mask` selects survive.
     fn image_after(&self, mask: u32) -> Image {
         let mut state = self.durable.clone();
         for (index, pending) in self.unflushed.iter().enumerate() {

@@ -23,8 +23,8 @@ use serde::Serialize;
 /// The time that a drain pass may take to fetch a mail and have it admitted.
 const DRAIN_ALLOWANCE_MS: u64 = 1_000;
 
-/// The result of one run, beside the formula's prediction. Times count from when the first lost mail was
-/// signed.
+/// One point of the series that `size custody` prints: the result of a run, beside the formula's prediction.
+/// Times count from when the first lost mail was signed.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Point {
     pub lifetime_ms: u64,
@@ -82,14 +82,14 @@ impl Point {
             mails_expired: outcome.counted("mail", "expired"),
             trouble: None,
         };
-        let load = format!("{lost} lost, lifetime {} s", lifetime_ms / 1_000);
+        let load_label = format!("{lost} lost, lifetime {} s", lifetime_ms / 1_000);
         let mismatch = (!point.matches_formula()).then(|| "the result differs from the formula".to_owned());
-        point.trouble = load_failure(&outcome, "size custody", &load, mismatch);
+        point.trouble = load_failure(&outcome, "size custody", &load_label, mismatch);
         Ok(point)
     }
 
-    /// Whether the run matches the formula. A stall ends when the first entry is spent, but that is only
-    /// observed at the next drain pass.
+    /// Whether the run matches the formula. The node frees a spent entry only at its next drain pass, so a
+    /// stall must end after the predicted time, by at most one interval and the pass itself.
     fn matches_formula(&self) -> bool {
         let max_delay_ms = DRAIN_INTERVAL_US / 1_000 + DRAIN_ALLOWANCE_MS;
         let end_matches = match (self.admits_again_after_ms, self.admits_again_after_ms_by_the_formula) {

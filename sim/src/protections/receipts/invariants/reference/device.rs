@@ -1,6 +1,5 @@
 //! The reference model of one *device*, which is one receipts engine. [`DeviceModel`] passes each call
-//! between the engine and its application or transport to the part that predicts it: admission, answers,
-//! handlers or sends.
+//! between the engine and its application or transport to the sub-model that predicts it.
 //!
 //! Each check returns a `CheckResult`. `Err` describes how the call differs from the prediction. `Ok` holds
 //! the coverage point that the call reached, such as `SEEN_EVICTED`, or `None` for an ordinary call.
@@ -33,10 +32,10 @@ use std::time::Duration;
 /// The model of one engine during one boot.
 #[derive(Default)]
 pub struct DeviceModel {
-    sender: SenderModel,
+    sends: SenderModel,
     handlers: HandlerModel,
-    introductions: IntroductionAllowance,
-    seen: RecentAttempts,
+    introduction_rate_limit: IntroductionAllowance,
+    seen_table: RecentAttempts,
     answers: AnswerModel,
     /// The peer and message of the latest `Call::OpeningArrived`. The engine makes that call while it
     /// receives the notice's frame, so the model sees it before the `Call::Receive` that it belongs to.
@@ -50,7 +49,7 @@ impl DeviceModel {
     pub fn new(config: &Config, node: NodeId) -> Self {
         let answers_at_once = !config.timing.is_receipt_after_handler();
         Self {
-            sender: SenderModel::new(config.reads_receipts(node)),
+            sends: SenderModel::new(config.reads_receipts(node)),
             answers: AnswerModel::new(answers_at_once),
             ..Self::default()
         }
@@ -63,11 +62,11 @@ impl DeviceModel {
             self.handlers.check_no_audit_pending()?;
         }
         match *call {
-            Call::Send { to, ref message, jitter } => self.sender.begin(config, to, message, jitter, now)?,
+            Call::Send { to, ref message, jitter } => self.sends.begin(config, to, message, jitter, now)?,
             Call::SendWithoutReceipt { to, ref message } => {
-                self.sender.begin_without_receipt(to, message, now)?
+                self.sends.begin_without_receipt(to, message, now)?
             }
-            Call::SendEnded { to, id, result } => return self.sender.end((to, id), result, now),
+            Call::SendEnded { to, id, result } => return self.sends.end((to, id), result, now),
             Call::Receive { from, ref frame, verdict } => {
                 return self.receive(config, from, frame.as_ref(), verdict, now);
             }
@@ -105,9 +104,7 @@ impl DeviceModel {
         now: Duration,
     ) -> Result<(), String> {
         match frame {
-            Some(Frame::Message { message, attempt }) => {
-                self.sender.write(config, to, message, *attempt, now)
-            }
+            Some(Frame::Message { message, attempt }) => self.sends.write(config, to, message, *attempt, now),
             Some(&Frame::Receipt { id, attempt }) => {
                 self.answers.write(AnswerKey { to, id, attempt: Some(attempt) }, now)
             }
@@ -118,7 +115,8 @@ impl DeviceModel {
         }
     }
 
-    /// Checks the end of a write. Whatever the result of writing an answer, the handler is then due.
+    /// Checks the end of a write that started at `began`. After an answer, the handler is due even if the
+    /// write failed.
     fn write_ended(
         &mut self,
         to: Did,
@@ -129,7 +127,7 @@ impl DeviceModel {
     ) -> Result<(), String> {
         let answer = match *frame {
             Frame::Message { ref message, .. } => {
-                self.sender.write_ended((to, message.id), result, now);
+                self.sends.write_ended((to, message.id), result, now);
                 return Ok(());
             }
             Frame::Receipt { id, attempt } => AnswerKey { to, id, attempt: Some(attempt) },
@@ -143,7 +141,7 @@ impl DeviceModel {
 
     /// Checks that no work is overdue, and compares the engine's failure counters with the expected ones.
     pub fn check_progress(&self, config: &Config, counters: Counters, now: Duration) -> Result<(), String> {
-        self.sender.check_progress(now)?;
+        self.sends.check_progress(now)?;
         self.answers.check_overdue(now)?;
         self.handlers.check_progress(config, now)?;
         if counters != self.expected_counters {
@@ -162,7 +160,7 @@ impl DeviceModel {
         now: Duration,
     ) -> CheckResult {
         let peer = from.identity();
-        let was_seen_table_full = self.seen.len() == config.seen_capacity.get();
+        let was_seen_table_full = self.seen_table.len() == config.seen_capacity.get();
         let (frame_name, id, expected) = match frame {
             None if matches!(verdict, Err(Dropped::Malformed(_))) => return Ok(Some(MALFORMED_DROPPED)),
             None => return Err(format!("classified a malformed frame as {}", verdict_name(verdict))),
@@ -171,7 +169,7 @@ impl DeviceModel {
                 ("a copy", message.id, self.admit(config, from, attempt, message, now))
             }
             Some(&Frame::Receipt { id, attempt: number }) => {
-                ("a receipt", id, self.sender.receive_receipt(Attempt { peer, message: id, number }, now))
+                ("a receipt", id, self.sends.receive_receipt(Attempt { peer, message: id, number }, now))
             }
             Some(&Frame::OpeningArrived { id }) => {
                 if self.notice.take() != Some((peer, id)) {
@@ -205,33 +203,32 @@ impl DeviceModel {
         message: &Message,
         now: Duration,
     ) -> Result<Received, Dropped> {
-        // An ordinary message needs a connection that proves its sender. An introduction cannot have one, and
-        // is rate-limited instead.
+        // An ordinary message needs a connection that is *bound* to its sender; a `Claimed` identity is not
+        // enough. An introduction cannot have such a connection, and is rate-limited instead.
         if message.kind == Kind::Ordinary {
             if let Sender::Claimed(_) = from {
                 return Err(Dropped::NotBound);
             }
-        } else if !self.introductions.try_take(config, now) {
+        } else if !self.introduction_rate_limit.try_take(config, now) {
             return Err(Dropped::IntroductionRateExhausted);
         }
-        let is_new = self.seen.insert(attempt, config.seen_capacity.get());
+        let is_new = self.seen_table.insert(attempt, config.seen_capacity.get());
         let wants_answer = attempt.number != NO_RECEIPT;
         if wants_answer {
             let window = config.timing.window(message.kind);
             // An opening is answered with a notice, which names no attempt.
             let answered_attempt = if message.kind == Kind::Opening { None } else { Some(attempt.number) };
             let answer = AnswerKey { to: attempt.peer, id: message.id, attempt: answered_attempt };
-            let new_copy = is_new.then(|| CopyTag::read_from(message));
-            self.answers.expect_answer(answer, new_copy, window, now);
+            // A duplicate is answered too, but no handler waits for its answer.
+            let copy_to_handle = is_new.then(|| CopyTag::read_from(message));
+            self.answers.expect_answer(answer, copy_to_handle, window, now);
         }
         if !is_new {
             return Ok(Received::Duplicate);
         }
         self.handlers.enqueue(config, attempt, message, now);
         if !wants_answer {
-            // A handler is due once its copy has been answered. This copy needs no answer, so it is marked as
-            // answered at once. `are_all_answered` is false only if the model cannot tell which of several
-            // copies an answer was for.
+            // This copy needs no answer, so treat it as answered. That makes its handler due at once.
             let answered =
                 AnsweredCopies { copies: vec![CopyTag::read_from(message)], are_all_answered: true };
             self.handlers.mark_answered(&answered, now);

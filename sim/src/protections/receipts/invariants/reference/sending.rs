@@ -2,10 +2,10 @@
 //!
 //! A send always has exactly one expected [`SendStep`]: the write of its next attempt, or the return of its
 //! result. Each write schedules what must happen if no receipt arrives, and a receipt replaces that with an
-//! immediate result. The *wait table* holds the sends that are waiting for a receipt.
+//! immediate result. A send that expects no receipt ends as `Sent` (the manual's `unproven`), or as `NotSent`
+//! if its write fails. The *wait table* holds the sends that are waiting for a receipt.
 //!
-//! If the engine departs from the model, a method returns the description of the violation as its error. A
-//! send that expects no receipt ends as `Sent` (the manual's `unproven`), or as `NotSent` if its write fails.
+//! If the engine departs from the model, a method returns the description of the violation as its error.
 
 use super::super::{MAX_JITTER, RETRY_DELAYS};
 use super::{
@@ -55,8 +55,7 @@ struct ReceiptWindow {
 struct ActiveSend {
     message: Message,
     jitter: Jitter,
-    /// Whether it occupies the wait table.
-    is_waiting: bool,
+    is_in_wait_table: bool,
     /// The window of the latest attempt. `None` before the first write, and if the send expects no receipt.
     window: Option<ReceiptWindow>,
     next_step: SendStep,
@@ -135,7 +134,7 @@ impl SenderModel {
         let send = ActiveSend {
             message: message.clone(),
             jitter,
-            is_waiting: false,
+            is_in_wait_table: false,
             window: None,
             next_step: SendStep::Write { attempt: 1 },
             due_at: now,
@@ -147,7 +146,7 @@ impl SenderModel {
             return Ok(());
         }
         self.waiting += usize::from(needs_wait_table);
-        self.sends.insert(key, ActiveSend { is_waiting: needs_wait_table, ..send });
+        self.sends.insert(key, ActiveSend { is_in_wait_table: needs_wait_table, ..send });
         Ok(())
     }
 
@@ -169,7 +168,7 @@ impl SenderModel {
         let send = ActiveSend {
             message: message.clone(),
             jitter: Jitter::default(),
-            is_waiting: false,
+            is_in_wait_table: false,
             window: None,
             next_step: SendStep::Write { attempt: NO_RECEIPT },
             due_at: now,
@@ -198,7 +197,7 @@ impl SenderModel {
             return Err(format!("changed the kind or payload of message {id} when writing it"));
         }
         let closes_at = now + config.timing.window(message.kind);
-        if !send.is_waiting {
+        if !send.is_in_wait_table {
             // A write that takes a whole window fails. `write_ended` replaces this step if it ends sooner.
             send.schedule(SendStep::Return(SendResult::NotSent), closes_at);
             return Ok(());
@@ -215,7 +214,7 @@ impl SenderModel {
         Ok(())
     }
 
-    /// The result of a write matters only to a send that expects no receipt.
+    /// Schedules the result of a send that expects no receipt. Other sends ignore how their writes end.
     pub fn write_ended(&mut self, key: SendKey, result: WriteResult, now: Duration) {
         let Some(send) = self.sends.get_mut(&key) else { return };
         let expects_receipt = send.window.is_some();
@@ -236,11 +235,11 @@ impl SenderModel {
     pub fn receive_receipt(&mut self, receipt: Attempt, now: Duration) -> Result<Received, DroppedFrame> {
         if let Some(send) = self.sends.get_mut(&(receipt.peer, receipt.message))
             && let Some(ReceiptWindow { attempt, closes_at }) = send.window
-            && send.is_waiting
+            && send.is_in_wait_table
             && attempt == receipt.number
             && now < closes_at
         {
-            send.is_waiting = false;
+            send.is_in_wait_table = false;
             self.waiting -= 1;
             send.schedule(SendStep::Return(SendResult::Acknowledged { attempt }), now);
             return Ok(Received::Acknowledged);
@@ -255,7 +254,7 @@ impl SenderModel {
             .take()
             .or_else(|| self.sends.remove(&key))
             .expect("a send ends once, after it began");
-        self.waiting -= usize::from(send.is_waiting);
+        self.waiting -= usize::from(send.is_in_wait_table);
         // A cancellation does not excuse a refusal that is missing or a step that is overdue.
         let must_refuse = matches!(send.next_step, SendStep::Return(SendResult::Refused(_)));
         if result == SendResult::Cancelled && !must_refuse && !send.is_overdue(now) {
