@@ -1,7 +1,11 @@
-//! Checks record sizes, and the encoder against the declared layout.
+//! Checks the constants for the maximum record sizes, and the encoder against the declared layout.
 //!
-//! The size constants allow for 128-bit times, as the disk format does, but the encoder writes 64-bit times.
-//! A receiver record ends with its *charge*: its introducer and its spent time.
+//! Numbers are encoded as varints, so the *widest* value, the one with the longest encoding, has every number
+//! at its maximum. The size constants allow for 128-bit times, as the disk format does, but the encoder
+//! writes 64-bit times.
+//!
+//! A receiver record holds its key, its window, its custody list and its *charge*. The charge is the stream's
+//! introducer and its *spent time*, when all its transactions are spent.
 //!
 //! The declared layout is the enum `Layout`, as postcard serializes it. The encoder is separate code, and
 //! must produce the same bytes.
@@ -21,7 +25,8 @@ fn widest_key() -> StreamKey {
     }
 }
 
-/// A window with the longest possible encoding: the highest sequence, and all 32 slots filled.
+/// The widest window: it ends at the highest sequence, and each of its 32 *slots*, one per sequence, holds a
+/// digest. These are unrelated to the connection slots of `Introducer::Slot`.
 fn full_window() -> Window {
     let high = u64::MAX;
     let mut window = Window::first(Sequence(high), [1; 32]);
@@ -58,6 +63,7 @@ fn the_longest_time_of_the_format_takes_19_bytes() {
 
 #[test]
 fn the_widest_key_matches_its_constant() {
+    // The longest varint of a 32-bit number.
     let network_bytes = 5;
     // An account is encoded as a length byte, `0x` and 40 hex digits.
     let account_bytes = 43;
@@ -77,6 +83,7 @@ fn the_widest_sender_record_matches_its_constant() {
 
 #[test]
 fn the_widest_charge_matches_its_constant() {
+    // The longest varint of a 16-bit number.
     let slot_index_bytes = 3;
     assert_eq!(CHARGE_MAX_BYTES, TAG_BYTES + slot_index_bytes + FORMAT_TIME_BYTES);
 }
@@ -148,8 +155,8 @@ fn a_storage_key_is_prefix_table_and_hex() {
         destination: Did([0; 20]),
         class: Class::E2e,
     };
-    // The hex digits encode the network (01), two DIDs and the class (02). A DID is encoded as its text,
-    // after its length of 42 (2a).
+    // The hex digits encode the network (01), the two accounts and the class (02). An account is encoded as
+    // the text of its `Did`, after its length of 42 (2a).
     let hex_of_did =
         |did: &str| format!("2a{}", did.bytes().map(|byte| format!("{byte:02x}")).collect::<String>());
     let expected = format!(

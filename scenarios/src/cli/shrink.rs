@@ -58,9 +58,9 @@ pub struct Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { plan: path, json, polls: Polls { max_polls }, .. } = arguments;
     let plan = target::read_plan(path)?;
-    let file = output_file(arguments)?;
+    let out_file = output_file(arguments)?;
     // Check the output path before spending time on shrinking.
-    check_writable(&file)?;
+    check_writable(&out_file)?;
     signals::listen()?;
     let report_stopped_run = |cut: &Cut| {
         let message = format!("the run was stopped early ({cut:?}), so its violations are unknown");
@@ -82,7 +82,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         text::err("error: a candidate run hangs and cannot be stopped; nothing was written\n");
         Exit::Incomplete
     };
-    // Pass on the results of the run above. A different fingerprint later shows nondeterminism.
+    // The shrinker reuses the result of the run above, and compares fingerprints with it to detect
+    // nondeterminism.
     let first_run = FirstRun {
         fingerprint: Some(outcome.fingerprint),
         result: Some(CandidateResult::of(&outcome, invariant)),
@@ -91,14 +92,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         Ok(minimal_case) => minimal_case,
         Err(ShrinkError::Cut(cut)) => return report_stopped_run(&cut),
         Err(ShrinkError::Run(error)) => return Err(error.into()),
-        // The first run, above, did violate the invariant, so a run that does not shows nondeterminism.
+        // The run above violated the invariant, so `NotBroken` (no violation) also shows nondeterminism.
         Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
             let failure =
                 shrinking::flaky_failure(&error).repeat(with_program(command(["run", path, "--check"])));
             return Ok(print_failures(&[failure], *json));
         }
     };
-    Ok(write_and_report(arguments, &minimal_case, invariant, &file))
+    Ok(write_and_report(arguments, &minimal_case, invariant, &out_file))
 }
 
 /// Creates the folder of `file`, and checks that a file can be created in it.
@@ -122,7 +123,8 @@ fn write_and_report(
     let written_path = write_errors.record(write_result).map(|()| file.display().to_string());
     let repeat = with_program(command(["replay", written_path.as_deref().unwrap_or(path)]));
     let mut failure = violation_failure(&minimal_case.shrunk.violation, repeat);
-    // A diagnosis lists what an external program lost. Without a known one, `details` runs the plan again.
+    // For an external program, add a diagnosis: the data that it lost before the violation. `details` runs
+    // the plan again to get one, unless the explanation already has it.
     let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
     failure.details.extend(diagnosis::details(
         &minimal_case.shrunk.plan,

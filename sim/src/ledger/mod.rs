@@ -1,8 +1,11 @@
 //! The events of a run.
 //!
-//! The ledger passes every event once, in order, to the fingerprint and to the protection's checkers. If the
-//! run has a sink, a callback that receives the timeline, the ledger also formats each event as a line for
-//! it. With each event, the checkers get a `View`: read access to the nodes' stores, clocks and faults.
+//! The ledger passes every event once, in order, to the fingerprint (the hash of the run) and to the
+//! protection's `Monitor`, which runs the checkers. With each event, the checkers get a `View`: read access
+//! to the nodes' stores, clocks and faults.
+//!
+//! A run whose timeline is wanted also has a *sink*: a callback that receives each event as a `Line`, with
+//! its text and the violations that it caused.
 
 #[doc(hidden)]
 pub mod actor;
@@ -72,7 +75,7 @@ pub trait Monitor: Send {
     }
 }
 
-/// The parts that a protection supplies to check and describe the events of a run.
+/// The readers of a run's events. A protection supplies them to check and describe those events.
 #[doc(hidden)]
 pub struct Readers {
     /// Runs the checkers.
@@ -137,8 +140,8 @@ impl Ledger {
         self.readers.monitor.observation(at, node, value, view);
     }
 
-    /// Adds a fact to the line of the next event that it applies to. `annotation` is called only if there is
-    /// a sink.
+    /// Adds a detail that an event does not hold, such as the files of a disk operation, to the line of the
+    /// next event of that kind. `annotation` is called only if there is a sink.
     #[inline]
     pub(crate) fn annotate(&mut self, annotation: impl FnOnce() -> Annotation) {
         if self.sink.is_some() {

@@ -1,6 +1,6 @@
 //! The tables' interface to group commit: encoding records, undoing effects and computing the state digest.
 //!
-//! Each change to the tables stages an [`Undo`]. If a batch fails, group commit applies them in reverse
+//! Each change to the tables stages an [`Undo`]. If a batch fails, group commit applies its undos in reverse
 //! order. The [`StateDigest`] lets a checker confirm that this restored the previous state exactly.
 //!
 //! A receiver stream's *spent time* is when all its transactions are spent, so that it can be retired.
@@ -28,16 +28,18 @@ use std::sync::Arc;
 
 /// Undoes one effect on the tables.
 pub enum Undo {
-    /// A stream was created. `newest_before` was the newest stream of its table until then. The tables track
-    /// that stream because a refusal for lack of room must wait until its record is durable.
+    /// A stream was created, and replaced `newest_before` as the newest stream of its table. A refusal for
+    /// lack of room waits until the newest stream is durable, because until then a failed batch could free
+    /// some room.
     Created { key: RecordKey, newest_before: Option<RecordKey> },
-    /// Sequence numbers were reserved.
+    /// Sequence numbers were reserved from a sender stream's counter.
     Reserved { stream: StreamKey, counter_before: Counter },
     /// A transaction was admitted to an existing stream.
     Admitted { stream: StreamKey, window_undo: WindowUndo, spent_before: WallMs },
     /// An entry was appended to a stream's custody list.
     TakenIntoCustody { stream: StreamKey },
-    /// An entry was removed from `index` of its stream's custody list, and counted in `counter`.
+    /// An entry was removed from `index` of its stream's custody list. `counter` selects the statistic that
+    /// counted its removal.
     LeftCustody { delivery: HeldDelivery, index: usize, counter: DepartureCounter },
     /// A stream was retired.
     Retired(Box<ReceiverStream>),
@@ -46,7 +48,7 @@ pub enum Undo {
     Quota(QuotaUndo),
     /// A connection's in-memory window accepted a link-local transaction.
     LinkLocal(LinkUndo),
-    /// A refusal or a redelivery was counted.
+    /// A refusal or a redelivery was counted in the selected statistic.
     Counted(CounterSelector),
 }
 
@@ -55,7 +57,7 @@ pub enum Undo {
 ///
 /// It is the sum of the SHA-256 hashes of all record values, taken as four little-endian 64-bit words that
 /// wrap independently. A value is encoded by [`crate::streams::record`], and includes its table and stream.
-/// The tables add the token buckets of the quota in the same way.
+/// The quota's token buckets are encoded and added as if they were records.
 ///
 /// A sender stream contributes its lease, not how much of it is used, because the lease is what a failed
 /// batch must restore.
@@ -122,9 +124,9 @@ impl State for Tables {
                 let receiver = self.receivers.get_mut(&stream).expect(IN_ORDER);
                 receiver.window.undo(&window_undo);
                 receiver.spent = spent;
-                // The spent index lists the stream under `indexed_time`. It is updated lazily, so that time
-                // may be earlier than the spent time. It must never be later, or retirement would overlook a
-                // spent stream. The spent time has just moved back, so the entry may have to follow.
+                // The spent time has just moved back. The spent index lists the stream under `indexed_time`,
+                // which is updated lazily and so may be earlier than the spent time. It must never be later,
+                // or retirement would overlook a spent stream.
                 if receiver.indexed_time > spent {
                     self.spent_index.move_stream(receiver.introducer, receiver.indexed_time, spent, stream);
                     receiver.indexed_time = spent;
@@ -158,8 +160,8 @@ impl State for Tables {
         }
     }
 
-    /// The digest excludes link-local windows, which no stored state could reproduce, and the counters, which
-    /// restart at each open.
+    /// The digest excludes link-local windows, which no stored state could reproduce, and the statistics in
+    /// `counters`, which restart at each open.
     ///
     /// Introducers, spent times and custody are covered by the records. The charges and indexes derived from
     /// them affect the digest only if they are inconsistent with the records.

@@ -3,7 +3,9 @@
 //! A run records each time series as one value per *slice*, a fixed interval of `Outcome::slice_ns`. The
 //! horizontal coordinate is in nanoseconds.
 //!
-//! A `Figure` is a metric, and its `Shape` holds its values. A `Run` is a plan and its outcome.
+//! A `Figure` is a metric, and its `Shape` holds its values. The time series are `Rates` (a count per slice),
+//! `Longest` (a maximum per slice) and `Limit` (the peak use of a limit per slice). A `Run` is a pair of a
+//! plan and its outcome.
 
 mod limits;
 mod rates;
@@ -50,7 +52,7 @@ pub(crate) fn metrics_over_time(run: Run<'_>) -> TimeCharts {
     let window = TimeWindow::covering(run, outcome.figures.values());
     let mut plots = Vec::new();
     for (id, figure) in &outcome.figures {
-        // `messages_over_time` draws the first two, and `limit_charts` draws the samples of gauges.
+        // `messages_over_time` draws throughput and latency, and `limit_charts` below draws `GAUGE_SAMPLES`.
         if ![THROUGHPUT_OVER_TIME, LATENCY_OVER_TIME, GAUGE_SAMPLES].contains(id) {
             plots.extend(window.charts(figure));
         }
@@ -77,13 +79,15 @@ impl<'a> TimeWindow<'a> {
         let last_fault_ns = outcome.fault_spans.iter().map(|span| span.until.0).max().unwrap_or(0);
         let active_ns = last_change_ns.max(last_fault_ns);
         let run_length_ns = outcome.covered.0;
-        let mut latest_end_ns = run_length_ns;
+        let mut max_until_ns = run_length_ns;
         if outcome.slice_ns > 0 {
-            // The last possible slice is left out, because it also counts everything after it.
-            latest_end_ns = latest_end_ns.min(slice_ns.saturating_mul(MAX_SLICES as u64 - 1));
+            // A series has at most `MAX_SLICES` slices. The last one also counts everything after it, so it
+            // is left out.
+            max_until_ns = max_until_ns.min(slice_ns.saturating_mul(MAX_SLICES as u64 - 1));
         }
         let margin_ns = active_ns / END_MARGIN_DIVISOR;
-        let until_ns = active_ns.saturating_add(margin_ns).min(latest_end_ns).max(slice_ns);
+        // The window has at least one slice, even if nothing happened.
+        let until_ns = active_ns.saturating_add(margin_ns).min(max_until_ns).max(slice_ns);
         Self { outcome, faults: Faults::new(plan, outcome, until_ns), slice_ns, until_ns }
     }
 
@@ -174,6 +178,7 @@ fn active_slices(figure: &Figure) -> u64 {
     last.map_or(0, |index| index as u64 + 1)
 }
 
+/// Whether a line has a dot or ever rises above zero.
 fn has_data(line: &Line) -> bool {
     !line.dots.is_empty() || line.points.iter().any(|(_, value)| *value > 0.0)
 }
@@ -182,11 +187,11 @@ fn has_data(line: &Line) -> bool {
 fn staircase(values: impl Iterator<Item = u64>, step_ns: u64) -> Vec<Point> {
     let values: Vec<u64> = values.collect();
     let mut points = Vec::new();
-    let mut steps = 0;
+    let mut steps_so_far = 0;
     for level in values.chunk_by(|value, next| value == next) {
-        points.push((to_f64(steps) * to_f64(step_ns), to_f64(level[0])));
-        steps += level.len() as u64;
-        points.push((to_f64(steps) * to_f64(step_ns), to_f64(level[0])));
+        points.push((to_f64(steps_so_far) * to_f64(step_ns), to_f64(level[0])));
+        steps_so_far += level.len() as u64;
+        points.push((to_f64(steps_so_far) * to_f64(step_ns), to_f64(level[0])));
     }
     points
 }

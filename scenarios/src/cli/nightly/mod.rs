@@ -1,12 +1,13 @@
 //! `groundhog nightly`: runs regression cases, baselines, the self-test, random settings and new seeds.
 //!
-//! The *seed list* (`spec`) specifies the scenarios and seeds to run, and is fixed in advance. A *shard* is
-//! the part of that work which one machine runs. Every phase stops at its deadline, and required work that is
+//! The *seed list* specifies the scenarios and seeds to run, and is fixed in advance. A `List` holds it as
+//! `spec`, with a time limit. A *shard* is the part of that work which one machine runs, and a `ShardSet`
+//! holds the seed list and the shard to run. Every phase stops at its deadline, and required work that is
 //! left over is reported as incomplete. The worst phase determines the exit code.
 //!
-//! This file claims the output folder and selects this shard's work. `list.rs` builds the seed list, and
-//! `resume.rs` decides whether to resume an interrupted run. [`Worker`] runs the phases, starting with the
-//! *backlog*: the work that earlier runs had no time for.
+//! This file *claims* the output folder, which locks it and archives its earlier results, and selects this
+//! shard's work. `list.rs` builds the seed list, and `resume.rs` decides whether to resume an interrupted
+//! run. [`Worker`] runs the phases, starting with the *backlog*: the work that earlier runs had no time for.
 
 mod costs;
 mod list;
@@ -155,6 +156,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: false }),
         ..Results::new(&targets, &bugs, &repeat, /* is_single_run */ false)
     };
+    // An interrupted seed that found nothing is not counted, because a resumed run repeats it.
     results.tally().is_resumable = true;
     if let Some(saved) = run_to_resume {
         text::err("note: resuming an interrupted nightly run\n");

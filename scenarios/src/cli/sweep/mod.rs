@@ -91,7 +91,7 @@ pub struct Arguments {
     json: bool,
 }
 
-/// One sweep, shared between its worker threads and the monitor.
+/// One sweep, shared between its worker threads and the monitor, which stops it on a signal or at `LIMITS`.
 struct Sweep<'a> {
     arguments: &'a Arguments,
     target: Target,
@@ -140,9 +140,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     sweep.progress.finish();
     let reason = sweep.monitor.reason();
     let should_shrink = reason.is_none() && !arguments.no_shrink;
-    // The second argument is `None` to skip shrinking. Otherwise it is the handler to call if shrinking
-    // hangs.
-    let exit = sweep.finish(reason.as_ref(), should_shrink.then_some(&on_forced_exit));
+    // Shrinking can hang too, so `finish` shrinks only if it is given a handler for that.
+    let exit = sweep.finish(reason.as_ref(), /* shrink_with */ should_shrink.then_some(&on_forced_exit));
     if is_complete {
         // All findings are saved now. A leftover journal is harmless.
         let _ = fs::remove_file(&sweep.journal_path);
@@ -160,19 +159,20 @@ impl<'a> Sweep<'a> {
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, &plan_options.bug) };
         let nodes: BTreeSet<NodeId> =
             arguments.node.iter().map(|node| plan_node(&plan, *node)).collect::<Result<_, _>>()?;
-        let sim_time =
+        let us_to_sim_time =
             |us: Option<u64>, default_ns| SimTime(us.map_or(default_ns, |us| us.saturating_mul(1_000)));
         let settings = Settings {
             nodes: nodes.into_iter().collect(),
             depth: arguments.depth,
-            within: sim_time(arguments.from, 0)..sim_time(arguments.until, u64::MAX),
+            within: us_to_sim_time(arguments.from, 0)..us_to_sim_time(arguments.until, u64::MAX),
             most_images: arguments.most_images as usize,
         };
         // An interrupted sweep resumes in its existing folder.
         let default_folder = || PathBuf::from("out").join(format!("sweep-{}-{}", plan.scenario, plan.seed));
-        let file_name = journal_name(&plan, &settings, arguments);
-        let folder = claim_folder(&arguments.out.clone().unwrap_or_else(default_folder), Some(&file_name))?;
-        let journal_path = folder.path().join(file_name);
+        let journal_file = journal_name(&plan, &settings, arguments);
+        let folder =
+            claim_folder(&arguments.out.clone().unwrap_or_else(default_folder), Some(&journal_file))?;
+        let journal_path = folder.path().join(journal_file);
         // Another command may have archived the journal in `earlier/` since the interruption. `moved` finds
         // it there.
         if !journal_path.exists()

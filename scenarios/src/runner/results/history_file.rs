@@ -23,7 +23,7 @@ const ENTRY_START: &str = r#"{"at":""#;
 /// One line of the file.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Entry {
-    /// The results.
+    /// The results of the nightly run.
     #[serde(flatten)]
     pub night: NightlyRun,
     /// Shared by all attempts at the same nightly run.
@@ -36,8 +36,8 @@ pub struct Entry {
 
 impl Entry {
     /// Whether this entry continues the incomplete attempt `earlier`, and so replaces it. The seeds of
-    /// `earlier` would otherwise be counted twice. `next_seed` is the first seed that an attempt has not
-    /// used, so this one must have got at least as far.
+    /// `earlier` would otherwise be counted twice. An attempt that stopped at a lower seed does not cover
+    /// them all, so it replaces nothing.
     fn supersedes(&self, earlier: &Self) -> bool {
         self.run_id.is_some()
             && self.run_id == earlier.run_id
@@ -71,9 +71,9 @@ impl History {
 
     fn parse(path: &Path, bytes: &[u8]) -> Result<Self, String> {
         // Truncation can split a character.
-        let text = String::from_utf8_lossy(bytes);
+        let content = String::from_utf8_lossy(bytes);
         let mut history = Self::default();
-        for (number, line) in (1..).zip(text.lines()) {
+        for (number, line) in (1..).zip(content.lines()) {
             let line = line.trim_start_matches('\u{feff}').trim();
             if line.is_empty() {
                 continue;
@@ -227,7 +227,7 @@ mod tests {
             fs::write(&file, &before).unwrap();
             HistoryWriter::open(file.path()).unwrap().append(&entry("PASSED", 20)).unwrap();
             assert!(fs::read(&file).unwrap().starts_with(&before));
-            // The second copy of entry 10 is read only if it is complete.
+            // The second entry is read only if it was not truncated.
             let expected: &[u64] = if length == line.len() { &[10, 10, 20] } else { &[10, 20] };
             assert_eq!(next_seeds(History::read(file.path()).unwrap()), expected, "{length} bytes");
         }
@@ -253,7 +253,8 @@ mod tests {
         for (verdict, next_seed) in [("INCOMPLETE", 1), ("FAILED", 2), ("INCOMPLETE", 9), ("PASSED", 3)] {
             history.push(entry(verdict, next_seed));
         }
-        // Entry 2 replaces the incomplete 1, and stays because it failed. Entry 3 did not get as far as 9.
+        // The attempt that reached seed 2 replaces the incomplete one before it, and stays because it failed.
+        // The last attempt stopped at 3, so it does not replace the one that reached 9.
         assert_eq!(next_seeds(history), [2, 9, 3]);
     }
 

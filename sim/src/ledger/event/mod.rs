@@ -3,9 +3,12 @@
 //! The encoding is hashed into the run's fingerprint, so events contain nothing that differs between
 //! processes. The text appears in timelines.
 //!
-//! A message belongs to the workload, and a frame is one transmission on a link. A frame has a lane (its
-//! traffic class) and travels on one of the link's channels. A `Life` numbers a node's boots, which are also
-//! called incarnations, and a `Death` is a kind of crash.
+//! A *message* belongs to the workload, and a *frame* is one transmission on a link. A frame has a lane (its
+//! traffic class) and travels on one of the link's channels. A `Life` is the number of a node's boot, or
+//! incarnation. A `Death` is a kind of crash.
+//!
+//! Three variants wrap events that are declared elsewhere. `Commit` and `Engine` hold what an engine reports
+//! about itself, and `Seen` holds what the simulator observes outside the engine.
 
 mod encoding;
 mod text;
@@ -36,7 +39,7 @@ use std::any::Any;
 pub struct LastStep(pub Step, pub BatchNumber, pub Roles);
 
 // Each variant is declared as `Name = number of its kind "name in timelines" { fields }`. The number is part
-// of the encoding.
+// of the encoding, so changing it changes fingerprints.
 groundhog_engine::events! {
     /// One event. `node` and `life` are those of the node that it happened at.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
@@ -50,8 +53,8 @@ groundhog_engine::events! {
     Ready = 1 "ready" { node: NodeId, life: Life, };
     /// A node failed to start. `reason` is in kebab case.
     OpenFailed = 2 "open-failed" { node: NodeId, life: Life, reason: &'static str, };
-    /// A node crashed. `during` is the last step of a store operation in progress, and `gathering` is true if
-    /// another batch was being collected.
+    /// A node crashed. If a commit or another store operation was in progress, `during` is its last step.
+    /// `gathering` is true if changes were being collected for the next batch.
     Died = 3 "died" {
         node: NodeId,
         life: Life,
@@ -66,7 +69,8 @@ groundhog_engine::events! {
     Panicked = 5 "panicked" { node: NodeId, life: Life, message: &'a str, };
     /// A node's wall clock was set.
     ClockSet = 6 "clock-set" { node: NodeId, from: WallMs, to: WallMs, };
-    /// A disk operation completed or failed. `injected` is true if a fault caused the result.
+    /// A disk operation completed or failed. `number` identifies the operation, and `injected` is true if a
+    /// fault caused the result.
     DiskAnswered = 7 "disk" {
         node: NodeId,
         life: Life,

@@ -1,15 +1,13 @@
 //! Adds the crashes that a scenario asks for to a `Draft`, which is a plan under construction. A crash
 //! strikes in a group commit, at a disk operation, at a poll of a task, or at a random time.
 //!
-//! All but the last kind have a [`Trigger`]: they wait until their node reaches some point. The module
-//! `crash_times` sets when that wait starts, once the workload is known.
+//! The first three kinds have a [`Trigger`]: the crash waits until its node reaches that point. Faults occur
+//! in the *fault period*, which ends at `Draft::chaos_us`. The run then settles until `Draft::end_us`.
 //!
-//! Each crash is sampled from its own random stream, a [`Dice`], and `Draft::roll` samples the value of a
-//! scenario key from it. With steady traffic, the crash's time and node are chosen in advance, and are in
-//! `dice.aim`.
-//!
-//! Faults occur in the *fault period*, which ends at `Draft::chaos_us`. The run then settles until
-//! `Draft::end_us`.
+//! Each crash is sampled from its own random stream, a [`Dice`]. If the scenario has *steady traffic* (a
+//! `[traffic]` section), the crash is *aimed* at that traffic: `dice.aim` holds a time and a node that were
+//! chosen in advance. Otherwise the module `crash_times` sets when a trigger starts to wait, once the
+//! workload is known.
 
 mod commit;
 
@@ -53,6 +51,12 @@ const OPERATIONS_AHEAD: u64 = 8;
 /// A crash strikes one of this many next polls.
 const POLLS_AHEAD: u64 = 40;
 
+/// A downtime that cannot be fitted to its start lasts at most one tenth of the fault period.
+const FAULT_PERIOD_DIVISOR: u64 = 10;
+
+/// It also lasts at most one eighth of the time to settle.
+const SETTLE_TIME_DIVISOR: u64 = 8;
+
 /// The point that a crash waits for.
 struct Awaited {
     point: Point,
@@ -67,13 +71,13 @@ pub(super) fn add_faults(draft: &mut Draft) {
         let node = draft.busy_node(&mut dice);
         let awaited = sample_operation(&mut dice);
         let crash_kind = draft.sample_crash_kind(&mut dice);
-        draft.add_triggered_crash(awaited, None, node, crash_kind, &mut dice);
+        draft.add_triggered_crash(awaited, /* earlier_crash */ None, node, crash_kind, &mut dice);
     }
     for mut dice in draft.each_fault(&CRASHES.at_poll, "at-poll") {
         let node = draft.busy_node(&mut dice);
         let awaited = Awaited { point: Point::Poll, occurrence: dice.between(1, POLLS_AHEAD) as u32 };
         let crash_kind = draft.sample_crash_kind(&mut dice);
-        draft.add_triggered_crash(awaited, None, node, crash_kind, &mut dice);
+        draft.add_triggered_crash(awaited, /* earlier_crash */ None, node, crash_kind, &mut dice);
     }
     for mut dice in draft.each_fault(&CRASHES.at_time, "at-time") {
         let node = draft.busy_node(&mut dice);
@@ -85,7 +89,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
     }
 }
 
-/// Samples the number of packets that are replayed after each crash.
+/// Samples the number of recent packets that an attacker replays after each crash.
 pub(super) fn recent_replays(draft: &Draft) -> u32 {
     let key = &CRASH_REPLAYS.recent_replays;
     draft.roll(key, &mut draft.dice(key.path, 0))
@@ -128,7 +132,8 @@ impl Draft {
         crash_kind: Death,
         dice: &mut Dice,
     ) -> FaultId {
-        // Without steady traffic, the start and deadline are placeholders that `crash_times` replaces.
+        // The crash's time is when its trigger starts to wait, and `until_us` is the deadline of that wait.
+        // Unless the crash is aimed, both are placeholders that `crash_times` replaces.
         let start_us = dice.aim.map_or(0, |aim| aim.at_us);
         self.add_crash(When::Time { us: start_us }, node, crash_kind, dice);
         let crash = self.faults.last_mut().expect("a crash was just added");
@@ -152,12 +157,14 @@ impl Draft {
         let (max_down_us, remedy) = match at {
             When::Time { us } if is_period_fitted => (self.chaos_us.saturating_sub(us), LONGER_CHAOS),
             _ => {
-                // The crash may strike at the very end of the fault period. Its downtime is therefore limited
-                // to a small part of that period, and of the time to settle after it.
+                // The crash may strike at the very end of the fault period, so only a short downtime is
+                // certain to fit.
                 let settle_us = self.end_us - self.chaos_us;
-                ((self.chaos_us / 10).min(settle_us / 8), "set time.fit_faults to 1")
+                let limit_us = (self.chaos_us / FAULT_PERIOD_DIVISOR).min(settle_us / SETTLE_TIME_DIVISOR);
+                (limit_us, "set time.fit_faults to 1")
             }
         };
+        // `roll` samples a value from the range that the scenario gives for the key.
         let requested_us = self.roll(&CRASHES.down_us, dice);
         let down_us =
             self.limit_and_report(&CRASHES.down_us, requested_us, max_down_us.max(1), remedy).max(1);

@@ -1,7 +1,10 @@
 //! Records what a power failure, an operator or a restored backup did, by comparing the disk before and
 //! after.
 //!
-//! Each path whose content differs gets an [`Effect`], which invariants use to explain or excuse a violation.
+//! Each path whose *version* (its content, or its absence) differs gets an [`Effect`], which invariants use
+//! to explain or excuse a violation. The disk's `history` stores the effects, and attributes each new one to
+//! its current `origin`: a time, a boot and a fault.
+//!
 //! After a power failure, the effect's cause depends on why the lost change was not durable: the program had
 //! not flushed it, its flush had failed, or there was a [`FalsePromise`], such as a lying flush. A false
 //! promise is anything that entitled the program to treat a change as durable although it was not.
@@ -26,8 +29,10 @@ struct PendingChange {
     operation: u64,
     kind: FileChange,
     has_failed_flush: bool,
+    /// Why the program could treat the change as durable, if it could.
     promise: Option<FalsePromise>,
-    /// The number of the inode that a name change leaves under the path.
+    /// The number of the inode that a name change leaves under the path. `None` if it removes the name, and
+    /// for a write.
     resulting_inode_number: Option<u64>,
 }
 
@@ -92,6 +97,7 @@ impl Disk {
         let before = self.path_states(|entry| self.is_at_risk(entry));
         let unflushed = self.unflushed_files();
         let result = fail_power(self);
+        // No change is pending any more. `before` and `unflushed` have their own copies of the promises.
         self.history.false_promises.clear();
         let crash_origin = self.history.origin;
         for path in before.keys() {
@@ -121,16 +127,16 @@ impl Disk {
         let blamed = promised.or(undone.last());
         let (cause, fault) = cause_of_loss(blamed, state, &remaining, crash_origin.fault);
         let kind = blamed.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
-        // The history copies these two fields into the effect that `record_loss` creates: the time, boot and
-        // fault to attribute it to, and the newest operation that was lost, whichever one is blamed.
+        // `record_loss` copies these two fields of the history into the effect. The operation is the newest
+        // one that was lost, which need not be the blamed one.
         self.history.origin = EffectOrigin { fault, ..crash_origin };
         self.history.undone_operation = undone.iter().map(|change| change.operation).max();
         self.record_loss(path, state, cause, kind);
         self.history.undone_operation = None;
     }
 
-    /// Decides whether the writes that were pending at a power failure have repaired the damage that they
-    /// overwrote. They have only if the file still equals what the page cache held.
+    /// Decides whether pending writes over a damaged part of a file have repaired it. They have only if they
+    /// all survived the power failure, so that the file still equals what the page cache held.
     fn resolve_overwrites(&mut self, unflushed: &UnflushedFiles) {
         for inode in self.inodes.iter().map(|(_, inode)| inode) {
             if let (Some(file), Some(content)) = (unflushed.get(&inode.number), &inode.file) {
@@ -164,6 +170,7 @@ impl Disk {
     /// Replaces the disk with a backup, and records what that changes.
     pub(crate) fn restore(&mut self, backup: Self) {
         let replaced = std::mem::replace(self, backup);
+        // The backup has its own, older history. Keep the current origin, and do not reuse effect numbers.
         self.history.origin = replaced.history.origin;
         self.history.last_effect_number =
             self.history.last_effect_number.max(replaced.history.last_effect_number);
@@ -203,8 +210,8 @@ impl Disk {
 
     /// Records that a path no longer holds what it held `before`.
     fn record_loss(&mut self, path: &DiskPath, before: &PathState, cause: EffectCause, kind: EffectKind) {
-        // The damaged file may be gone now, and its damage with it. Report that damage again, so that it
-        // stays on record for this path.
+        // Damage is stored with an inode, which the path may no longer refer to. Report the earlier damage
+        // again, so that it stays on record for this path.
         self.history.uncollected_effects.extend(before.damage.iter().cloned());
         let remaining = self.version_at(path.as_str());
         let effect = self.history.record(cause, kind, path, before.version.clone(), remaining);
@@ -313,7 +320,8 @@ impl Disk {
         let state = &before[path];
         let inode = self.inode_at(path);
         let inode_number = inode.map(|inode| self.inodes[inode].number);
-        // The name changes after the last one that produced the current inode were undone.
+        // Find the last name change that leaves the path as it is now, which may be absent (`None`). All
+        // later ones were undone.
         let last_kept =
             state.name_changes.iter().rposition(|change| change.resulting_inode_number == inode_number);
         let first_undone = last_kept.map_or(0, |index| index + 1);

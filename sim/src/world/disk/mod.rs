@@ -96,8 +96,8 @@ pub struct DiskConfig {
     pub capacity_bytes: Option<u64>,
     /// Directories that exist durably from the start, each listed after its parent. The root always exists.
     pub directories: Vec<DiskPath>,
-    /// Parses a file as a record of the engine's store, and returns its generation (version number) if it is
-    /// complete.
+    /// Returns the generation (version number) of the record in a file, or `None` if the file is not a
+    /// complete record. With it, the disk can report which generations a power failure could leave.
     pub tag: Tag,
 }
 
@@ -143,17 +143,19 @@ pub struct Disk {
     /// The root directory.
     root: InodeId,
     inodes: Slab<Inode>,
-    /// The entry of each path that exists or could reappear in a visible directory.
+    /// The entry of each path in a visible directory. This includes removed names that a power failure could
+    /// bring back.
     name_index: IndexMap<DiskPath, EntryId, FxBuildHasher>,
     entries: Slab<Entry>,
     /// Pending name changes, by the operations that made them.
     name_changes: SortedMap<u64, NameChange>,
-    /// How many of them create or remove a directory.
+    /// The number of pending name changes that create or remove a directory.
     pending_directory_changes: usize,
     /// The open files and locks of the current incarnation.
     handles: SortedMap<FileHandle, OpenFile>,
     last_handle: u64,
-    /// The spellings of names. `None` if the volume is case-sensitive.
+    /// The spelling that a rename gave to each name, by lower-case path. `None` if the disk is
+    /// case-sensitive.
     spellings: Option<ignore_case::Spellings>,
     /// Selects the files that are counted for the store's metrics. Set by [`Disk::count_files`].
     count_filter: Option<CountFilter>,
@@ -185,6 +187,7 @@ impl Disk {
             last_inode_number: 0,
             used_bytes: 0,
             read_only: false,
+            // A placeholder until the root is allocated below.
             root: 0,
             inodes: Slab::new(),
             name_index: IndexMap::default(),
@@ -221,10 +224,10 @@ impl Disk {
             .unwrap_or_else(|_| panic!("the parent of {path} must be listed before it"));
         let kind = if bytes.is_some() { EntryKind::File } else { EntryKind::Directory };
         let inode = self.new_inode(kind);
-        if let Some(blocks) = bytes {
+        if let Some(bytes) = bytes {
             self.content_mut(inode).reset_to(StoredFile {
-                size: blocks.len(),
-                blocks,
+                size: bytes.len(),
+                blocks: bytes,
                 bad_sectors: Vec::new(),
             });
             self.update_used_bytes(inode);
@@ -246,7 +249,7 @@ impl Disk {
     /// Prepares for a new boot: closes old handles and locks, and remounts a read-only file system as
     /// writable.
     pub fn prepare_boot(&mut self) {
-        // This closes the handles and locks, and leaves the pending changes as they are.
+        // `process_crash` closes the handles and locks, and keeps the pending changes.
         self.process_crash();
         self.read_only = false;
         if self.eviction == Eviction::AtRestart {
@@ -262,7 +265,7 @@ impl Disk {
         self.eviction = model.evict_failed_pages;
     }
 
-    /// Adopts those of a plan's crash rules that concern the disk.
+    /// Applies the crash rules of a plan to this disk.
     pub(crate) const fn set_crash_model(&mut self, model: &CrashModel) {
         self.page_prefixes = model.page_prefixes;
         self.fsync_needs_change = model.fsync_needs_change;

@@ -1,8 +1,8 @@
 //! The child process of the determinism check, and the parent's functions to start it and read its output.
 //!
-//! The child repeats a run, so that the parent can compare it with its own. It is normally the same
-//! executable, started with the hidden command `say-checkpoints`. It reads the plan from standard input,
-//! writes JSON records to standard output, and exits early if its input is closed.
+//! The child repeats a run, so that the parent can compare it with its own. It is this executable or another
+//! build of it, started with the hidden command `say-checkpoints`. It reads the plan from standard input,
+//! writes *records* (one line of JSON each) to standard output, and exits early if its input is closed.
 //!
 //! The child has two modes. By default it writes one result, with the run's fingerprint, its metrics
 //! (`figures`) and its *checkpoints*: a hash after every 1,024 events, which shows roughly where two runs
@@ -59,7 +59,8 @@ pub(super) enum ChildResult {
     Failed(String),
 }
 
-/// Starts the child and sends it the plan. Closing the returned input ends the child.
+/// Starts the executable `program` as the child, and sends it the plan. Closing the returned input ends the
+/// child.
 pub(super) fn start_child(
     program: &Path,
     plan: &Plan,
@@ -149,12 +150,13 @@ pub(super) fn wait_for_output(process: Child, input: ChildStdin, stop: &AtomicBo
     })
 }
 
-/// The records that the child wrote. Node code shares its standard output and may leave a line
-/// unfinished, so a record is the end of a line, and all other output is skipped.
+/// The records that the child wrote. The code under test can print to the same standard output, and may leave
+/// a line unfinished. A record is therefore the first suffix of a line that parses, and all other output is
+/// skipped.
 pub(super) fn read_records<T: DeserializeOwned>(output: impl BufRead) -> impl Iterator<Item = T> {
     output.split(b'\n').map_while(io::Result::ok).filter_map(|line| {
-        let mut starts = (0..line.len()).filter(|start| line[*start] == b'{');
-        starts.find_map(|start| serde_json::from_slice(&line[start..]).ok())
+        let mut brace_offsets = (0..line.len()).filter(|start| line[*start] == b'{');
+        brace_offsets.find_map(|start| serde_json::from_slice(&line[start..]).ok())
     })
 }
 

@@ -1,8 +1,11 @@
-//! Builds [`Metrics`] from the totals of a scenario's runs.
+//! Flattens the totals of a scenario's runs into [`Metrics`]: single named values that a sizing requirement,
+//! such as `undelivered<=0.1%`, can test.
 //!
-//! Runs report *figures*: structured measurements with an id and a [`Shape`], such as counts by name, a table
-//! or latency histograms. Each becomes one or more [`Metric`]s, such as `losses.partition`. The names are
-//! derived from the id and the shape, so the figures of a third-party protection become metrics too.
+//! The input is *figures*: structured measurements with an id and a [`Shape`], such as counts by name, a
+//! table or latency histograms. Each becomes one or more [`Metric`]s, such as `losses.partition`. The names
+//! are derived from the id and the shape, so the figures of a third-party protection become metrics too.
+//!
+//! A figure covers either the whole run or the *measured time*, which is the steady load after the warm-up.
 
 use super::overload::keeps_rising;
 use super::{Metric, Metrics};
@@ -18,7 +21,8 @@ use std::collections::BTreeMap;
 /// Figures with such an id carry bookkeeping, not measurements.
 const RESERVED_PREFIX: &str = "groundhog-";
 
-/// The period that a count covers, summed over the seeds.
+/// The period that a count covers. Its messages and seconds, both summed over the seeds, are the denominators
+/// for requirements in percent or per second.
 #[derive(Clone, Copy)]
 struct Period {
     seeds: f64,
@@ -50,10 +54,10 @@ impl Period {
     }
 }
 
-/// The messages of the *measured time*, which is the steady load after the warm-up, summed over the seeds.
+/// The messages of the measured time, summed over the seeds.
 struct MeasuredTraffic {
-    /// Whether the protection provides an `Instrument`, which reports the measured time. Without one, the
-    /// messages are those of the whole run, and the period has no length.
+    /// Whether the protection provides an `Instrument`, which derives the common metrics from its events.
+    /// Without one, the messages are those of the whole run, and the period has no length.
     is_instrumented: bool,
     /// Its `messages` are the offered ones.
     period: Period,
@@ -93,6 +97,7 @@ impl Metrics {
             seeds,
             ..Self::default()
         };
+        // Note whether each kind of fault or burst affected the measured traffic.
         if let Some(Shape::Counts(counts)) = shape_of(totals, MET_TRAFFIC) {
             metrics.met_traffic = counts.iter().map(|(kind, times)| (*kind, *times > 0)).collect();
         }
@@ -157,8 +162,8 @@ impl Metrics {
             Shape::Limit { used, .. } => self.add(id, Metric::Gauge(*used)),
             Shape::Table { columns, rows } => self.add_table(id, columns, rows, period),
             Shape::Latency(classes) => {
-                // The class of an undelivered message is not recorded, so it counts against every class in
-                // use.
+                // The class of an undelivered message is not recorded, so it counts as late in every class
+                // that has samples.
                 for (class, latency) in classes {
                     let late = if latency.from_intended.is_empty() { 0 } else { undelivered };
                     self.add_percentiles(&format!("{id}.{class}."), &latency.from_intended, late);
@@ -187,6 +192,7 @@ impl Metrics {
 
     /// Adds `ID.NAME` for each count, and `ID` for their sum.
     fn add_counts(&mut self, id: &'static str, counts: &BTreeMap<&str, u64>, period: Period) {
+        // A name whose count is zero has no metric, so remember that this id holds counts by name.
         self.counters.insert(id);
         self.add(id, period.count(counts.values().sum()));
         for (name, count) in counts {
@@ -222,9 +228,9 @@ fn count_in(totals: &Totals, figure_id: &str, name: &str) -> u64 {
     }
 }
 
-/// A single time, or `None` without a sample. Only a percentile can be sparse, which means that it rests on
-/// too few samples.
+/// A metric for a single time. `ns` is `None` if there was no sample.
 fn time_metric(ns: Option<u64>) -> Metric {
+    // `is_sparse` marks a percentile with too few samples, so it does not apply here.
     Metric::Time { ns: ns.map(|ns| ns as f64), is_sparse: false }
 }
 
@@ -233,7 +239,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_protection_without_an_instrument_meets_no_requirement_by_default() {
+    fn a_protection_without_an_instrument_cannot_meet_an_unmeasured_requirement() {
         // 4 of 10 messages are undelivered. A requirement on a metric that only an instrument measures must
         // be an error, rather than hold because the metric counts as 0.
         let metrics = Metrics::of(&Totals { seeds: 1, intended: 10, dispatched: 6, ..Totals::new("direct") });

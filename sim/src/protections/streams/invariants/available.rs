@@ -27,10 +27,11 @@ const REFUSAL_SAMPLE_INTERVAL: u64 = 64;
 /// Checks the reason of each refusal against the store and the clock.
 #[derive(Default)]
 pub struct Available {
-    /// Each node's highest clock reading at an admission, including link-local ones.
+    /// Each node's highest clock reading at any arrival, including link-local ones. A clock can be set back,
+    /// so its current reading does not show whether it has passed a spent time.
     highest_clock: PerNode<WallMs>,
     capacity_refusals: PerNode<u64>,
-    /// The earliest instant at which anything that arrived at a node is spent.
+    /// The earliest spent time of all transactions that have arrived at each node.
     earliest_spent: PerNode<Option<WallMs>>,
     /// The clock at the first arrival of each transaction.
     clock_at_arrival: DenseMap<TransactionNumber, Option<WallMs>>,
@@ -53,15 +54,16 @@ impl Available {
         let highest_clock = *self.highest_clock.at(node);
         let earliest_spent = *self.earliest_spent.at(node);
         let is_anything_spent = earliest_spent.is_some_and(|spent_at| spent_at < highest_clock);
-        // Only arrivals raise `highest_clock`, so a reading above that of the refused one is from another.
+        // Only arrivals raise `highest_clock`. If it is above the reading at which the refused transaction
+        // arrived, there has been another admission, which may have come later.
         let refused_arrival = *self.clock_at_arrival.at(now.transaction());
         let had_later_admission = refused_arrival.is_some_and(|arrived_at| arrived_at < highest_clock);
         is_anything_spent && had_later_admission
     }
 
     /// Checks a refusal for lack of room. No limit can be reached with fewer than `required` records, so a
-    /// smaller store is a violation. The exception is a store that `may_have_shrunk` since the refusal: its
-    /// size proves nothing, and the case is skipped.
+    /// smaller store is a violation. If the store `may_have_shrunk` since the refusal, a smaller size proves
+    /// nothing, and the case is skipped.
     fn check_capacity_refusal(
         &mut self,
         node: NodeId,
@@ -89,7 +91,8 @@ impl Available {
     }
 }
 
-/// The number of records that still count towards the node's tables although their files are gone.
+/// The number of records that have no file but still take up room in the node's tables. A running node does
+/// not notice that a file was removed, and a bad record keeps its place until it is cleared.
 fn records_without_file(node: NodeId, now: &Now<'_>) -> u64 {
     // What faults have done to the node's files in this boot.
     let effects = now.view.effects(node, now.life(node));
@@ -103,7 +106,7 @@ fn records_without_file(node: NodeId, now: &Now<'_>) -> u64 {
 
 /// Reports a refusal as unavailable, unless a fault had damaged the record.
 ///
-/// `record` is `None` for a search request on the ring, whose stream is not observed. Any of the node's bad
+/// `record` is `None` if the stream is unknown, as it is for a lookup on the ring. Any of the node's bad
 /// records may then be the reason.
 fn check_unavailable_refusal(node: NodeId, record: Option<RecordName>, now: &Now<'_>, findings: &mut Found) {
     findings.checked();
@@ -127,11 +130,11 @@ fn check_unavailable_refusal(node: NodeId, record: Option<RecordName>, now: &Now
 /// every number of them.
 fn fewest_streams_at_a_limit(limits: &SlotLimits) -> u64 {
     // The `claimants` are the introducers that use the pool: slots above their floor, and
-    // `Introducer::Slotless`, which has no floor. The table is smallest if the latter is refused, because it
-    // holds only its fair share, and if each other claimant is just one stream above its floor.
+    // `Introducer::Slotless`, which has no floor. In the smallest table, the refused claimant is `Slotless`
+    // and so holds only its fair share. Each other claimant is just one stream above its floor.
     let at_fair_share = (1..=u32::from(limits.slots)).map(|claimants| {
-        let of_others = u64::from(claimants - 1) * u64::from(limits.floor + 1);
-        u64::from(fair_share(limits, claimants)) + of_others
+        let streams_of_others = u64::from(claimants - 1) * u64::from(limits.floor + 1);
+        u64::from(fair_share(limits, claimants)) + streams_of_others
     });
     let shares = [limits.inbox, limits.self_share].map(u64::from);
     at_fair_share.chain(shares).min().unwrap_or(0)

@@ -32,13 +32,15 @@ pub(super) struct SendingSide {
     generation: LinkGeneration,
     /// The engine's lane scheduler, wrapped so that a reference model checks every call.
     pub(super) outbound: CheckedOutbound<QueuedFrame>,
-    /// One entry for each queued frame of each class, to record their loss if the connection closes.
-    waiting: [VecDeque<MessageCopy>; 4],
-    /// The sender's reference table, if the plan uses references.
+    /// The message of each frame that is queued in `outbound`, indexed by class and in the same order. If the
+    /// connection closes, these are the messages to record as lost.
+    queued_messages: [VecDeque<MessageCopy>; 4],
+    /// The delegations that were already sent on this connection, which later frames can refer to instead of
+    /// repeating them. `None` unless the plan enables such references.
     pub(super) references: Option<Box<CheckedSentReferences>>,
 }
 
-/// One of the workload's transmissions of a message.
+/// Identifies a message and one of its copies. The workload can send a message more than once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct MessageCopy {
     message: Option<MessageId>,
@@ -79,7 +81,7 @@ impl StreamsWorld<'_> {
                 plan.tuning.lane_window.get(),
                 audit.auditor(Component::Scheduler, node),
             ),
-            waiting: Default::default(),
+            queued_messages: Default::default(),
             references: plan.config.links.references.map(|limits| {
                 Box::new(CheckedSentReferences::new(
                     limits.sent as usize,
@@ -99,7 +101,7 @@ impl StreamsWorld<'_> {
     /// were.
     pub(super) fn close_lanes(&mut self, direction: Direction, cause: LossCause) -> u32 {
         let Some(sending) = self.streams_mut().sending.swap_remove(&direction) else { return 0 };
-        let mut lost: Vec<_> = sending.waiting.into_iter().flatten().collect();
+        let mut lost: Vec<_> = sending.queued_messages.into_iter().flatten().collect();
         // The chunks of a message are adjacent, so this leaves one entry per message.
         lost.dedup();
         for MessageCopy { message, copy } in &lost {
@@ -112,8 +114,7 @@ impl StreamsWorld<'_> {
     pub(super) fn retire_connection(&mut self, node: NodeId, peer: NodeId) {
         match self.connection(node, peer) {
             Some(connection) => self.close(node, connection),
-            // There is nothing to close. Only remove each node from the set of connected peers that the other
-            // keeps as a member of the ring.
+            // There is nothing to close, but the ring may still list the two nodes as connected.
             None => self.members_disconnected(node, peer),
         }
     }
@@ -136,7 +137,8 @@ impl StreamsWorld<'_> {
         self.send_ready_frames(direction);
     }
 
-    /// Puts a message into its lane, in one frame or more.
+    /// Puts the frames of one message into its lane. They all have the same message and name, so the first
+    /// stands for all of them.
     fn enqueue(&mut self, direction: Direction, frames: SmallVec<[QueuedFrame; 1]>) {
         let Some(sending) = self.streams_mut().sending.get_mut(&direction) else {
             let cause = self.network().disconnection_cause(direction.from, direction.to);
@@ -148,11 +150,12 @@ impl StreamsWorld<'_> {
         if is_lane_full {
             return self.record_not_sent(message, name.copy, direction.from, LossCause::LANE_FULL);
         }
-        sending.waiting[name.class.index()]
+        sending.queued_messages[name.class.index()]
             .extend(std::iter::repeat_n(MessageCopy { message, copy: name.copy }, frame_count));
     }
 
-    /// Records that a copy was not sent. Delivery accounting follows only the first copy.
+    /// Records that a message was not sent. Delivery accounting follows only the original, so later copies
+    /// are ignored.
     pub(super) fn record_not_sent(
         &mut self,
         message: Option<MessageId>,
@@ -173,7 +176,7 @@ impl StreamsWorld<'_> {
         loop {
             let Some(sending) = self.streams_mut().sending.get_mut(&direction) else { return };
             let Some(next) = sending.outbound.next_frame() else { return };
-            sending.waiting[next.transfer.class.index()].pop_front();
+            sending.queued_messages[next.transfer.class.index()].pop_front();
             let QueuedFrame { message, bytes, tag } = next.frame;
             let generation = sending.generation;
             // This replaces the delegations that the receiver already knows with references.
@@ -186,7 +189,8 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Sends a frame, lets the adversary record it, and notes when a message leaves its origin.
+    /// Sends a frame, and saves it if the adversary will replay it. A message that leaves its origin is
+    /// recorded as *exposed*.
     pub(super) fn send_frame(&mut self, outgoing: Outgoing) {
         let tag = *FrameTag::of_frame(&outgoing);
         self.streams_mut().recorder.record_frame(&tag.name, &outgoing.bytes);

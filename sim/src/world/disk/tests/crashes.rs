@@ -1,8 +1,11 @@
 //! Tests of crashes and of what the next boot finds.
 //!
-//! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
-//! disk starts with the durable directory `d`, and `prepare_boot` boots it again. A crash asks a function,
-//! such as `lose_all`, whether each unflushed change (`Choice`) survives.
+//! `record(generation, length)` is file content that reveals its version and whether it is complete.
+//! `create_flushed` makes a file's content durable, and `create_durable` also its name. Each disk starts with
+//! the durable directory `d`, and `prepare_boot` boots it again.
+//!
+//! A `Choice` identifies an unflushed change that survives or is lost as a unit. A power failure asks a
+//! function, such as `lose_all`, whether each one survives.
 //!
 //! `after_power_failure` and `possible_contents` inspect what a power failure could leave, without changing
 //! the disk. `apply_partly` applies the chosen parts of an operation that a crash interrupts.
@@ -93,8 +96,8 @@ fn nothing_is_pending_after_a_power_failure() {
     }
 }
 
-/// A new disk has `page_prefixes` off. With that crash rule on, the write leaves a prefix of whole pages
-/// instead.
+/// This is the behaviour of a new disk. With the crash rule `page_prefixes`, the write would leave a prefix
+/// of whole pages instead.
 #[test]
 fn an_interrupted_write_leaves_any_subset_of_its_sectors() {
     let mut disk = new_disk(DiskProfile::Strict);
@@ -231,7 +234,8 @@ fn a_directory_whose_flush_failed_must_be_recreated_to_become_durable() {
         let flush = DiskRequest::FlushDirectory { path: path("d") };
         let fault = DiskFault::FailedDirectoryFlush { read_only: false }.into();
         assert_eq!(disk.try_request(flush, Some(fault)), Err(DiskErrorKind::Io));
-        // Flushing again does not help.
+        // Flushing again does not help: a power failure can still lose the directory, so the file in it has
+        // more than one possible state.
         let without_recreating = {
             let mut disk = disk.clone();
             disk.create_durable("d/e/a", record(FIRST_GEN, SHORT_LEN));

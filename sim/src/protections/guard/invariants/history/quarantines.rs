@@ -1,5 +1,6 @@
-//! Bounds when the upgrade quarantines at one receiver have begun and ended. The invariants use this to
-//! decide whether a refusal as `quarantined` is justified, and whether the quarantine has lasted too long.
+//! Tracks when the quarantines that an upgrade causes at one receiver can have begun and ended. The
+//! invariants use this to decide whether a refusal as `quarantined` is justified, and whether the quarantine
+//! has lasted too long.
 //!
 //! An *upgrade* replaces the *legacy* release, which keeps its counter in memory, with the current one. It
 //! can quarantine a sender in two ways:
@@ -8,8 +9,9 @@
 //! - A *migration quarantine* starts when a sender first declares that its counter is durable. The guard
 //!   ignores declarations during a boot quarantine, so this one can follow the other.
 //!
-//! The history does not know whether there is a boot quarantine, or exactly when it ends. It therefore keeps
-//! the latest possible start of a migration quarantine, so that a correct guard never seems to wait too long.
+//! The checker cannot see whether there is a boot quarantine, or exactly when it ends, so it cannot tell
+//! which declaration started a migration quarantine. It keeps the latest possible start, so that a correct
+//! guard never seems to wait too long.
 
 use crate::invariants::ClockSpan;
 use crate::sorted::SortedMap;
@@ -26,13 +28,14 @@ pub(super) struct UpgradeQuarantines {
 #[derive(Debug)]
 struct MigrationQuarantine {
     /// The latest time at which the quarantine can have begun.
-    since: SimTime,
-    /// Whether the declaration at `since` may have arrived during a boot quarantine. The guard would have
-    /// ignored it, and a later declaration would then begin the quarantine.
-    may_restart: bool,
+    latest_start: SimTime,
+    /// Whether the declaration at `latest_start` may have arrived during a boot quarantine. The guard would
+    /// have ignored it, and a later declaration would then begin the quarantine.
+    may_start_later: bool,
 }
 
-/// The true times between which a boot quarantine ends, if the boot has imposed one.
+/// The earliest and latest end of a boot quarantine, if the boot has imposed one. Both are in true simulated
+/// time, and not on the receiver's clock.
 pub(super) struct BootQuarantineEnd {
     earliest: SimTime,
     latest: SimTime,
@@ -51,10 +54,11 @@ impl BootQuarantineEnd {
 impl UpgradeQuarantines {
     /// Whether the sender's next declaration of a durable counter may start its migration quarantine.
     pub fn may_start_migration(&self, sender: NodeId) -> bool {
-        self.migrations.get(&sender).is_none_or(|quarantine| quarantine.may_restart)
+        self.migrations.get(&sender).is_none_or(|quarantine| quarantine.may_start_later)
     }
 
-    /// Records that a message of `sender` has declared a durable counter.
+    /// Records that a message of `sender` has declared a durable counter. The guard read the declaration at
+    /// some time between `arrived_at` and its verdict at `decided_at`.
     pub fn record_declaration(
         &mut self,
         sender: NodeId,
@@ -62,17 +66,18 @@ impl UpgradeQuarantines {
         decided_at: SimTime,
         boot_quarantine_end: BootQuarantineEnd,
     ) {
-        // The first declaration always counts, because there may be no boot quarantine. A later one matters
-        // only if there is one, and the guard certainly ignores it until that quarantine's earliest end.
+        // The first declaration always counts, because there may be no boot quarantine. A later one can be
+        // the start only if a boot quarantine hid the earlier ones, and only if that quarantine may have
+        // ended.
         if decided_at >= boot_quarantine_end.earliest || !self.migrations.contains_key(&sender) {
-            let may_restart = arrived_at <= boot_quarantine_end.latest;
-            self.migrations.insert(sender, MigrationQuarantine { since: decided_at, may_restart });
+            let may_start_later = arrived_at <= boot_quarantine_end.latest;
+            self.migrations.insert(sender, MigrationQuarantine { latest_start: decided_at, may_start_later });
         }
     }
 
     /// The latest time at which the sender's migration quarantine can have begun, if this boot has one.
     pub fn migration_start(&self, sender: NodeId) -> Option<SimTime> {
-        self.migrations.get(&sender).map(|quarantine| quarantine.since)
+        self.migrations.get(&sender).map(|quarantine| quarantine.latest_start)
     }
 
     /// Records that the sender's quarantine was over at `at`, unless an earlier end is known.
@@ -86,6 +91,7 @@ impl UpgradeQuarantines {
         self.ended_at.remove(&sender);
     }
 
+    /// Whether the sender's quarantine is known to have been over at `time`.
     pub fn had_ended_by(&self, sender: NodeId, time: SimTime) -> bool {
         self.ended_at.get(&sender).is_some_and(|ended_at| *ended_at <= time)
     }

@@ -1,12 +1,13 @@
 //! The part of the reference model that predicts when each message is handled, deferred and abandoned.
 //!
-//! A *copy* is one transmission of a message, which its `CopyTag` identifies. When the receiver records a
-//! copy in its seen table, the copy becomes a [`Job`]. The job is queued until its receipt is written, and
-//! then runs its handler. At most `config.handlers` handlers run at once, and each occupies one *slot*.
+//! The engine of each device (node) has its own model. A *copy* is one arrival of a message, which its
+//! `CopyTag` identifies. When the receiver records a copy in its seen table, the copy becomes a [`Job`]. The
+//! job becomes *due* when its receipt is written, and then needs a *slot* to run its handler. There are
+//! `config.handlers` slots.
 //!
-//! If the handler returns `NotYet`, the job is *deferred*: it is queued again, and its handler is called
-//! again later. It is *abandoned* instead if the deferred queue is full, or if it has reached the time limit
-//! for deferrals (the `ceiling`). The engine must then *audit* it, that is, ask the application to log it.
+//! If the handler returns `NotYet`, the job is *deferred*: it becomes due again later. It is *abandoned*
+//! instead if too many jobs are deferred, or if it has reached the time limit for deferrals (the `ceiling`).
+//! The engine must then *audit* it, that is, ask the application to log it.
 
 use super::answering::AnsweredCopies;
 use super::{
@@ -27,28 +28,30 @@ const DEFERRED_RETRY: Duration = Duration::from_secs(1);
 struct Job {
     attempt: Attempt,
     message: Message,
-    /// The interval in which its handler must start, unless too many are running.
+    /// The job becomes due at some time between these two. Its handler must start then, unless no slot is
+    /// free.
     earliest_start: Duration,
     latest_start: Duration,
-    /// When its time in the deferred queue ends, if it is deferred.
-    deferred_until: Option<Duration>,
+    /// When it reaches the time limit for deferrals. `None` if it has never been deferred.
+    deferral_deadline: Option<Duration>,
 }
 
 /// The jobs of one device. Methods that return a [`CheckResult`] yield the coverage point that a call has
 /// reached, or how the call differs from the model.
 #[derive(Default)]
 pub struct HandlerModel {
+    /// The jobs that wait for their receipt, for a slot or for their next call after a deferral.
     queued: SortedMap<CopyTag, Job>,
     running: SortedMap<CopyTag, Job>,
-    /// The number of jobs in the deferred queue, including those whose handlers are running again.
+    /// The number of deferred jobs, including those whose handlers are running again.
     deferred_count: usize,
-    /// The last time at which a handler ended while all slots were in use.
+    /// The end of the latest period in which all slots were in use.
     saturated_until: Duration,
     /// The highest `earliest_start` among the jobs that have started. A job that was due before this time and
     /// starts only now has been overtaken.
-    newest_started_due_at: Duration,
-    /// How many more overtaken jobs may start without a violation. See `check_order`.
-    spare_slots: usize,
+    latest_due_of_started: Duration,
+    /// How many more overtaken jobs may start without a violation. `check_order` explains why any may.
+    overtakes_allowed: usize,
     /// The audit record that must be written next.
     pending_audit: Option<(Attempt, GaveUp)>,
 }
@@ -66,10 +69,9 @@ impl HandlerModel {
 
     /// Queues a newly recorded copy.
     pub fn enqueue(&mut self, config: &Config, attempt: Attempt, message: &Message, now: Duration) {
-        // Normally the handler starts when the write of the receipt ends. That write is given up after one
-        // window, the time for which a sender waits for a receipt. `mark_answered` makes the handler due
-        // earlier if the write ends sooner. If the receipt is configured to follow the handler, the handler
-        // is due at once.
+        // The handler is normally due when the write of its receipt ends. Assume the latest case for now: the
+        // write is given up after one window (the time for which a sender waits for a receipt).
+        // `mark_answered` corrects this if the write ends sooner.
         let due = if config.timing.is_receipt_after_handler() {
             now
         } else {
@@ -80,7 +82,7 @@ impl HandlerModel {
             message: message.clone(),
             earliest_start: due,
             latest_start: due,
-            deferred_until: None,
+            deferral_deadline: None,
         };
         self.queued.insert(CopyTag::read_from(message), job);
     }
@@ -91,7 +93,7 @@ impl HandlerModel {
     pub fn mark_answered(&mut self, answered: &AnsweredCopies, now: Duration) {
         for copy in &answered.copies {
             if let Some(job) = self.queued.get_mut(copy)
-                && job.deferred_until.is_none()
+                && job.deferral_deadline.is_none()
             {
                 job.earliest_start = job.earliest_start.min(now);
                 if answered.are_all_answered {
@@ -129,17 +131,17 @@ impl HandlerModel {
     /// looks free may already belong to an older job. That number of older jobs may still start after it, and
     /// one more is a violation.
     fn check_order(&mut self, config: &Config, job: &Job) -> Result<(), String> {
-        let later_job_started_first = job.latest_start + TIMER_SLACK < self.newest_started_due_at;
+        let later_job_started_first = job.latest_start + TIMER_SLACK < self.latest_due_of_started;
         if later_job_started_first {
-            if self.spare_slots == 0 {
+            if self.overtakes_allowed == 0 {
                 let id = job.message.id;
                 return Err(format!("let a later message overtake message {id} in the queue for a handler"));
             }
-            self.spare_slots -= 1;
-        } else if job.earliest_start > self.newest_started_due_at {
-            self.newest_started_due_at = job.earliest_start;
+            self.overtakes_allowed -= 1;
+        } else if job.earliest_start > self.latest_due_of_started {
+            self.latest_due_of_started = job.earliest_start;
             // This job takes a slot too, but is not in `running` yet.
-            self.spare_slots = (config.handlers as usize).saturating_sub(self.running.len() + 1);
+            self.overtakes_allowed = (config.handlers as usize).saturating_sub(self.running.len() + 1);
         }
         Ok(())
     }
@@ -150,8 +152,8 @@ impl HandlerModel {
             self.saturated_until = now;
         }
         let job = self.running.remove(&copy).expect("a handler ends once, after it started");
-        // A deferred job leaves the queue here, and enters it again below if it is deferred once more.
-        if job.deferred_until.is_some() {
+        // `defer_or_abandon` counts the job again if it is deferred once more.
+        if job.deferral_deadline.is_some() {
             self.deferred_count -= 1;
         }
         match result {
@@ -161,19 +163,20 @@ impl HandlerModel {
         }
     }
 
-    /// Queues a job again, unless the deferred queue is full or the job has reached its time limit.
+    /// Defers a job, unless too many are deferred or the job has reached its time limit.
     fn defer_or_abandon(&mut self, config: &Config, copy: CopyTag, job: Job, now: Duration) {
         let capacity = config.deferred_capacity;
         let ceiling = Duration::from_millis(config.timing.deferred_ceiling_ms);
         // The time limit counts from the job's first deferral.
-        let deadline = job.deferred_until.unwrap_or(now + ceiling);
+        let deadline = job.deferral_deadline.unwrap_or(now + ceiling);
         if self.deferred_count == capacity {
             self.pending_audit = Some((job.attempt, GaveUp::QueueFull { capacity }));
         } else if now >= deadline {
             self.pending_audit = Some((job.attempt, GaveUp::Expired { ceiling }));
         } else {
             let due = deadline.min(now + DEFERRED_RETRY);
-            let job = Job { earliest_start: due, latest_start: due, deferred_until: Some(deadline), ..job };
+            let job =
+                Job { earliest_start: due, latest_start: due, deferral_deadline: Some(deadline), ..job };
             self.queued.insert(copy, job);
             self.deferred_count += 1;
         }

@@ -1,10 +1,10 @@
 //! Passing and violating histories for each invariant of receipts.
 //!
-//! A history is a list of events between one sender and one receiver, each with its time in milliseconds.
-//! Unless a test states otherwise, the events concern the first attempt of message 0.
+//! A history is a list of events between one sender and one receiver, each with its time in milliseconds. A
+//! `TestAttempt` identifies a message by its `ordinal`, and an attempt by the field `copy`. Both count from
+//! 0. `FIRST` to `FOURTH` are the attempts of message 0, and the tests use `FIRST` by default.
 //!
-//! A *copy* is one arrival of an attempt, so a duplicate is a second copy. The field `TestAttempt::copy`,
-//! however, is the number of the attempt, counted from 0.
+//! Outside that field's name, a *copy* is one arrival of an attempt, so a duplicate is a second copy.
 //!
 //! The timing has its defaults. The sender waits for a receipt for a *window* of 10 s or 5 s, and the retry
 //! delays are 2 s and 5 s. Three attempts therefore take at most 37.4 s: three windows of 10 s, both delays,
@@ -133,17 +133,19 @@ fn an_acknowledgement_needs_the_arrival_of_the_same_attempt() {
         Proven::default(),
         &[(0, Writes(FIRST)), (1, ACCEPTED), (12_000, Writes(SECOND)), (12_001, acknowledged(SECOND))],
     );
-    // This result claims no receipt.
+    // `SENT` ends a send that expects no receipt, so it needs no arrival.
     assert_satisfies(Proven::default(), &[(0, Writes(FIRST)), (9, SendEnds(note::SENT, FIRST))]);
 }
 
 #[test]
 fn an_acknowledgement_counts_only_within_the_longest_window() {
+    // The longest window closes at 10,000 ms.
     let acknowledged_at = |ms| [(0, Writes(FIRST)), (1, ACCEPTED), (ms, acknowledged(FIRST))];
     assert_violates(Proven::default(), &acknowledged_at(10_200));
     assert_satisfies(Proven::default(), &acknowledged_at(9_999));
 }
 
+/// The invariant for a sender at which only one send can wait for a receipt.
 fn wait_table_of_one() -> SendsEnd {
     SendsEnd::with_waits(1)
 }
@@ -196,6 +198,7 @@ fn retries_need_jitter() {
 
 #[test]
 fn the_last_retry_follows_five_seconds_after_the_window() {
+    // The second attempt has a window of 10 s or 5 s, so the gap must be 15 s or 10 s, plus jitter.
     let third_attempt_after =
         |gap_ms: u64| [(0, Writes(FIRST)), (12_100, Writes(SECOND)), (12_100 + gap_ms, Writes(THIRD))];
     assert_violates(Retries::default(), &third_attempt_after(12_000));
@@ -243,9 +246,8 @@ fn load_history(copies_per_s: u32, handlers_per_s: u32) -> Vec<TimedEvent> {
 
 #[test]
 fn a_backlog_that_grows_despite_enough_handler_runs_is_a_violation() {
-    // One message per second is new, so two handlers per second must drain the backlog, but one need not. The
-    // arguments are the copies that arrive and the handlers that start in each second.
-    let sustained_by_retries = load_history(3, 2);
+    // One message per second is new, so two handlers per second must drain the backlog, but one need not.
+    let sustained_by_retries = load_history(/* copies_per_s */ 3, /* handlers_per_s */ 2);
     let draining = load_history(1, 2);
     let too_slow_to_drain = load_history(2, 1);
     let steady = load_history(1, 1);

@@ -24,22 +24,25 @@ pub type Comparison = Result<Option<&'static str>, String>;
 #[derive(Clone, Copy)]
 struct NewestCertificate {
     number: u64,
-    /// The latest expiry of the signer's reserved messages.
-    until_s: u32,
+    /// The latest expiry of the signer's reserved messages, which decides the order in which signers are
+    /// forgotten.
+    last_expiry_s: u32,
 }
 
 /// The expected state of one registry.
 #[derive(Default)]
 pub struct RegistryModel {
-    /// The ids that count against the limit, ordered by their expiry in seconds. An id determines its expiry.
+    /// The ids that count against the limit, each after its expiry in seconds. Messages with the same id have
+    /// the same expiry, so an id appears once.
     reserved: SortedSet<(u32, MessageId)>,
-    /// Reserved ids whose handlers are running.
+    /// The ids in `reserved` whose handlers are running.
     running: FxHashSet<MessageId>,
-    /// Expired ids whose handlers are still running.
+    /// Ids that expired while their handlers were running. They no longer count against the limit, but are
+    /// still refused until the handler ends.
     overdue: FxHashSet<MessageId>,
-    /// The ids that have expired during the current call.
+    /// The ids that the current call has removed as expired. `check` compares and clears them.
     expired: Vec<MessageId>,
-    /// By the signer's key.
+    /// The newest certificate of each remembered signer, by its key.
     newest_certificates: SortedMap<[u8; 32], NewestCertificate>,
     /// The caller sets this at the first difference, after which the model no longer describes the registry.
     pub has_diverged: bool,
@@ -56,12 +59,13 @@ impl RegistryModel {
     ) -> Comparison {
         let &Call { registry, message, stored_ids, delay_ns, ref step } = call;
         let id = message.id;
+        // A submission may wait only for its own authentication and handler, never for another submission.
         if delay_ns > 0 {
             return Err(format!(
                 "delayed message {id} by {delay_ns} ns outside its authentication and handler"
             ));
         }
-        let point = match step {
+        let coverage_point = match step {
             Step::Decided(admission, verdict) => self.check_decision(config, message, *admission, verdict)?,
             Step::Ended { handler, returned } => {
                 self.check_end(registry, message, handler.as_ref(), returned.as_ref())?
@@ -79,7 +83,7 @@ impl RegistryModel {
         if reported_expired != expired {
             return Err(format!("reported {reported_expired:?} as expired; the model expects {expired:?}"));
         }
-        Ok(point)
+        Ok(coverage_point)
     }
 
     /// Checks the end of a submission whose handler has started. The registry must have `returned` the result
@@ -213,12 +217,13 @@ impl RegistryModel {
     ) {
         let previous = self.newest_certificates.remove(&signer);
         if self.newest_certificates.len() == limit {
-            let signers = self.newest_certificates.iter().map(|(signer, newest)| (newest.until_s, *signer));
+            let signers =
+                self.newest_certificates.iter().map(|(signer, newest)| (newest.last_expiry_s, *signer));
             let (_, evicted) = signers.min().expect("a registry that reserves has room for one id");
             self.newest_certificates.remove(&evicted);
         }
-        let until_s = previous.map_or(expires_at_s, |newest| newest.until_s.max(expires_at_s));
-        self.newest_certificates.insert(signer, NewestCertificate { number, until_s });
+        let last_expiry_s = previous.map_or(expires_at_s, |newest| newest.last_expiry_s.max(expires_at_s));
+        self.newest_certificates.insert(signer, NewestCertificate { number, last_expiry_s });
     }
 }
 
