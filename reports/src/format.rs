@@ -65,10 +65,10 @@ pub fn real(time: Duration) -> String {
     duration(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX))
 }
 
-/// Formats a long simulated time with one decimal: `3.2 years`, `17.5 hours`.
+/// Formats a long simulated time with one decimal, rounded down: `3.2 years`, `17.5 hours`.
 pub fn simulated(ms: u64) -> String {
     let units = [
-        (31_557_600_000_u64, "years"),
+        (31_557_600_000_u64, "years"), // 365.25 days
         (86_400_000, "days"),
         (3_600_000, "hours"),
         (60_000, "minutes"),
@@ -111,6 +111,7 @@ fn significant(value: f64, digits: u8) -> String {
 }
 
 /// Formats a percentage with one decimal. Rounding never turns a partial share into `0.0 %` or `100.0 %`.
+/// `part` may exceed `whole`. If `whole` is 0, the result is `0.0 %`.
 pub(crate) fn percentage(part: u64, whole: u64) -> String {
     let part = u128::from(part);
     let whole = u128::from(whole);

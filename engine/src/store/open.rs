@@ -1,11 +1,12 @@
 //! Opens a store: makes the existing files durable, validates them and creates missing markers.
 //!
-//! After a successful open, every record in the scan survives any crash and has a marker, which is the empty
-//! file that reveals if the record is lost. If the open cannot see the whole store, it fails instead of
-//! returning a part.
+//! The open returns a *scan*, which lists the valid records and the bad ones. Every record in it survives any
+//! crash and has a *marker*, the empty file that reveals if the record is lost. If the open cannot see the
+//! whole store, it fails instead of returning a part.
 //!
 //! A record's *generation* is the batch that wrote it. Its header also names the last batch that was durable
-//! at that time, from which the open infers which files may not be durable yet.
+//! at that time. From those headers the open infers which files are *uncertain*: visible, but perhaps not
+//! durable.
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::{Listing, RecordEntry, claim};
@@ -60,6 +61,7 @@ impl FileStore {
         root: DiskPath,
         config: StoreConfig,
     ) -> Result<(FileStore, Scan), OpenError> {
+        // `claim` is step 1, and `restore` does the rest.
         let (lock, listing) = claim(host, &root, config.bugs).await?;
         let mut store = FileStore::new(host, root, config, lock);
         match store.restore(listing).await {
@@ -266,6 +268,7 @@ impl FileStore {
             records.iter().filter(|record| record.generation > restored.known_durable).collect();
         let temporary = |name| temporary_path(&self.root, name, self.next_batch);
         let write_jobs = uncertain.iter().map(|record| {
+            // The header must not yet report the record's own batch as durable, because this open may crash.
             let bytes = frame::encode(record.generation, restored.known_durable, &record.record);
             self.write_temporary(temporary(record.name), bytes)
         });

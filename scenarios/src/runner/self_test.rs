@@ -4,6 +4,8 @@
 //! invariant*, which reads only observed events and the disk. If the bug has a *mechanism invariant*, which
 //! may also read the engine's own reports, every search must violate that too. As a control, the same seeds
 //! must pass without the bug.
+//!
+//! The result for one bug is a `Case`, which has a `Trial` for each of those invariants.
 
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::shrinking::{self, Budget};
@@ -133,7 +135,7 @@ pub struct SelfTestConfig<'a> {
     pub seeds: u64,
     /// The first seed of the first search. Each further search starts [`SEARCH_SPACING`] seeds later.
     pub from: u64,
-    /// The number of searches.
+    /// The number of searches. All must succeed, so one lucky seed is not enough.
     pub searches: u64,
     /// Whether to shrink the first failing plan of each bug.
     pub shrinks: bool,
@@ -156,8 +158,8 @@ impl SelfTestConfig<'_> {
     }
 }
 
-/// Whether each scenario and seed passes without an injected bug. Bugs that share a scenario share these
-/// runs.
+/// Caches whether each scenario and seed passes without an injected bug, so that bugs with the same scenario
+/// do not repeat these runs.
 #[derive(Default)]
 pub struct Controls {
     passes_by_run: Mutex<BTreeMap<(&'static str, u64), bool>>,

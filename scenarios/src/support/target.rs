@@ -67,9 +67,8 @@ impl Target {
     pub fn replaces_ed25519(&self, seed: u64) -> bool {
         let (Some(one_in), Some(scenario)) = (self.ed25519_one_in, self.as_scenario()) else { return false };
         let may_use_ed25519 = scenario.crypto.iter().any(|(crypto, _)| *crypto == Crypto::Ed25519);
-        // Choose pseudo-randomly instead of by `seed % one_in`. A scenario may run only every Nth seed, and
-        // then none of its seeds might be a multiple of `one_in`.
-        // `Dice` is a random stream, determined by a seed, a purpose and an index.
+        // Use a random stream (`Dice`) derived from the seed, instead of `seed % one_in`. A scenario may run
+        // only every Nth seed, and then none of its seeds might be a multiple of `one_in`.
         let keeps_ed25519 = || Dice::new(seed, "keeps ed25519", 0).below(one_in.get()) == 0;
         may_use_ed25519 && !keeps_ed25519()
     }
@@ -105,7 +104,7 @@ impl Target {
         }
     }
 
-    /// The `--seed` option with a leading space, or nothing for a fixed plan.
+    /// The text to append to a command so that it runs this seed. A fixed plan needs none.
     pub fn seed_option(&self, seed: u64) -> String {
         self.as_scenario().map_or_else(String::new, |_| format!(" --seed {seed}"))
     }
@@ -187,7 +186,8 @@ pub fn read_plan(name: &str) -> Result<Plan, String> {
     }
 }
 
-/// Resolves a catalogue name, `all` or a file path, and applies `settings`. Only `all` gives several targets.
+/// Resolves `name` and applies `settings`. The name is a built-in scenario, sizing question or plan, a file
+/// path, or `all`. Only `all` gives several targets.
 pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     let scenarios = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name);
     // A sizing question is a shipped scenario with a `[question]` section. `all` leaves these out.

@@ -1,8 +1,11 @@
-//! Shrinks a failing sequence to a minimal one.
+//! Shrinks a failing sequence of steps to a minimal one.
+//!
+//! A step is a restart, or an *offer*, in which a sender presents an item to the filter. An item's *position*
+//! is its sequence number before any wraparound, and its *epoch* counts the restarts of the numbering. The
+//! `Promise` states which items the filter must accept and refuse.
 //!
 //! The shrinker alternates between removing steps and lowering the values in them. It adopts each candidate
-//! that fails in the same way, until nothing changes or its budget is spent. An item's *position* is its
-//! sequence number before any wraparound. The `Promise` states which items the filter must accept and refuse.
+//! that fails in the same way, until nothing changes or its budget is spent.
 
 use crate::promise::Promise;
 use crate::run::{run, Failure, MakeFilter, Step};
@@ -35,6 +38,7 @@ pub(crate) fn shrink(promise: &Promise, make: &MakeFilter<'_, '_>, original: Fai
         let steps = steps_of(failure);
         (0..RELIABILITY_RUNS).filter(|_| run(promise, make, &steps).is_err()).count()
     };
+    // If the original does not fail every time, one passing run does not rule out a candidate.
     let runs_per_candidate =
         if count_failing_runs(&original) == RELIABILITY_RUNS { 1 } else { RELIABILITY_RUNS };
     let mut shrinker = Shrinker { promise, make, runs_per_candidate, offers_spent: 0, best: original };
@@ -166,6 +170,7 @@ impl Shrinker<'_, '_, '_> {
     /// The distinct values of a field in the best sequence, sorted.
     fn values(&self, field: Field) -> Vec<u64> {
         let mut values = BTreeSet::new();
+        // `map_values` serves only to visit the values, so its result is dropped.
         self.map_values(field, |value| {
             values.insert(value);
             value

@@ -1,17 +1,17 @@
 //! Writes the `cause` lines of a failure report: the crashes behind a violation and what each of them lost.
 //!
-//! The simulator sends requests to an external program, which answers each one. If the violation is a
-//! repeated action, such as accepting a message twice, the best evidence is a lost write of the *first
-//! request*: the request that performed the action the first time.
-//!
-//! A [`Loss`] is one kind of change to one file that did not survive. The simulated disk numbers its
-//! operations, so a loss can be matched with the request whose operation it undid. A loss is *mapped* if the
-//! change went through a memory mapping that is never flushed. It is *unavoidable* if no program could have
-//! prevented it, as with a restored backup.
-//!
 //! [`history`](super::history) selects the crashes. This module orders them and their losses by how likely
-//! they are to be the cause, and produces two lists. [`Diagnosis::crashes`] is a short *summary*, and
-//! [`Diagnosis::lost`] lists every loss.
+//! they are to be the cause. It puts a short *summary* into [`Diagnosis::crashes`], and every loss into
+//! [`Diagnosis::lost`].
+//!
+//! A [`Loss`] is one kind of change to one file that did not survive. It is *mapped* if the change went
+//! through a memory mapping that is never flushed. It is *unavoidable* if no program could have prevented it,
+//! as with a restored backup.
+//!
+//! Many violations are a repeated action, such as accepting a message twice. Of the two requests to the
+//! external program that performed it, the earlier one is the *first request*. A lost write of that request
+//! is the best evidence. The simulated disk numbers its operations, so a loss can be matched with its
+//! request.
 
 use super::diagnosis::Diagnosis;
 use super::directory::Directory;
@@ -69,7 +69,8 @@ struct LossRank {
     relation: Relation,
 }
 
-/// The sort key of a crash. The likeliest cause has the lowest key, so `Reverse` puts `true` first.
+/// The sort key of a crash, compared field by field. The likeliest cause has the lowest key, so `Reverse`
+/// puts `true` first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct CrashRank {
     closest_loss: Relation,
@@ -82,6 +83,7 @@ struct CrashRank {
 impl Loss {
     fn relation(&self, first_request: Option<&FirstRequest>) -> Relation {
         let Some(FirstRequest { work, .. }) = first_request else { return Relation::Other };
+        // The loss hit a changed path itself, or a directory above it.
         let is_same_file = work.changed.iter().any(|path| is_within(path, &self.path));
         if is_same_file && self.is_unavoidable {
             Relation::UnavoidableDamage
@@ -149,7 +151,8 @@ impl Crash {
     }
 }
 
-/// If no loss is related to the first request, returns a sentence that reports this.
+/// A sentence saying that the first request wrote nothing, or lost none of its writes. Returns `None` if a
+/// loss is related to the request.
 fn describe_unrelated_request(crashes: &[Crash], first_request: &FirstRequest) -> Option<String> {
     let FirstRequest { action, work } = first_request;
     if work.changed.is_empty() {

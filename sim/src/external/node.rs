@@ -1,12 +1,13 @@
-//! One boot of a node: turns the simulator's work into requests, and the program's answers into decisions.
+//! Runs one boot of a node whose code is an external program. It turns the simulator's work into requests,
+//! and the program's answers into decisions. [`protocol`](super::protocol) defines the requests and answers.
 //!
-//! The node starts the process and sends it `open`. It then handles one piece of [`Work`] at a time: a
-//! message to send, or a packet to accept or refuse. [`protocol`](super::protocol) defines the requests and
-//! answers.
+//! The node starts the process and sends it `open`. The answer holds the program's *declarations*, such as
+//! `sends`, which means that it numbers its own packets. The node then handles one piece of [`Work`] at a
+//! time: a message to send, or a packet to accept or refuse. A node's *session* is the state that Groundhog
+//! keeps for it across boots.
 //!
 //! If the run has a shared server, each node is a *replica*. It reaches the server through a *gate*, a port
-//! on which Groundhog listens in order to carry the traffic over the simulated network. A node's *session* is
-//! the state that Groundhog keeps for it across boots.
+//! on which Groundhog listens in order to carry the traffic over the simulated network.
 
 use super::ExternalProgram;
 use super::boot::{Boot, SEED_PURPOSE, Stop};
@@ -41,7 +42,9 @@ const NO_PACKET: Option<MessageId> = None;
 
 /// A node that runs the program, during one boot.
 struct ProgramNode {
+    /// Controls the real process. Its `mirror` repeats the process's file operations on the simulated disk.
     boot: Boot,
+    /// The node's handle to the simulation.
     peer: Peer,
     config: Config,
     /// Its side of the gate, if the run has a server.
@@ -124,8 +127,8 @@ impl ProgramNode {
             abilities = abilities.number_bits(bits);
         }
         self.peer.declare_abilities(abilities);
-        // `sends` means that the program numbers its own packets. Such a program can be asked to skip
-        // numbers, but a crash right after a skip is not tested.
+        // A program that numbers its own packets can be asked to skip numbers, but a crash right after a skip
+        // is not tested.
         if declarations.sends && declarations.number_bits.is_some() {
             self.peer.observe(&TopicReport::Unavailable(Topic::CrashAfterSkip));
         }
@@ -175,7 +178,8 @@ impl ProgramNode {
     }
 
     /// Chooses the number of a packet. The program does so if it has declared `sends`, and otherwise
-    /// Groundhog counts for it. If there is no number, records why the message is not sent.
+    /// Groundhog counts for it. If there is no number, records why the message is not sent: the program
+    /// has withheld it, or Groundhog's counter is used up.
     async fn assign_number(
         &mut self,
         message: &Message,
@@ -272,24 +276,23 @@ impl ProgramNode {
     /// answered.
     async fn ask_without_server(&mut self, request: &Request<'_>) -> Result<Vec<u8>, Stop> {
         let now = self.boot.now();
-        // An exit is kept in `answer` instead of being returned at once, because the operations that preceded
-        // it must still reach the disk.
-        let (batch, answer) = self.boot.with_process(|process| {
+        // An exit is kept in `answer` instead of being returned at once, because the file operations that
+        // preceded it must still reach the simulated disk.
+        let (file_operations, answer) = self.boot.with_process(|process| {
             process.set_clock(now)?;
             process.send(request)?;
             let Turn { batch, end } = process.wait_for_answer()?;
             match end {
                 TurnEnd::Answered(line) => Ok((batch, Ok(line))),
                 TurnEnd::Exited(status) => Ok((batch, Err(Stop::Exited(status)))),
+                // `Asleep` means that all its threads are blocked.
                 TurnEnd::Asleep | TurnEnd::TimedOut => {
                     Err(format!("{}; {NO_ANSWER_ADVICE}", process.timeout_message(request)))
                 }
             }
         })?;
         let is_answered = answer.is_ok();
-        // `batch` holds the file operations that the real process has made. The mirror repeats them on the
-        // simulated disk.
-        self.boot.mirror.apply(&batch, is_answered).await?;
+        self.boot.mirror.apply(&file_operations, is_answered).await?;
         answer
     }
 

@@ -1,7 +1,7 @@
 //! The interface between the simulator and a replay protection.
 //!
 //! [`protected`](crate::program::protected) turns a [`Program`](crate::program::Program) into a [`Protected`]
-//! handle. The lower-level `Protection` trait behind the handle is documented in this module's source.
+//! handle. The lower-level `Protection` trait behind the handle is hidden from the rendered documentation.
 //!
 //! The trait's methods come in three groups. The first describes the protection, and generates and validates
 //! its plans. The second prepares a run. The rest are callbacks from the world, which simulates the network,
@@ -72,7 +72,7 @@ pub trait Protection: Send + Sync + 'static {
         None
     }
 
-    /// Adapts a scenario for one seed, before the plan is generated.
+    /// Lets the protection replace some of a scenario's settings for one seed, before the plan is generated.
     fn scenario(&self, scenario: &Scenario, _seed: u64) -> Scenario {
         scenario.clone()
     }
@@ -95,7 +95,8 @@ pub trait Protection: Send + Sync + 'static {
         draft.draw_faults();
     }
 
-    /// An upper bound on the time at which the nodes finish their work, in microseconds.
+    /// An upper bound on the time at which the nodes finish their work, in microseconds. A generated plan is
+    /// lengthened to end no earlier than this.
     fn at_rest_us(&self, plan: &Plan) -> u64 {
         plan.end_us
     }
@@ -160,7 +161,7 @@ pub trait Protection: Send + Sync + 'static {
     /// Performs repetition `ordinal` of the action at this index of the plan.
     fn act(&self, world: &mut World, action_index: u32, ordinal: u32);
 
-    /// Called when a timer set with [`World::due_at`] fires.
+    /// Called when a timer fires, with the number that the protection passed to [`World::due_at`].
     fn due(&self, _world: &mut World, _timer_number: u32) {}
 
     /// The amount of unfinished work other than the backlog of messages. A run continues past its planned end

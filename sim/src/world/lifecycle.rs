@@ -1,11 +1,13 @@
 //! Boots and crashes of nodes, and the state that the world keeps for each node.
 //!
-//! An incarnation (`Life`) lasts from one boot of a node to its next crash, after which it runs no further
-//! code. A crash (`Death`) is of one of two kinds. A process crash keeps the wall clock and the page cache. A
-//! power failure keeps durable data and an arbitrary part of the rest.
+//! An *incarnation* lasts from one boot of a node to its next crash, and `Life` is its number. At each boot,
+//! the node's *engine*, which is the production code under test, *opens* by loading its state from disk.
 //!
-//! A node's *engine* is the production code under test. It *opens* at each boot by loading its state from
-//! disk.
+//! A crash (`Death`) is of one of two kinds. A process crash keeps the wall clock and the page cache. A power
+//! failure keeps durable data and an arbitrary part of the rest.
+//!
+//! Each node has a *fault record* of what faults did to it, from which invariants decide whether a violation
+//! is excused. `with_effects` changes the node's disk and adds any resulting loss of data to that record.
 
 use super::clock::Clock;
 use super::disk::{Disk, EffectOrigin};
@@ -45,9 +47,10 @@ pub type StateProvider = Box<dyn Fn() -> Option<Box<dyn Any>> + Send>;
 
 /// The world's state for one node.
 pub struct NodeState {
-    /// The current incarnation, or the next one while the node is down.
+    /// The number of the current incarnation, or of the next one while the node is down.
     pub(crate) life: Life,
     pub(crate) status: Status,
+    /// The state that the incarnation's tasks share with the world, such as whether it has ended.
     pub(crate) incarnation: Arc<IncarnationState>,
     pub(crate) executor: executor::NodeId,
     pub(crate) clock: Clock,
@@ -65,7 +68,7 @@ pub struct NodeState {
     pub(crate) current_step: Option<LastStep>,
     /// Whether the group commit has collected changes for a batch that it has not begun to write.
     pub(crate) is_gathering: bool,
-    /// The plan index of the fault that ends when the node next boots.
+    /// The plan index of the crash that took the node down. That fault ends when the node next boots.
     pub(crate) fault_ended_by_boot: Option<usize>,
     /// Returns the state that this incarnation publishes. `None` until it is ready.
     pub(crate) state_provider: Option<StateProvider>,
@@ -152,8 +155,7 @@ impl World {
         if let Some(index) = state.fault_ended_by_boot.take() {
             self.end_fault(index);
         }
-        // Prepare the disk for this boot. That can lose data, because a restart may evict the cached pages
-        // whose flush failed. `with_effects` adds such losses to the node's fault record.
+        // A boot can lose data, because it may evict the cached pages whose flush failed.
         self.with_effects(node, self.origin_without_fault(node), Disk::prepare_boot);
         self.record(&Event::Booted { node, life, wall });
         self.clock_changed(node, clock_change);
@@ -195,7 +197,7 @@ impl World {
         self.with_effects(node, self.origin_without_fault(node), |disk| disk.restore(copy));
         let state = self.node(node);
         state.first_boot_after_restore = Some(state.life);
-        // Any cached results of what a crash could leave describe the old disk.
+        // The probe, which inspects what a crash could leave, has cached results for the old disk.
         self.invalidate_probe_cache();
     }
 
@@ -239,8 +241,7 @@ impl World {
         self.boot_at(self.now().plus_ns(down_us.saturating_mul(1_000)), node);
     }
 
-    /// Decides what a crash leaves on the node's disk. `with_effects` adds each loss to the node's fault
-    /// record, labelled with `origin`.
+    /// Decides what a crash leaves on the node's disk, and labels each loss with `origin`.
     fn crash_disk(&mut self, death: Death, origin: EffectOrigin, survival: &mut Survival) {
         let Survival { node, life, .. } = *survival;
         self.disks[node.index()].set_effect_origin(origin);

@@ -1,19 +1,23 @@
-//! Group commit fails closed: the state after a failed batch, an overload or a shutdown.
+//! Tests that group commit fails closed after a failed batch, an overload or a shutdown.
 //!
-//! A [`Node`] runs a group commit over a map from keys to numbers. `set`, `remove` and `read_key` each run
-//! one *transition* (an atomic step on the map) immediately, and return a *ticket*: a future that yields the
-//! result once it is durable. While one batch is *in flight* to the disk, the next one is *gathering*.
-//! Batches are numbered from 1 and transitions from 0. `take_commit_events` drains the commit events so far.
+//! A *transition* is an atomic step on the state in memory. It runs immediately and returns a *ticket*: a
+//! future that yields the result once it is durable. Transitions are written in batches. While one batch is
+//! *in flight* to the disk, the next is *gathering*. Batches are numbered from 1 and transitions from 0.
 //!
 //! A batch writes and flushes a temporary file per record, renames each into place and flushes the directory.
 //! Its error has `landed` set if a rename may have happened. Its records are then *uncertain*: the disk may
-//! hold values that were undone in memory.
+//! hold values that were undone in memory. The error `Unscheduled` means that the commit has stopped for
+//! good.
 //!
-//! The event `Closed` marks the start of a batch's write, and `Released` the return of a transition's result.
+//! The tests use a [`Node`], whose state is a map from keys to numbers:
 //!
-//! `machine.fail` makes the next such operation on a matching path fail. `on_disk` returns the value in a
-//! key's file and the batch that wrote it. A `KeyUndo` restores the `previous` value of a key, and `undo_log`
-//! lists those that were applied.
+//! - `set`, `remove` and `read_key` each run one transition.
+//! - `on_disk` returns the value in a key's file and the batch that wrote it.
+//! - `block_directory_flush` holds a batch in flight until `machine.unblock`.
+//! - `machine.fail` makes the next such operation on a matching path fail.
+//! - `machine.take_commit_events` drains the events so far. `Closed` marks the start of a batch's write, and
+//!   `Released` the return of a transition's result.
+//! - `undo_log` lists each `KeyUndo` that has restored the `previous` value of a key.
 
 use super::*;
 
@@ -66,6 +70,7 @@ async fn a_failed_batch_undoes_itself_and_the_gathering_batch() {
         "newest first"
     );
     assert_eq!(node.commit.persistence_failures(), 1);
+    // One event reports the five undone transitions, and the digest of the restored state.
     let failures: Vec<_> = node
         .machine
         .take_commit_events()
@@ -120,6 +125,7 @@ async fn uncertain_records_are_rewritten_before_a_result_depends_on_them() {
     assert_eq!(events.last(), Some(&released));
     run_until_idle().await;
     assert_eq!(node.on_disk(KEY_B), None, "the orphaned new record is removed");
+    // A ticket that is ready at once has not waited for another batch.
     assert_eq!(node.read_key(KEY_A).now_or_never(), Some(Ok(Some(10))), "rewritten only once");
 }
 
@@ -153,7 +159,6 @@ async fn a_crash_fails_all_waiters_and_refuses_new_transitions() {
     run_until_idle().await;
     let gathering = node.set(KEY_B, 20);
     node.machine.crash();
-    // `Unscheduled` means that the machine no longer runs tasks.
     assert_eq!(in_flight.await, Err(CommitError::Unscheduled));
     assert_eq!(gathering.await, Err(CommitError::Unscheduled));
     let values_before = node.values();

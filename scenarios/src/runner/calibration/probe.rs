@@ -4,7 +4,7 @@
 //!
 //! The measurements imitate the engine's record store. A *commit* writes a temporary file, flushes it,
 //! renames it and flushes the directory. A *batch* commits many records with one directory flush, and creates
-//! an empty *marker* file for each. A *round* takes every measurement once.
+//! an empty *marker* file for each. A *round* samples commits, bursts, unflushed operations and one batch.
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -75,12 +75,12 @@ impl DiskProbe {
         Self { host, directory, names_used: 0 }
     }
 
-    /// Takes every measurement once. Rounds interleave them so that a slow period affects all of them alike.
+    /// Runs one round. Rounds interleave the measurements so that a slow period affects all of them alike.
     pub async fn round(&mut self, samples: &mut DiskSamples) -> Result<()> {
         self.time_commits(samples).await?;
         samples.burst_ns.push(self.bursts().await?);
         self.time_unflushed_operations(samples).await?;
-        // Flush the names that were just created, so that the batch does not pay for them.
+        // Flush the new directory entries, so that the batch does not pay for them.
         self.host.flush_directory(&self.directory).await?;
         samples.batches.push(self.batch().await?);
         Ok(())
@@ -119,7 +119,8 @@ impl DiskProbe {
         Ok(total_ns / BURSTS)
     }
 
-    /// The time per durable write if the disk is kept busy.
+    /// The time per durable write if the disk is kept busy. Calibration fits the simulated disk's concurrent
+    /// flushes to this and to `bursts`.
     pub async fn sustained(&mut self) -> Result<u64> {
         let paths = self.new_paths(SUSTAINED_FILES);
         self.write_concurrently(&paths).await

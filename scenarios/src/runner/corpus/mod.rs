@@ -1,6 +1,7 @@
-//! Loads and adds regression cases, which are minimal plans that once showed a bug. `check` runs them.
+//! Loads and adds regression cases, which are minimal plans that once showed a bug.
 //!
-//! A case is a plan file whose field `shows` names the invariant that the bug violated.
+//! A case is a plan file whose field `shows` names the invariant that the bug violated. The `check` module
+//! runs the cases.
 
 mod check;
 
@@ -56,7 +57,7 @@ pub fn repository_folder() -> Option<PathBuf> {
     registration::repository_folder(FOLDER)
 }
 
-/// The default name of a case whose plan violates `invariant`.
+/// The default name of a case: the plan's injected bugs, the violated `invariant`, the scenario and the seed.
 pub fn name_of(plan: &Plan, invariant: &str) -> String {
     let bugs: String = plan.bugs.iter().map(|bug| format!("{bug}-")).collect();
     format!("{bugs}{}-{}-{}", invariant.replace('/', "-"), file_stem(&plan.scenario), plan.seed)

@@ -1,7 +1,9 @@
-//! The start times of a series within the measured time of steady traffic.
+//! Chooses when the faults or bursts of a series start during steady traffic.
 //!
-//! A *series* is all the occurrences of one kind of fault or burst in a scenario. The scenario gives either
-//! their count, or a rate (a count per period). The *window* is the measured time, which follows the warm-up.
+//! A *series* is all the occurrences of one kind of fault or burst in a scenario. Steady traffic has a
+//! warm-up, and then a *window* in which metrics are measured. The scenario gives a series either a fixed
+//! count, which applies only to the window, or a rate, which covers the warm-up too. In both cases, `count`
+//! below is the number of occurrences expected in the window.
 
 use crate::plan::Dice;
 use crate::plan::traffic::schedule::exponential;
@@ -32,7 +34,8 @@ pub(super) struct Timing {
 }
 
 impl Timing {
-    /// The last start from which an occurrence ends inside the window.
+    /// The last start from which an occurrence ends inside the window. The window excludes its end, so an
+    /// instant counts as 1 us long.
     pub fn last_start_us(&self) -> u64 {
         self.window_us.end.saturating_sub(self.length_us.max(1)).max(self.window_us.start)
     }
@@ -85,6 +88,7 @@ impl Timing {
                     if at_ns >= end * 1_000 {
                         break;
                     }
+                    // An occurrence that would end after the window is moved earlier.
                     starts.push((at_ns / 1_000).min(self.last_start_us()));
                 }
             }
@@ -135,7 +139,7 @@ mod tests {
         let poisson_count =
             |seed| timing.independent_starts(IN_WINDOW, &mut Dice::new(seed, "test", 0)).len();
         let poisson_total: usize = (0..SEEDS).map(poisson_count).sum();
-        // The total is a Poisson count with a mean of 3,600, so its standard deviation is 60.
+        // The total is a Poisson count with a mean of 3,600. Allow about 3 standard deviations of 60.
         assert!(poisson_total.abs_diff(TOTAL * SEEDS as usize) < 200, "{poisson_total}");
     }
 }

@@ -1,4 +1,11 @@
-//! Feeds the default invariants short event sequences at the edges of each guarantee.
+//! Tests the default invariants of a `Program` on short event sequences at the edges of each guarantee.
+//!
+//! - `ActedOnce` forbids acting on a message again before the guarantee's *horizon* has passed. The *scope*
+//!   says whether that applies to each node, which is the default, or to the whole group.
+//! - `Explained` requires each message to be acted on, refused or lost.
+//! - `Accepted` requires a node to accept new packets that arrive in order. `AcceptedAsGuaranteed` replaces
+//!   it in a run that states a guarantee.
+//! - `RefusalBound` limits the share of refused messages, in millionths of a percent.
 //!
 //! `holds::<J>(guarantee, inputs)` returns whether the invariant `J` finds no violation. A guarantee of
 //! `json!({})` is the default one. The inputs happen at `RECEIVER` and at 0 ms, until `AtNode` or `AtMs`
@@ -8,10 +15,6 @@
 //! A node may `Take` a packet from its inbox some time before it decides it. `RefuseInOrder` refuses a new
 //! packet that arrived in order, and `Refuse` one that was overtaken or is not new. `Challenge` refuses a
 //! packet and asks its sender for a retry.
-//!
-//! The *horizon* is the time after which a guarantee lets a node act on a message again. The *scope* says
-//! whether a message may be acted on once per node, which is the default, or once in the whole group.
-//! `AcceptedAsGuaranteed` replaces the invariant `Accepted` in a run that states a guarantee.
 
 mod harness;
 
@@ -100,11 +103,11 @@ fn only_new_packets_in_order_must_be_accepted() {
     assert!(!holds::<Accepted>(&json!({}), &[RefuseInOrder(FIRST)]));
     assert!(holds::<AcceptedAsGuaranteed>(&json!({ "new_packets": "may-refuse" }), &[RefuseInOrder(FIRST)]));
     // Another node accepted a copy first, which justifies the refusal only with group scope.
-    let overtaken = [AtNode(OTHER_NODE), Act(REPLAY), AtNode(RECEIVER), RefuseInOrder(FIRST)];
-    assert!(holds::<AcceptedAsGuaranteed>(&json!({ "scope": "group" }), &overtaken));
+    let acted_elsewhere = [AtNode(OTHER_NODE), Act(REPLAY), AtNode(RECEIVER), RefuseInOrder(FIRST)];
+    assert!(holds::<AcceptedAsGuaranteed>(&json!({ "scope": "group" }), &acted_elsewhere));
     // This guarantee keeps the default scope. Its horizon does not matter here.
     let with_node_scope = json!({ "horizon_ms": 5 });
-    assert!(!holds::<AcceptedAsGuaranteed>(&with_node_scope, &overtaken));
+    assert!(!holds::<AcceptedAsGuaranteed>(&with_node_scope, &acted_elsewhere));
 }
 
 #[test]

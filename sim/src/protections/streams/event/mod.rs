@@ -1,20 +1,18 @@
-//! The events of a streams run.
+//! The events of a streams run, in the typed form that its invariants read.
 //!
-//! - [`Observed`] events are recorded by the simulator around a node's engine, so they do not depend on the
-//!   engine reporting correctly.
-//! - [`Event`] is what invariants read. It sorts the ledger's type-erased events by their source: the
-//!   simulator's network, disks and clocks, an observation, or the engine.
-//! - [`World`] is this module's name for the ledger's event type, which would otherwise clash with `Event`.
+//! The ledger stores the events of every protection in one type, which this module imports as [`World`].
+//! [`Event`] sorts them by their source:
+//!
+//! - `Event::World` is common to all protections, such as an event of the network, a disk or a clock.
+//! - `Event::Seen` holds an [`Observed`] event. The simulator records these around a node's engine, so they
+//!   do not depend on the engine reporting correctly.
+//! - `Event::Engine` holds a report of the engine itself.
+//!
+//! An invariant selects the events that it receives with an *event mask*, which is a set of event kinds.
 //!
 //! In all events, `life` is the number of the node's boot. `message` is the workload's message, or `None` for
-//! an adversary's traffic.
-//!
-//! A `Passage` describes how a frame reached admission: which copy it is, and whether it is *honest*, which
-//! means an original that came in order and directly from its origin. `NO_LATENCY` replaces the send times of
-//! held mail, whose delay does not measure the engine.
-//!
-//! The *ring* is the simulated overlay that routes messages between its members. An *event mask* is a set of
-//! event kinds, with which a monitor selects the events that it receives.
+//! an adversary's traffic. A `Passage` describes how a frame reached admission: which copy it is, and whether
+//! it is *honest*, which means an original that came in order and directly from its origin.
 
 pub mod link;
 pub mod loss;
@@ -56,7 +54,7 @@ groundhog_engine::events! {
         answer: Option<Sequence>,
         refusal: Option<&'static str>,
     };
-    /// A signed transaction leaves its sender for the first time.
+    /// A signed transaction is *exposed*: it leaves its sender for the first time.
     Exposed = 14 "sign" { message: MessageId, node: NodeId, life: Life, transaction: Transaction, };
     /// A relay forwards a message.
     Relayed = 18 "relay" { message: Option<MessageId>, node: NodeId, life: Life, };
@@ -96,7 +94,8 @@ groundhog_engine::events! {
         transaction: Transaction,
     };
     /// The transaction is dispatched: its handler starts. `intended_ns` is when the workload asked to send
-    /// it, and `sent_ns` when it was sent. Both are `NO_LATENCY` for held mail.
+    /// it, and `sent_ns` when it was sent. Both are `NO_LATENCY` for held mail, whose delay does not measure
+    /// the engine.
     Dispatched = 23 "dispatch" {
         message: Option<MessageId>,
         node: NodeId,
@@ -123,7 +122,7 @@ groundhog_engine::events! {
     };
     /// An event of the transport or the application, other than an admission.
     Link = 52 "link" { node: NodeId, life: Life, event: LinkEvent, };
-    /// A node becomes a member of the ring: it boots if it is down.
+    /// A node joins the ring, the simulated overlay that routes messages. It boots if it is down.
     Joined = 54 "join" { node: NodeId, };
     /// A node leaves the ring. With `hand_off`, it announces this and hands over the mail that it holds.
     Left = 55 "leave" { node: NodeId, life: Life, hand_off: bool, };
@@ -194,7 +193,7 @@ pub const LANES: &[&str] =
     &[Class::Control.id(), Class::Storage.id(), Class::E2e.id(), Class::Application.id()];
 
 /// Builds the `EventMask` of the listed event kinds, as in `kinds![World::FrameSent, Seen::Arrived]`. The
-/// prefix is the event's source. `Seen` stands for [`Observed`].
+/// prefix is the event's source. `Seen` stands for [`Observed`]. The `@` rules give the number of one kind.
 macro_rules! kinds {
     (@ World $event:ident) => { $crate::ledger::event::EventKind::$event as u8 };
     (@ Seen $event:ident) => { $crate::protections::streams::event::ObservedKind::$event as u8 };

@@ -1,10 +1,11 @@
-//! Every invariant, and which invariant detects which injected bug.
-//!
-//! `list` and `explain` read only this table. Every injected bug has an outcome invariant that detects it.
+//! The table of all streams invariants, with the injected bugs that each must detect.
 //!
 //! An *outcome* invariant uses only what is observed outside the engine. A *mechanism* invariant checks how a
-//! component works, and may read the engine's own reports. Entries from `audited` are placeholders for the
-//! invariants that the reference models in `conformance` check.
+//! component works, and may read the engine's own reports. Every injected bug is assigned to one outcome
+//! invariant, and to at most one mechanism invariant.
+//!
+//! `groundhog list` and `groundhog explain` read only this table. It therefore also has placeholders, from
+//! the module `audited`, for the invariants that the reference models in `conformance` check.
 
 use super::prelude::Monitor;
 use super::*;
@@ -18,7 +19,7 @@ pub struct Entry {
     pub about: About,
     /// Creates a checker for one run.
     pub build: fn() -> Box<dyn Monitor>,
-    /// The injected bugs that violate it.
+    /// The injected bugs that it must detect in the self-test. Other bugs may violate it too.
     pub detects: &'static [Bug],
 }
 
@@ -35,6 +36,7 @@ macro_rules! invariants {
         /// Every invariant, outcome invariants first.
         pub const INVARIANTS: &[Entry] = &[$(
             Entry {
+                // Each form of entry expands exactly one of these two parts.
                 about: $($Universal::ABOUT)? $(About { id: $id, kind: InvariantKind::$kind, states: $states })?,
                 build: || Box::<$file::$Invariant $(<$Universal>)?>::default(),
                 detects: &[$($($(Bug::$bug),+)?)?],

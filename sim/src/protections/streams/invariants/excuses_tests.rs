@@ -1,15 +1,16 @@
 //! Tests of which faults excuse which violations.
 //!
-//! Each test feeds a scripted history to one invariant. An excused violation is counted as a tolerated
-//! deviation instead: `ROLLED_BACK` for a lying flush, `CLEARED_*` for a record that an `Operator` has
-//! removed, and `TWO_ALLOCATORS` for a restored backup or a second running copy of the sender.
+//! Each test feeds a scripted history to one invariant through a fake `Ledger`. In it, `apply_fault` replaces
+//! a record with an `Image`, where `Torn` means damaged. A correct engine survives a `PowerFailure`, so that
+//! cause excuses nothing. The other causes are *unavoidable*: even a correct engine loses data to them.
+//!
+//! An excused violation is counted as a tolerated deviation instead, so many tests expect a pair: the number
+//! of violations, and the ids of the deviations. `ROLLED_BACK` is for a lying flush, and `CLEARED_*` for a
+//! record that an `Operator` has removed. `TWO_ALLOCATORS` is for a restored backup or a second running copy
+//! of the sender.
 //!
 //! A transaction is *exposed* once it has been signed and has left its sender. It arrives as `RETRANSMITTED`,
-//! so that the checks of new, in-order traffic do not apply to it.
-//!
-//! `apply_fault` replaces a record with an `Image`, where `Torn` means damaged. A correct engine survives a
-//! `PowerFailure`, so that cause excuses nothing. The other causes are *unavoidable*: even a correct engine
-//! loses data to them. An expected pair is the result of `violations_and_deviations`.
+//! so that the checks of new, in-order traffic do not apply to it. A one-byte *tag* determines its digest.
 
 use super::*;
 use crate::plan::Death;
@@ -230,7 +231,8 @@ fn a_removed_record_excuses_the_refusals_that_it_justified_until_the_restart() {
 
 #[test]
 fn a_sequence_may_be_signed_again_only_after_its_lease_was_lost_and_the_sender_restarted() {
-    // Sequence 64 is signed twice. A lease that still covers it leaves no excuse.
+    // Sequence 64 is signed twice. In between, a fault removes the lease that ends at 127, or rolls it back
+    // to one that ends at 63 or 64. A lease that still covers the sequence leaves no excuse.
     for (cause, after_fault, restarts, expected) in [
         (Operator, Image::Absent, true, (0, vec![CLEARED_SENDER])),
         (LyingFlush, lease(1, 63), true, (0, vec![ROLLED_BACK])),

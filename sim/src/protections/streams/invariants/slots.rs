@@ -1,6 +1,7 @@
 //! `streams/slots`: the shares of the receiver table hold under any flood.
 //!
-//! These violations are detected from arrivals, answers and connection changes alone:
+//! Each stream is *charged* to its introducer: a connection's slot, the inbox or the node itself. A slot is
+//! guaranteed a *floor* of streams, and above that a *fair share* of a common pool. The violations are:
 //!
 //! - A stream is refused although its slot is below its floor, or below its fair share while the pool has
 //!   room. This applies only if the table is large enough for all shares.
@@ -9,9 +10,9 @@
 //! - A connection is given a slot although a free one has fewer streams.
 //!
 //! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! From those events, the shared slot model keeps a lower and an upper bound on the streams charged to each
-//! introducer. It reports a refusal for lack of room, an admission beyond a fair share or a wrongly chosen
-//! slot as a `SlotFinding`. This invariant turns those findings into violations.
+//! The slot model, `ReferenceSlots`, reads only those events and connection changes, so it cannot know the
+//! exact charges. It keeps a lower bound (the *certain* charges) and an upper bound for each introducer, and
+//! reports what an event reveals as a `SlotFinding`. This invariant judges those findings.
 
 use super::available::CAPACITY;
 use super::prelude::*;
@@ -29,7 +30,6 @@ pub struct Slots;
 /// Describes the first limit that the certainly charged streams exceed, if any.
 fn exceeded_limit(slots: &ReferenceSlots, limits: &SlotLimits, capacity: u64) -> Option<String> {
     let SlotLimits { pool, inbox, self_share, .. } = *limits;
-    // A lower bound on the streams charged to each introducer.
     let certain_charges = slots.certain_charges();
     let charged_to = |introducer| certain_charges.get(&introducer).copied().unwrap_or(0);
     let above_floor = |(introducer, charged): (&Introducer, &u64)| {
@@ -58,6 +58,8 @@ fn check_refusal(
     now: &Now<'_>,
     findings: &mut Found,
 ) -> Option<String> {
+    // `max_streams` is the upper bound on the introducer's charges. `moved_streams` counts the streams that
+    // changed introducer between the arrival and the answer.
     let RefusedNew {
         introducer, most: max_streams, own: started_by_connection, moved: moved_streams, ..
     } = *refused;
@@ -83,10 +85,10 @@ fn check_refusal(
     };
     // Damaged records take room in the table without being charged to any slot.
     let is_crowded_out = mistake.is_some() && now.bad_records_crowd_shares(node);
-    // The case counts as skipped if the refusal cannot be judged. Besides crowding, there are two reasons: a
-    // table that is too small for all shares may be full before the slot is, and a stream that moved to
-    // another introducer makes the charges uncertain.
-    findings.checked_if(shares_fit && moved_streams == 0 && !is_crowded_out);
+    // Two more things count the case as skipped instead of checked. A table that is too small for all shares
+    // may be full before the slot is, and a moved stream makes the charges uncertain.
+    let can_judge = shares_fit && moved_streams == 0 && !is_crowded_out;
+    findings.checked_if(can_judge);
     if is_crowded_out { None } else { mistake }
 }
 

@@ -18,7 +18,7 @@ const BITS: u32 = 160;
 /// A position: a DID read as a number, most significant byte first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
-    /// The upper 32 bits.
+    /// The upper 32 bits. They come first, so that the derived order is the numeric one.
     high: u32,
     /// The lower 128 bits.
     low: u128,
@@ -109,9 +109,9 @@ impl Order {
     }
 }
 
-/// The greedy next hop from `own` to `destination`: the candidate with the shortest clockwise distance to it,
-/// so that a hop never passes the destination. Returns `None` unless a candidate is strictly closer than
-/// `own`.
+/// The greedy next hop from `own` to `destination`: the candidate with the shortest clockwise distance to it.
+/// Returns `None` unless a candidate is strictly closer than `own`. A hop never passes the destination,
+/// because a node beyond it would have to go around the ring, past `own`.
 pub fn next_hop(
     order: &Order,
     own: NodeId,
@@ -129,7 +129,8 @@ pub fn next_hop(
 pub struct View {
     predecessor: Option<NodeId>,
     successors: Vec<NodeId>,
-    /// For each power of two, farthest first, the first member at or after that distance; each member once.
+    /// For each power of two, farthest first, the first member at or after that distance. Each member appears
+    /// once, and the first successor is left out.
     fingers: Vec<NodeId>,
     /// The union of the fields above, sorted: the peers that the member wants connections to.
     peers: Vec<NodeId>,

@@ -1,17 +1,18 @@
 //! Follows each admission from its arrival to its answer, to keep bounds on the number of streams that are
 //! *charged* to each introducer, that is, count against its share of the table.
 //!
-//! The model cannot see when the engine retires a spent stream, so it keeps two sets. The streams that are
-//! *certainly* charged give the lower bounds, and those that are *possibly* charged give the upper bounds.
-//! `list_as_certain` puts a stream into both sets, and `mark_uncertain` removes it from the first.
-//!
-//! A stream's `charge` is its introducer and spent time according to the answers so far. `list_as_possible`
-//! adds that charge to the second set, under the time `possible_key`. If the answers leave an alternative
-//! open, `add_possible_charge` adds an extra entry for it.
+//! A stream's *spent time*, `spent` in the code, is when all its transactions have become invalid. The engine
+//! may then retire it, and a later transaction *restarts* it, possibly under another introducer. The model
+//! cannot see a retirement, so it keeps two sets. The streams that are *certainly* charged give the lower
+//! bounds, and those that are *possibly* charged give the upper bounds.
 //!
 //! While an arrival is pending, it raises the upper bound of every introducer that it may be charged to. Its
 //! answer shows whether it started the stream, continued it or was refused. After a failed batch, a shutdown
 //! or a crash, the admission may have reached the disk, so it remains a possible charge.
+//!
+//! A stream's `charge` is its introducer and spent time according to the answers so far. `list_as_possible`
+//! adds that charge to the possible set, `list_as_certain` adds it to both sets, and `mark_uncertain` removes
+//! it from the certain set. If the answers leave an alternative open, `add_possible_charge` adds that too.
 
 use super::{ReferenceSlots, RefusedNew};
 use crate::protections::streams::model::fair_claim::OverClaim;
@@ -40,7 +41,8 @@ impl CopyId {
 pub(super) struct PendingArrival {
     copy: CopyId,
     introducer: Introducer,
-    /// Other introducers that the stream was charged to at the arrival or since.
+    /// Other introducers that the stream was charged to at the arrival or since. If this arrival continues
+    /// the stream, it prolongs their charge instead of adding to its own introducer's.
     also_charged: SmallVec<[Introducer; 1]>,
     /// Introducers of identical copies that were already answered. Such an answer may have belonged to this
     /// copy.
@@ -49,11 +51,11 @@ pub(super) struct PendingArrival {
     spent: WallMs,
     /// The node's clock at the arrival.
     wall: WallMs,
-    /// Whether an earlier admission's clock was ahead of this one's.
+    /// Whether the clock was set back, so that an earlier admission saw a later time.
     is_clock_behind: bool,
     /// Set if the introducer had certainly used up its fair share at the arrival, so that a new stream must
     /// be refused.
-    used_up_claim: Option<OverClaim>,
+    exhausted_share: Option<OverClaim>,
     /// The number of streams that had restarted under another introducer by the time of the arrival.
     moves_at_arrival: u64,
 }
@@ -84,7 +86,7 @@ impl ReferenceSlots {
         // The fair share limits only new streams. A spent stream may have been retired, and is then new too.
         let may_start_stream =
             self.streams[stream].charge.is_none_or(|(_, spent)| spent < self.highest_clock);
-        let used_up_claim = if may_start_stream { self.over_claim(introducer, limits) } else { None };
+        let exhausted_share = if may_start_stream { self.over_claim(introducer, limits) } else { None };
         let state = &mut self.streams[stream];
         let mut also_charged: SmallVec<[Introducer; 1]> = SmallVec::new();
         if let Some((current_introducer, _)) = state.charge
@@ -103,7 +105,7 @@ impl ReferenceSlots {
             spent: spent(transaction),
             wall,
             is_clock_behind,
-            used_up_claim,
+            exhausted_share,
             moves_at_arrival: self.introducer_moves,
         });
         finding
@@ -131,7 +133,7 @@ impl ReferenceSlots {
                 self.drop_spent_from_certain();
                 // With copies from several introducers, it is not known whose share was used.
                 if copy_introducers.is_empty() {
-                    return arrival.used_up_claim.map(SlotFinding::BegunBeyond);
+                    return arrival.exhausted_share.map(SlotFinding::BegunBeyond);
                 }
             }
             Answer::Verdict(verdict) if verdict.dispatches() => self.record_continuation(stream, &arrival),
@@ -176,6 +178,7 @@ impl ReferenceSlots {
             .take()
             .map_or(arrival.spent, |early_spent| early_spent.max(arrival.spent));
         // If the stream existed before, it was retired and has restarted, so its old charge ends.
+        // `possible_key` is the time under which the possible set lists that charge.
         if let (Some(key), Some((introducer, _))) = (state.possible_key.take(), state.charge) {
             self.possible.entry(introducer).or_default().remove(&(key, stream));
             self.introducer_moves += u64::from(introducer != arrival.introducer);

@@ -1,12 +1,14 @@
-//! `groundhog bench admissions --kill`: repeatedly kills and restarts a worker process on one real store.
+//! `groundhog bench admissions --kill`: checks that killing a real process never makes the engine admit a
+//! transaction twice or sign a sequence twice.
 //!
-//! A worker is both the sender and the receiver. It is first given earlier transactions again, as replays,
-//! and then signs and admits new ones. It prints a line for each such action, which the [`KillChecker`]
-//! checks. The parent reads every complete line of a worker, and waits for it to exit before starting the
-//! next. A last worker gets all earlier transactions and is not killed.
+//! Each *round* starts a worker process on the same store and kills it. A worker is both the sender and the
+//! receiver. It is first given earlier transactions again, as replays, and then signs and admits new ones. It
+//! prints a line for each such action, which the [`KillChecker`] checks. The checker keeps every signed
+//! transaction in its `exposed` list, from which the replays are taken. After the rounds, a last worker gets
+//! the whole list and is not killed.
 //!
-//! The checker's `exposed` list holds every transaction that a worker has signed and sent. Each worker is one
-//! boot of the node, called an *incarnation*, and `--life` gives it its number.
+//! Each worker is one *incarnation* (boot) of the node, and `--life` gives it its number. The parent reads
+//! every complete line of a worker, and waits for it to exit before starting the next.
 
 mod checker;
 pub mod worker;
@@ -32,7 +34,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// The upper bounds of the fields of a [`KillPoint`].
+/// The largest `after_lines` and `delay` of a [`KillPoint`].
 const LINES_MAX: u64 = 400;
 const DELAY_MAX_MS: u64 = 50;
 
@@ -93,6 +95,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
         progress.step(no_failures);
     }
     drop(progress);
+    // The last worker is given every transaction so far.
     let resubmitted = checker.exposed.len();
     run_worker(&mut checker, directory.path(), &arguments.bug, None)?;
     if arguments.json {
@@ -204,12 +207,12 @@ fn print_summary(directory: &TempDir, checker: &KillChecker, killed_mid_batch: &
     let resubmitted = count(resubmitted as u64);
     let skipped = format!("at most {} of a stream's sequences skipped by a kill", checker.most_skipped);
     let admitted = count(checker.admitted);
-    let later = count(checker.admitted_later);
+    let on_retry = count(checker.admitted_later);
     let facts = [
         ("directory", describe_location(directory)),
         ("kills", format!("{}, {writing} of them in the middle of a batch", killed_mid_batch.len())),
         ("signed", format!("{signed} transactions; {skipped}, {SEQUENCE_LEASE} allowed")),
-        ("admitted", format!("{admitted} on first submission, {later} on resubmission after a kill")),
+        ("admitted", format!("{admitted} on first submission, {on_retry} on resubmission after a kill")),
         ("at the end", format!("all {resubmitted} transactions resubmitted")),
         ("replays refused", refused.collect::<Vec<_>>().join(", ")),
         ("admitted twice", how_often(AtMostOnce::ID)),
