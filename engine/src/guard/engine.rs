@@ -3,9 +3,9 @@
 //! A message is accepted only once its acceptance is durable, and a sequence is issued only once its lease
 //! is. If the write fails, the operation has no effect and no peer is penalised.
 //!
-//! The decisions are made by `Peers`, inside a group commit. `commit.transact` runs a closure on `Peers`
-//! under a lock. The closure lists its changes in `staging`, and the returned *ticket* is a future that
-//! yields the closure's result once those changes are durable.
+//! `Peers` holds every peer's replay state and this node's own counter, and makes the decisions.
+//! `commit.transact` runs a closure on `Peers` under a lock. The closure lists its changes in `staging`, and
+//! the returned *ticket* is a future that yields its result once a group commit has made them durable.
 //!
 //! Branches that test `bugs.has(..)` implement injected bugs, and never run in production.
 
@@ -72,9 +72,10 @@ impl GuardConfig {
 pub struct Connection {
     /// The peer's identity.
     pub peer: Did,
-    /// The kind of counter that the peer declares (its *regime*), or `None` if peers are not asked. Ask only
-    /// while migrating from in-memory to durable counters, because a peer is quarantined when it first
-    /// declares a durable one, for ten minutes by default.
+    /// The kind of counter that the peer declares (its *regime*), or `None` to skip the check of regimes.
+    ///
+    /// Set it only while migrating from in-memory to durable counters, because a peer that first declares a
+    /// durable one is quarantined, for ten minutes by default.
     pub shown: Option<Shown>,
 }
 
@@ -210,9 +211,10 @@ impl Guard {
             .verify(self.config.network_id, self.config.crypto)
             .map_err(|invalid| self.report_and_refuse(over.peer, sequence, invalid.into()))?;
         // If the message was relayed, the connection declares the relay's counter and not the sender's. The
-        // sender's counter then counts as unproven.
+        // sender's counter is then unproven: it is not known to be durable.
         let shown = over.shown.map(|shown| if over.peer == from { shown } else { Shown::Unproven });
         let message = Message { from, sequence, stamped, shown };
+        // One account can be written in several letter cases. This bug gives each its own replay state.
         let is_keyed_by_spelling = self.config.bugs.has(Bug::KeyedBySpelling);
         let storage_key = if is_keyed_by_spelling { spelled_key(&envelope.from) } else { peer_key(&from) };
         self.judge_with_key(message, storage_key).await

@@ -1,7 +1,10 @@
 //! Merges the [`Totals`] of different seeds. The result does not depend on the order in which they are added.
 //!
-//! Counts are summed. If only one example can be kept, it comes from the lowest seed. A `Figure` is a metric,
-//! and its `Shape` holds its values. A `CutTotal` counts the runs that one limit stopped early.
+//! Counts are summed. If only one example can be kept, it comes from the lowest seed.
+//!
+//! A `Figure` is a metric, and its `Shape` holds its values. A `CutTotal` counts the runs that one limit
+//! stopped early. `broken` holds the violated invariants, and `differ` counts the seeds that failed the
+//! determinism check.
 
 use super::{CutTotal, DeviationUse, FigureTotal, InvariantViolations, MAX_FINGERPRINTS, Totals, adjusted};
 use groundhog_sim::figures::{ByName, Shape, Span, add_row};
@@ -155,6 +158,7 @@ fn add_cuts(into: &mut BTreeMap<&'static str, CutTotal>, from: BTreeMap<&'static
     }
 }
 
+/// Adds up each tolerated deviation. `most` is its highest count in one seed, which `ceiling` limits.
 fn add_deviations(
     into: &mut BTreeMap<&'static str, DeviationUse>,
     from: BTreeMap<&'static str, DeviationUse>,

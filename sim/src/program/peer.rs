@@ -28,10 +28,10 @@ use serde::de::DeserializeOwned;
 use std::any::Any;
 use std::task::{Poll, Waker};
 
-/// The cause of an unsent message when the simulator numbers the program's packets and has run out of
-/// numbers.
+/// Why a message was not sent: the simulator, which assigns sequence numbers for an external program, has
+/// none left.
 ///
-/// The first two arguments, the cause's number and its rank among causes, are those of a withheld message, so
+/// Its number (6) and precedence (8) equal those of `LossCause::REFUSED`, the cause of a withheld message, so
 /// that fingerprints do not distinguish the two.
 pub(crate) const NUMBERS_USED_UP: LossCause = LossCause::new(6, 8, "numbers-used-up");
 
@@ -265,7 +265,8 @@ impl Peer {
         self.node.alive(|world| world.record_event(event));
     }
 
-    /// Declares the name that this node's engine uses for a message. `name` is called only for a timeline.
+    /// Declares the name that this node's engine uses for a message. `name` builds it, and is called only if
+    /// the run captures logs.
     #[cfg_attr(
         not(any(feature = "external", feature = "guard", feature = "registry", feature = "receipts")),
         expect(dead_code, reason = "only the built-in programs declare names")

@@ -2,12 +2,14 @@
 //!
 //! An operation takes effect once, when it completes. One that is in flight at a crash takes effect fully,
 //! partly or not at all. [`Survival`] decides which, from the plan or from random values that are derived
-//! from the operation's number. Neither depends on the task schedule.
+//! from the operation's number. The outcome therefore does not depend on the task schedule.
 //!
 //! Each operation occupies a slot in `World::disk_calls`. The slot holds its [`DiskCallMeta`], and is
 //! filled with the result when the operation completes. A planned crash can strike at one of three phases of
 //! an operation: `Before` it has any effect, when it has `Partly` taken effect, or `After` it has taken
 //! effect but before it returns.
+//!
+//! A stuck disk *holds* operations: they hang until that fault ends. All faults end at *quiescence*.
 
 use super::World;
 use super::completions::SlotKey;
@@ -64,6 +66,7 @@ impl DiskCallMeta {
 
     /// The error with which the operation fails if a stuck disk gives up on it.
     fn error_after_hang(&self) -> DiskFault {
+        // `queue_class` is the kind of operation, except that an `O_DSYNC` write counts as a flush.
         match self.queue_class() {
             DiskOperation::Flush => DiskFault::FailedFlush,
             DiskOperation::FlushDirectory => DiskFault::FailedDirectoryFlush { read_only: false },
@@ -110,9 +113,10 @@ impl World {
         Some(key)
     }
 
-    /// Called at each phase of an operation. If a planned crash is aimed at this phase, frees the slot,
-    /// crashes the node if that crash can still strike, and returns `true`. The caller must then stop
-    /// processing the operation.
+    /// Crashes the node if `planned_crash` is aimed at this phase of the operation.
+    ///
+    /// Returns whether it is aimed there. If so, the slot is freed, even if the crash can no longer strike,
+    /// and the caller must stop processing the operation.
     #[inline]
     fn crash_at_phase(
         &mut self,
@@ -131,7 +135,7 @@ impl World {
         if phase == Phase::Partly {
             survival.interrupt(&mut self.disks[node.index()], &request);
         }
-        // No crash strikes after quiescence, when all faults end, or while the same fault is still active.
+        // No crash strikes after quiescence, or while its own fault is already active.
         if self.is_alive(node, life) && !self.quiesced && !self.faults.is_active[fault_index] {
             self.strike_crash(fault_index, survival);
         }
@@ -190,7 +194,8 @@ impl World {
         }
     }
 
-    /// The numbers and slots of an incarnation's outstanding operations, in submission order.
+    /// The numbers and slots of an incarnation's operations that are in flight or have an unread result, in
+    /// submission order.
     pub(super) fn outstanding_disk_calls(&self, node: NodeId, life: Life) -> Vec<(u64, SlotKey)> {
         let calls = self.disk_calls.open_slots();
         let calls = calls.filter(|(_, call)| call.node == node && call.life == life);

@@ -178,8 +178,8 @@ impl OriginQuota {
         self.lanes[lane.index()].buckets.len()
     }
 
-    /// Every record, encoded with [`encode_record`], in no particular order. The tables include these in
-    /// their state digest, a hash that shows whether a failed batch was rolled back exactly.
+    /// Every record, encoded with [`encode_record`], in no particular order. They are hashed into the
+    /// engine's state digest, which shows whether a failed batch was rolled back exactly.
     pub fn encoded(&self) -> impl Iterator<Item = Vec<u8>> {
         self.lanes.iter().flat_map(|lane| &lane.buckets).map(|(key, buckets)| {
             encode_record(key, buckets.last_refill, buckets.messages.0, buckets.bytes.0)
@@ -202,7 +202,8 @@ impl Buckets {
         let stream = *stream;
         let (messages, cost_bytes) = match limit {
             MessageLimit::Enforced => (self.messages.take(1), data_bytes),
-            // The message's namespace limits its own message rate, so only bytes are charged.
+            // The namespace limits its own message rate, so only bytes are charged. The minimum charge still
+            // bounds the rate of tiny messages.
             MessageLimit::Delegated => (Some(self.messages), data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
         };
         let messages = messages.ok_or(QuotaError::MessageRateExhausted { stream })?;

@@ -61,8 +61,8 @@ pub fn should_resume(arguments: &Arguments, time: Duration, requested: &ShardSet
 /// The seed list that this call would have derived when the saved run started.
 ///
 /// The default first seed, the backlog and the shares depend on the date and the history, which may have
-/// changed since then. They are therefore taken from `saved`, unless `--list` fixes them, or that run was
-/// last saved so long ago that it may be the previous day's.
+/// changed since then. They are therefore taken from `saved`, unless they come from a `--list` file, or
+/// that run was last saved so long ago that it may be the previous day's.
 fn spec_at_original_start(
     arguments: &Arguments,
     requested: &NightlySpec,
@@ -80,7 +80,8 @@ fn spec_at_original_start(
     spec
 }
 
-/// The command that repeats this whole nightly run.
+/// The command that repeats all shards of this nightly run. `passed_options` copies options from this call,
+/// and `with_program` appends its external program, if any.
 fn whole_run_command(arguments: &Arguments, spec: &NightlySpec, time: Duration) -> String {
     let ms = time.as_millis();
     let time = if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") };

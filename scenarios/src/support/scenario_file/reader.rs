@@ -46,7 +46,7 @@ pub type ValueResult<T> = Result<T, ValueError>;
 /// A key and its value.
 struct Assignment<'a> {
     key: String,
-    /// The byte offset of the key in the file.
+    /// The byte offset of the key in the file. Unused for a setting.
     key_offset: usize,
     value: Value<'a>,
     /// Whether it comes from `--set` instead of the file.

@@ -4,8 +4,8 @@
 //! in a directory. It has a `visible` inode, a `durable` one, and the pending changes between them. A
 //! *survivor* of a path is an inode that the path could refer to after a power failure.
 //!
-//! A *record* is a file that is written as a whole and carries a version number, its generation. The function
-//! `Disk::tag` reads that number from a file's bytes. A file that is not a complete record is *torn*.
+//! A *record* is a file that is written as a whole and carries a version number. The disk's `tag` callback
+//! reads that number from a file's bytes. A file that is not a complete record is *torn*.
 //!
 //! Inspection changes nothing. The cost of inspecting a path is proportional to its pending changes.
 
@@ -45,8 +45,8 @@ impl Disk {
     }
 
     /// The distinct contents that the path could have after a power failure now, sorted. `None` is a missing
-    /// file and `Some(None)` an unreadable one. Beyond the limit of [`Disk::possible_contents`], the result
-    /// omits the torn states.
+    /// file and `Some(None)` an unreadable one. If the file has more than ten pending sizes and sectors, the
+    /// result has only the states after each whole operation.
     pub fn surviving(&self, path: &DiskPath) -> Vec<Option<Option<Bytes>>> {
         self.surviving_at(path.as_str())
     }
@@ -145,6 +145,7 @@ impl Disk {
     /// Calls `visit` with every inode that the path could refer to after a power failure. An inode may be
     /// reported more than once.
     fn for_each_survivor(&self, path: &str, visit: VisitSurvivor<'_>) {
+        // If every directory above the path is durable, only the path's own entry matters.
         if self.pending_directory_changes == 0 || !self.may_lose_directory(path) {
             return self.for_each_survivor_of_entry(self.entry_id(path), visit);
         }
@@ -171,14 +172,14 @@ impl Disk {
         // Either all pending changes of the entry are lost, or one of them is the last to survive.
         visit(entry.durable, NO_FORCED_WRITES);
         for operation in &entry.changes {
-            let NameChange { inode, to, .. } = self.name_changes[operation];
-            if to != Some(id) {
+            let NameChange { inode, to: new_entry, .. } = self.name_changes[operation];
+            if new_entry != Some(id) {
                 // The change removes the file or renames it away.
                 visit(None, NO_FORCED_WRITES);
                 continue;
             }
-            // Find the last rename of this file over another, up to this change. It forces the earlier
-            // writes.
+            // If this file was renamed over another, by this change or an earlier one, the writes before the
+            // last such rename survive too.
             let replacing_renames =
                 self.inodes[inode].file.iter().flat_map(|content| &content.replacing_renames);
             let forced_up_to = replacing_renames.copied().filter(|rename| rename <= operation).max();

@@ -1,9 +1,11 @@
 //! Opens and closes connections. A connection is open while both ends are ready, until either end crashes or
 //! closes it, or a fault drops it.
 //!
-//! A link carries at most one connection at a time. Each connection between two nodes has a new *generation*
-//! number. Each frame on a closed connection is lost exactly once, whether it was in flight or *held* by a
-//! stalled channel. A *loopback* link connects a node to itself.
+//! Two nodes can have several links, and each link carries at most one connection at a time. Each connection
+//! between them gets a new *generation* number. A *loopback* link connects a node to itself.
+//!
+//! When a connection closes, each of its frames is lost exactly once, whether it was in flight or *held* by a
+//! stalled channel.
 
 use super::Network;
 use super::frame::{Frame, LinkGeneration};
@@ -201,7 +203,7 @@ impl Network {
 
     /// Whether a fault cuts either direction of a link between two nodes, or keeps them from being connected.
     pub fn is_cut(&self, node: NodeId, peer: NodeId) -> bool {
-        // A fast path: a fault on a link between them would count at both ends.
+        // A fast path: if either node has no fault on any of its links, none is between them.
         if self.fault_counts[node.index()] == 0 || self.fault_counts[peer.index()] == 0 {
             return false;
         }

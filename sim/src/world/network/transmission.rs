@@ -1,7 +1,8 @@
 //! Sends frames and delivers them, applying a link's bandwidth, latency, loss and duplication.
 //!
-//! A frame's *lane* is the sender's queue for its class of traffic, and a lane's *window* limits its frames
-//! in flight. The network does not enforce windows, but it reports when the sender gives up on a lost frame.
+//! A sender may limit the frames in flight on each *lane*, its queue for one class of traffic. That limit is
+//! the lane's *window*. The network does not enforce it, but reports when a lost frame stops counting: the
+//! time at which the sender *gives up* on it.
 //!
 //! A link's two directions are indexed by *side*, 0 or 1. A frame's *identity* is the key from which its
 //! random values are derived. A frame in flight is stored in a numbered *slot* of `Network::frames`, and a
@@ -217,7 +218,8 @@ impl Link {
         let transmitted_at = direction.busy_until.max(now).plus_ns(conditions.transmission_ns(bytes));
         direction.busy_until = transmitted_at;
         if identity.draw(Purpose::Loss).chance_per_mille(conditions.loss_per_mille) {
-            // Bound the wait, so that a backlog at low bandwidth cannot delay giving up indefinitely.
+            // Count at most one retransmission interval of queueing, so that a backlog at low bandwidth
+            // cannot delay giving up indefinitely.
             let left_at = transmitted_at.min(now.plus_ns(RETRY_NS));
             return Err(Loss { cause: LossCause::LINK_LOSS, given_up_at: left_at.plus_ns(round_trip_ns) });
         }

@@ -1,9 +1,11 @@
 //! The search of `groundhog size`: finds the value of a key at which a pass turns into a failure, in either
-//! direction. An [`Oracle`] runs the trials. A *boundary* is a passing (`good`) value and the failing (`bad`)
-//! value next to it.
+//! direction. An [`Oracle`] runs the *trials*, each of which tests one value over one or more seeds.
+//!
+//! A *boundary* is a passing (`good`) value and the nearest failing (`bad`) one. Its `direction` is 1 if
+//! larger values fail, and -1 if smaller ones do. The search's *answer* is the final `good` value.
 //!
 //! 1. Test both ends of the range, bisect, and spot-check each side of the boundary.
-//! 2. Confirm the boundary with more thorough trials. This can only move it to the safe side.
+//! 2. Confirm the boundary with more thorough trials. This can only move it away from the failing values.
 //! 3. Find the nearest value that fails beyond doubt. Between it and the boundary, noise decides the verdict.
 //! 4. For a *worst-case* requirement, which one bad seed violates, move the answer back by a safety margin.
 
@@ -21,12 +23,12 @@ pub const PRECISION_PERCENT: u8 = 1;
 /// How much longer each step is than the last, while the confirmation moves the boundary.
 const STEP_GROWTH: u128 = 3;
 
-/// With N seeds, the safety margin is `MARGIN_FACTOR / N` of the distance from the first failure to the
-/// nearest value at which most seeds fail.
+/// With N seeds, the safety margin is `MARGIN_FACTOR / N` of the distance from the boundary's `bad` value to
+/// the nearest value that fails beyond doubt.
 ///
-/// Suppose that the chance of a seed failing rises linearly from 0 to one half over that distance. Then, with
-/// 99 % confidence, one of N seeds fails within the first 2 ln(100) / N of it. The factor is 2 ln(100),
-/// rounded up.
+/// Suppose that the chance of a seed failing rises linearly from 0 to one half over that distance. At a
+/// fraction f of it, all N seeds pass with a chance of about exp(-N f / 2). That is below 1 % once f exceeds
+/// 2 ln(100) / N, so the factor is 2 ln(100), rounded up.
 const MARGIN_FACTOR: u128 = 10;
 
 /// Why a trial is run.
@@ -54,20 +56,20 @@ pub trait Oracle {
     /// good value passed. Otherwise returns `None`, and no safety margin is needed.
     fn worst_case_seeds(&self, boundary: Boundary) -> Option<u64>;
 
-    /// Whether the passing trial of a value has faults.
+    /// Whether the trial in which `value` passed injected faults, such as crashes.
     fn has_faults(&self, value: i64) -> bool;
 }
 
 /// How thoroughly to search.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// Bisection ends when the passing and the failing value are this close, or adjacent.
+    /// Bisection ends when `good` and `bad` differ by at most this percentage, or are adjacent.
     pub precision_percent: u8,
     /// Whether to run the confirmation phase.
     pub confirm: bool,
 }
 
-/// Tests exactly these values.
+/// Tests each of `values`, without searching between them.
 pub fn tabulate<O: Oracle>(oracle: &mut O, values: &[i64]) -> Result<Finding, O::Error> {
     let passed = oracle.test(values, Phase::Search)?;
     let searched = Verdicts { passed_by_value: values.iter().copied().zip(passed).collect() };
@@ -185,8 +187,8 @@ impl<O: Oracle> Search<'_, O> {
         }
     }
 
-    /// The value at least `distance` from `start`, in the direction of `sign` (1 or -1), but within the
-    /// range. Digits beyond the precision are rounded away from `start`.
+    /// Moves `distance` from `start` in the direction of `sign` (1 or -1), and on to the next round number.
+    /// Stops at the end of the range.
     fn step_from(&self, start: i64, sign: i128, distance: u128) -> i64 {
         // Round to the largest power of ten that exceeds neither the distance nor the precision.
         let round_to = 10_i128.pow(distance.clamp(1, self.tolerance(start)).ilog10());

@@ -107,7 +107,7 @@ fn emit_events(step: Step, releases: bool, mut emit: impl FnMut(&dyn Observation
             emit(&Observed::Checked {
                 node,
                 life,
-                // Messages are told apart by `message`, so this id is only a placeholder.
+                // The invariants identify a message by the `NodeEvent` below, so this is a placeholder.
                 id: groundhog_engine::registry::MessageId([0; 32]),
                 releases,
                 expires_at_s: EXPIRES_AT_S,

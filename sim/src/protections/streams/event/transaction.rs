@@ -44,9 +44,10 @@ pub struct Passage {
     /// The workload's copy number, from 0. It is [`REPLAYED`] for an adversary's frame, and `REPLAYED - 1`
     /// for mail from the relay inbox.
     pub copy: u32,
-    /// For link-local traffic, which only its connection's in-memory window checks: the generation of that
-    /// connection. Generations number the successive connections between two nodes. Traffic is link-local
-    /// only in a declared namespace, and while the connection from its origin is open.
+    /// The generation (serial number) of its connection if it is link-local, and otherwise `None`.
+    ///
+    /// Link-local traffic is checked only by that connection's in-memory window. Traffic is link-local if its
+    /// namespace has its own replay protection, and the connection from its origin is still open.
     pub link: Option<u32>,
 }
 
@@ -69,7 +70,7 @@ impl Passage {
     }
 }
 
-/// A step in the handling of mail that is held for a node.
+/// A step in the handling of mail: a message for an offline node, which a holder stores on carrier nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MailStep {
     /// Carriers stored it.

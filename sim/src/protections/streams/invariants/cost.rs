@@ -1,12 +1,13 @@
 //! `commit/cost`: a node does only the disk work that its batches need, and does it without delay.
 //!
-//! When a batch closes, the monitor computes the disk operations that its records need. Each operation that
-//! completes is deducted from this allowance.
-//!
 //! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. A
-//! batch *gathers* changes until it *closes*, and is then *in flight* until it is durable or fails.
+//! batch *gathers* their changes until it *closes*, and is then *in flight* until it is durable or fails.
 //!
-//! Each `check` method returns an error that describes a violation.
+//! When a batch closes, this invariant computes its *allowance*: the disk operations that its records and
+//! their marker files need. Each operation that completes is deducted from it.
+//!
+//! An error from a `check` method describes a violation, as the rest of a sentence that starts with the
+//! node's name.
 
 use super::budget_refusals::BudgetRefusals;
 use super::prelude::*;
@@ -41,6 +42,7 @@ struct Gathering {
 /// The batches of one incarnation, and the disk operations that they may still use.
 #[derive(Default)]
 pub struct NodeCost {
+    /// Whether the node has opened its store. Operations before that need no allowance.
     is_ready: bool,
     /// After a disk error, cleaning up and repairing markers may create, rename and remove more files.
     had_disk_error: bool,
@@ -57,8 +59,8 @@ pub struct NodeCost {
     /// One more than the highest number of a completed disk operation. Operations are numbered as they start,
     /// so when a batch closes on an idle disk, this is the number of the batch's first operation.
     next_operation: u64,
-    /// The operations of the latest batch with a number below this must be creates. A batch must write up to
-    /// `CONCURRENT_FILES` files at once, so it starts all their creates before it starts any write.
+    /// Operations with a number below this must be creates. A batch writes its first `CONCURRENT_FILES` files
+    /// concurrently, so it must start all their creates before any write.
     only_creates_below: u64,
     /// When the latest disk operation completed.
     last_disk_answer_at: SimTime,
@@ -83,7 +85,7 @@ impl NodeCost {
     fn check_engine(&mut self, event: &EngineEvent, at: SimTime) -> Result<(), String> {
         match *event {
             EngineEvent::Retired { record, .. } => self.stage(record, at),
-            // The record may be written, but an expiry alone starts no batch.
+            // When mail in custody expires, the next batch may write its record, but no batch has to start.
             EngineEvent::Custody { stream, change: CustodyChange::Expired { .. }, .. } => {
                 self.gathering.records.insert(record_name_of(Table::Receiver, &stream));
             }
@@ -189,8 +191,7 @@ impl NodeCost {
         Ok(())
     }
 
-    /// Applies one event. An error describes a violation, as the rest of a sentence that starts with the
-    /// node's name.
+    /// Applies one event of `node`.
     fn check(
         &mut self,
         node: NodeId,

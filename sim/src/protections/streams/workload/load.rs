@@ -5,12 +5,11 @@
 //! the hub commits many streams in one batch. The *fault period* is the start of the run, up to
 //! `draft.chaos_us`. `draft.roll` samples a scenario key from `dice`, a seeded random stream.
 //!
-//! A scenario can also have *steady traffic*, a continuous background load. Its bursts are then aimed at that
-//! traffic: `dice.aim` holds the start time, and possibly the sender, that were chosen for a burst in
-//! advance.
+//! If the scenario also has *steady traffic*, a continuous background load, then each burst's start time, and
+//! possibly its sender, are chosen in advance. `dice.aim` holds them.
 //!
-//! `plan::Draft` is the part of a plan under construction that all protections share. `Draft` adds the parts
-//! that only streams has, and dereferences to `plan::Draft`.
+//! `Draft` is the streams plan under construction. It dereferences to `plan::Draft`, the part that all
+//! protections share. Its `report_*` methods tell the user that a key was changed or has no effect.
 
 use super::draft::prelude::*;
 use super::ring::RING;
@@ -115,8 +114,8 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     for (mut dice, burst_index) in dice_per_burst.into_iter().zip(0..) {
         let BurstPath { sender, template, wave_us } = pick_path(draft, &mut dice, burst_index);
         let spread_us: u64 = draft.roll(&LOAD.wave_spread_us, &mut dice);
-        // With steady traffic, `dice.aim` holds the burst's start time, which overrides its wave. A
-        // burst only has to start within the fault period, so `start_us` reserves no duration for it.
+        // `start_us` returns the time in `dice.aim`, or else a random one. It gets no duration, because a
+        // burst only has to start within the fault period.
         let at_us = match wave_us {
             Some(wave_us) if dice.aim.is_none() => wave_us.saturating_add(dice.below(spread_us + 1)),
             _ => draft.start_us(&mut dice, draft.chaos_us, NO_DURATION),
@@ -201,7 +200,7 @@ fn pick_hub_path(
 /// cancellations by the seed's swarm level.
 fn sample_burst(draft: &Draft<'_>, dice: &mut Dice, template: Burst) -> Burst {
     let sample_every_nth = |key: &Key, dice: &mut Dice| draft.intensity(key).every(draft.roll(key, dice));
-    // On a ring, a burst of these classes may be a search: a lookup, which ends wherever its route does.
+    // On a ring overlay, these classes can be lookups (`Route::Search`), whose final node routing finds.
     let may_be_lookup = matches!(template.class, Class::Control | Class::Storage);
     let route = if draft.ring.is_none() {
         Route::Links

@@ -3,7 +3,7 @@
 //!
 //! Most of these faults are *acts*: changes to a node's store, such as removing or damaging a record, for
 //! which the node is stopped for `stopped_us`. An act is aimed at the record of a *burst*, which is a planned
-//! series of messages in one stream. The *holder* of a record is the node whose store contains it.
+//! series of messages in one stream. A record's *holder*, unlike that of mail, is the node that stores it.
 //!
 //! The `Draft` is the plan under construction. Its *fault period* is the start of the run, up to
 //! `draft.chaos_us`. Each fault has its own random stream, `dice`, from which `draft.roll` samples a scenario
@@ -28,7 +28,8 @@ const RECEIVER_PER_MILLE: u64 = 700;
 /// A lowered budget. It is smaller than any record, so the store cannot open.
 const LOWERED_BUDGET_BYTES: u64 = 64;
 
-/// Builds an act from its target record and another record of the same store.
+/// Builds an act from its target record and a second record of the same store. Only renames and swaps use the
+/// second.
 type BuildAct = fn(&mut Dice, RecordOf, RecordOf) -> StoreAct;
 
 /// How the acts of one scenario key are generated.
@@ -49,7 +50,8 @@ impl ActKind {
         Self { key, purpose, build, table: None, rewrites: &[] }
     }
 
-    /// A kind that rewrites a record's value. A plan stores it as [`StoreAct::WithoutCharge`] with an option.
+    /// A kind that rewrites a record's value. `StoreAct` is released and cannot gain variants, so a plan
+    /// stores it as [`StoreAct::WithoutCharge`] with an option.
     const fn rewriting(key: &'static Key, purpose: &'static str, rewrites: &'static [Rewrite]) -> Self {
         Self { key, purpose, build: without_charge, table: None, rewrites }
     }
@@ -86,10 +88,12 @@ fn random_truncation(dice: &mut Dice, of: RecordOf, _: RecordOf) -> StoreAct {
 }
 
 fn random_bit_flip(dice: &mut Dice, of: RecordOf, _: RecordOf) -> StoreAct {
+    // The file's size is not known yet. The disk takes `bit` modulo that size.
     StoreAct::FlipBit { of, bit: dice.below(1 << 16) as u32 }
 }
 
 fn random_unreadable_sector(dice: &mut Dice, of: RecordOf, _: RecordOf) -> StoreAct {
+    // The disk takes `sector` modulo the file's number of sectors.
     StoreAct::Unreadable { of, sector: dice.below(4) as u32 }
 }
 
@@ -220,8 +224,8 @@ fn pick_two_bursts(
     Some(BurstPair { target: target.clone(), other: other.clone() })
 }
 
-/// Replays one of a burst's frames within one margin of `after_us`, and starts another burst in its stream
-/// within two. The replay reveals lost replay state, and the new burst shows whether the stream still works.
+/// Probes the stream of an `earlier` burst. A replay of one of its frames, up to one margin after `after_us`,
+/// reveals lost replay state. A new burst, up to two margins after it, shows whether the stream still works.
 fn resume_and_replay(draft: &mut Draft<'_>, earlier: &PlannedBurst, after_us: u64, dice: &mut Dice) {
     let PlannedBurst { from, burst, .. } = earlier;
     let frame = FrameName {

@@ -1,7 +1,7 @@
 //! The default mode of `groundhog bench admissions`: measures throughput and latency on the real disk.
 //!
-//! Each number of admissions in flight gets a new store and one row of the table. For comparison, each row
-//! also has the *raw* rate: serial durable writes without the engine.
+//! Each row of the table keeps a fixed number of admissions in flight (a `ClosedLoop`) on a new store. For
+//! comparison, it also has the *raw* rate: serial durable writes without the engine.
 
 use super::Arguments;
 use super::closed_loop::{ClosedLoop, Timings};
@@ -171,7 +171,8 @@ pub fn prepare_transactions(streams: Option<u32>, now: WallMs) -> Vec<Verified> 
         // Every account signs through its first delegated key.
         let delegatee = 0;
         let origin = signer(stream / classes, delegatee);
-        let payload = sign_payload(&origin, class, sequence, u128::from(*number), now);
+        let transaction_id = u128::from(*number);
+        let payload = sign_payload(&origin, class, sequence, transaction_id, now);
         verify(payload, Bugs::NONE, now).expect("it was just signed")
     };
     let mut transactions = Vec::new();

@@ -8,7 +8,7 @@
 //! `ZERO_MESSAGE` are the highest and the lowest id. `life` is the number of a boot.
 //!
 //! A `passage` is how a frame reached admission. `HONEST` is the original copy, sent directly and in order.
-//! `DISHONEST` and `LAST_COPY` each differ from it in one field.
+//! `DISHONEST` clears its `honest` flag, and `LAST_COPY` has the highest copy number.
 
 use super::*;
 use crate::protections::streams::event::{Freed, World};
@@ -37,7 +37,7 @@ pub(super) fn sending_events() -> Vec<Event<'static>> {
     all
 }
 
-/// The workload asks for a message, which may not be sent.
+/// The workload asks for a message, or the message is dropped before it is sent.
 fn intended_sends() -> Vec<Event<'static>> {
     vec![
         Event::World(World::Intended {

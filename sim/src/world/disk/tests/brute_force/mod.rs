@@ -7,12 +7,15 @@
 //! than `CHOICES_MAX` are pending. Tests that need only one outcome let `coin(bits, choice)` decide
 //! pseudo-randomly whether each choice is kept.
 //!
-//! A `DiskPair` holds a disk and its reference model. All files are below the directory `d`, which always
-//! exists. A *record*, built by `record(generation, length)`, is file content that reveals its version, or
-//! *generation*, and whether it is complete.
+//! A `DiskPair` holds a disk and its reference model. The model supports only `plain_action`s, with renames
+//! inside one directory. `any_action` adds faults, partial writes and process crashes, which need
+//! `apply_any`. `deterministic_action` omits those that depend on operation numbers.
 //!
-//! `Disk::state` is a digest of what the next boot would find. Unlike an image, it can ignore the content of
-//! temporary files.
+//! All files are below the directory `d`, which always exists. `record(generation, length)` builds file
+//! content that reveals its version (*generation*) and whether it is complete.
+//!
+//! A `State` is a digest of what the next boot would find. Unlike an `Image`, which lists every path and its
+//! content, it can ignore temporary files. `Disk::images` identifies each image by its `State`.
 
 mod actions;
 mod disk_pair;
@@ -39,7 +42,7 @@ fn profile() -> impl Strategy<Value = DiskProfile> {
     prop_oneof![Just(DiskProfile::Strict), Just(DiskProfile::Ordered)]
 }
 
-/// What a reader sees on the disk now.
+/// What a reader sees on the disk now, with each file's bytes as run-length text.
 fn visible_image(disk: &Disk) -> Image {
     let mut image = Image::new();
     for directory in ["d", DIRECTORIES[0], DIRECTORIES[1]] {
@@ -97,7 +100,7 @@ fn brute_force_states(disk: &Disk, is_unread: IsDeletedUnread<'_>) -> BTreeSet<S
     crashed_disks(disk).iter().map(|survivor| survivor.state(is_unread)).collect()
 }
 
-/// Checks that `images` lists every state once, and that the listed survivors reproduce it.
+/// Checks that `images` lists every state once, and that keeping the listed choices reproduces it.
 fn check_images(disk: &Disk, is_unread: IsDeletedUnread<'_>) -> Result<(), TestCaseError> {
     let Images { images, complete } = disk.images(is_unread, MAX_IMAGES);
     prop_assert!(complete);
@@ -193,6 +196,7 @@ proptest! {
         // creates and removes `d/u`. That shifts its operation and inode numbers, which must not matter.
         let mut pairs =
             [DiskPair::new(profile, Renames::Anywhere), DiskPair::new(profile, Renames::Anywhere)];
+        // Both start with a durable file that no action touches.
         for pair in &mut pairs {
             let file = pair.disk.create_durable("d/kept", record(UNTOUCHED_GEN, 5));
             pair.disk.close(file);

@@ -1,9 +1,11 @@
 //! The checker of `groundhog bench admissions --kill`.
 //!
-//! A worker process is repeatedly killed and restarted. Each start is an *incarnation*, which violation
-//! messages call a boot. The checker reads only the [`Line`]s that the workers print. It checks that no
-//! transaction is admitted twice, no sequence number is signed twice, no new transaction is refused, and a
-//! kill skips at most one lease of sequences.
+//! A worker process is repeatedly killed and restarted. Each start is an *incarnation*, or boot. The worker
+//! is both sender and receiver. It first *resubmits* earlier transactions as replays, then signs new ones.
+//!
+//! The checker reads only the [`Line`]s that the workers print. It checks that no transaction is admitted
+//! twice, no sequence number is signed twice, no new transaction is refused, and a kill skips at most one
+//! lease of sequences.
 
 use groundhog_engine::streams::SEQUENCE_LEASE;
 use groundhog_reports::{Exit, Failure};
@@ -247,7 +249,7 @@ mod tests {
 
     #[test]
     fn a_kill_skips_at_most_one_lease() {
-        // A lease has 64 sequences. A restart may therefore skip 2 to 65, but not 1 to 65.
+        // A lease has 64 sequences. A restart may therefore skip #2 to #65, but not #1 to #65.
         let skips_64 = check(vec![vec![signed_at(0, A), signed_at(1, B)], vec![signed_at(66, C)]]);
         assert!(violated_ids(&skips_64).is_empty());
         assert_eq!(skips_64.most_skipped, 64);

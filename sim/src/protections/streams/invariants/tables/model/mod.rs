@@ -1,12 +1,13 @@
-//! The model behind `streams/tables`, which predicts each decision of one incarnation (boot) of a node.
-//! Windows and quotas have their own models, so their answers are taken as given.
+//! The model behind `streams/tables`. It mirrors the sender table, receiver table and custody of one
+//! incarnation (boot) of a node, to predict each decision of the engine. Windows and quotas have their own
+//! models, so their answers are taken as given.
 //!
 //! The engine decides three kinds of request, and its handling of one request is a *transition*:
 //!
 //! - A *reservation* gives a sender its next sequences. This file checks reservations.
 //! - An *admission* accepts or refuses a transaction, and a *take* hands mail from custody to the
-//!   application. `receiver` checks both. The monitor announces each as a [`Call`]. The engine then reports
-//!   its side effects, such as retirements, and finally its decision.
+//!   application. The `receiver` module checks both. The invariant first stores the request in the model as a
+//!   [`Call`]. The engine then reports its side effects, such as retirements, and finally its decision.
 //!
 //! The model applies each request to its own tables, and compares the two outcomes as a [`Ruling`]. A record
 //! is *bad* if the node could not restore it at boot.
@@ -45,7 +46,9 @@ pub struct Call {
     digest: [u8; 32],
     /// `None` for a take.
     introducer: Option<Introducer>,
+    /// The number of spent streams that the engine removed during the call.
     retirements: u32,
+    /// The number of custody entries that expired during the call.
     expired_mails: u32,
     /// The limit that made the engine refuse a new stream.
     limit_met: Option<CapacityLimit>,
@@ -87,7 +90,7 @@ pub struct Model {
     /// The record of the stream that was added last to each table, indexed by `Table`. A refusal for lack of
     /// room depends on that record, because the table would have room again if its write were rolled back.
     newest_records: [Option<RecordName>; 2],
-    /// How full the table, its shares and custody should be.
+    /// How full the receiver table, its introducers' shares and custody should be.
     expected_usage: TableUse,
     /// The version of `contents` from which `expected_usage` was computed.
     usage_version: u64,
@@ -120,6 +123,7 @@ impl Model {
             EngineEvent::Transition { record, decision, .. } => {
                 self.check_call(Some(record), decision, now)?
             }
+            // Link-local traffic has an in-memory window and no record.
             EngineEvent::LinkLocal { decision, .. } => self.check_call(None, decision, now)?,
             EngineEvent::Retired { record, .. } => self.check_retirement(record)?,
             EngineEvent::LimitMet { limit, .. } => self.current_call()?.limit_met = Some(limit),
