@@ -1,5 +1,7 @@
 //! Group commit: makes many changes to an engine's in-memory tables durable with one write.
 //!
+//! Each entry of the tables is stored as one *record*, a file in the record store.
+//!
 //! A *transition* is one atomic operation on the tables. [`GroupCommit::transact`] runs it under a lock, adds
 //! the records that it changed to the *gathering* batch, and returns a [`Ticket`]: a future that yields the
 //! transition's result once that is durable. One writer task takes each batch in turn and writes it to the
@@ -19,7 +21,7 @@
 //! - *Order.* Each record's durable values follow the order in which the transitions took the lock, because
 //!   one writer writes the batches in order.
 //! - *Fail closed.* A failed batch fails and undoes every pending transition: its own, and those of the batch
-//!   gathering behind it. This counts as one failure.
+//!   gathering behind it. The counter of failed batches rises by only one.
 //! - *Latency.* A transition waits for at most two batch writes: the one in flight, then its own.
 //!
 //! A transition completes before [`GroupCommit::transact`] returns, so dropping its ticket only abandons the
@@ -80,7 +82,7 @@ pub trait State: Send + 'static {
     fn undo(&mut self, undo: Self::Undo);
 
     /// A digest of everything that a failed batch must restore. It is only reported in the event of a failed
-    /// batch, so that an observer can check that the rollback restored the tables.
+    /// batch, so that the simulator can check that the rollback restored the tables.
     fn digest(&self) -> [u8; 32];
 }
 
@@ -156,7 +158,7 @@ impl<'a, S: State> Staging<'a, S> {
     }
 
     /// Makes the result available without waiting for any batch. This is correct only if the result depends
-    /// on no pending write.
+    /// on no pending write. If the transition stages no record, its memory-only changes are then final.
     pub(crate) fn release_early(&mut self) {
         self.releases_early = true;
     }
@@ -168,8 +170,8 @@ impl<'a, S: State> Staging<'a, S> {
         self.is_buffered = true;
     }
 
-    /// Declares that the result depends on the record of `key`, or on its absence. This is reported to
-    /// observers in events. It does not change which batch the result waits for.
+    /// Declares that the result depends on the record of `key`, or on its absence. This appears only in
+    /// events, for the simulator to check. It does not change which batch the result waits for.
     pub fn depend_on(&mut self, key: S::Key) {
         self.read_keys.push(key);
     }
@@ -208,7 +210,8 @@ impl<S: State> Shared<S> {
     }
 }
 
-/// Tells the writer to exit when the last [`GroupCommit`] clone is dropped.
+/// Tells the writer to exit when the last [`GroupCommit`] clone is dropped. `Shared` cannot do that in its
+/// own `drop`, because the writer keeps it alive.
 struct ShutdownGuard<S: State> {
     shared: Arc<Shared<S>>,
 }
@@ -290,7 +293,6 @@ impl<S: State> GroupCommit<S> {
             core.mark_dirty(key, WriteReason::Suspect);
         }
 
-        // Run the transition.
         let transition = core.next_transition;
         core.next_transition.0 += 1;
         let mut staging = Staging::new(transition, &mut core.gathering);
@@ -301,7 +303,8 @@ impl<S: State> GroupCommit<S> {
         core.gathering.is_buffered |= is_buffered;
         staged.iter().for_each(|key| core.mark_dirty(*key, WriteReason::Changed));
 
-        // These two values only appear in events. `Roles` counts the changed records of each table.
+        // Events report how many records of each table changed, and which generations the result depends on:
+        // those of the records that it read or changed. Neither value affects the commit.
         let record_counts = Roles::of(staged.iter().map(|key| core.state.table(*key)));
         read_keys.extend(staged.iter().copied());
         let dependencies = core.generations_of(&mut read_keys);

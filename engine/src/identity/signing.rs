@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 
-/// How a node signs and verifies. Keys, their DIDs (account ids) and the order of those are the same
-/// under both variants.
+/// How a node signs and verifies. The choice affects only signatures, not keys or account ids.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Crypto {
@@ -34,7 +33,7 @@ crate::named! {
         Payload = "groundhog:payload",
         /// A delegator's signature over its delegatee's key.
         Delegation = "groundhog:delegation",
-        /// A destination's signature over the two digests of a fork.
+        /// A destination's signature over a fork: the digests of two transactions with the same sequence.
         ForkEvidence = "groundhog:fork-evidence",
         /// A holder's signature over mail and the instant at which it began to hold it.
         HeldMail = "groundhog:held-mail",
@@ -43,7 +42,7 @@ crate::named! {
     }
 }
 
-/// The length of a statement without its domain: a digest or key, and two numbers.
+/// The length of a statement without its domain: the 32-byte body and two 8-byte numbers.
 #[doc(hidden)]
 pub const STATEMENT_BYTES: usize = 48;
 
@@ -98,8 +97,8 @@ impl Statement {
 pub struct PublicKey(pub [u8; 32]);
 
 impl PublicKey {
-    /// The DID (decentralised identifier): the last 20 bytes of SHA-256 of the key. Each call hashes again,
-    /// so keep the result.
+    /// The key's account id, or DID (decentralised identifier): the last 20 bytes of its SHA-256. Each call
+    /// hashes again, so keep the result.
     pub fn did(&self) -> Did {
         Did(*sha256(&[&self.0]).last_chunk().expect("a hash has 32 bytes"))
     }
@@ -178,7 +177,7 @@ impl fmt::Debug for KeyPair {
     }
 }
 
-/// SHA-256 of the concatenated parts. A simulation may reuse a remembered digest.
+/// SHA-256 of the concatenated parts. A simulation may take the digest from a cache.
 #[doc(hidden)]
 pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
     #[cfg(feature = "signature-memo")]

@@ -1,8 +1,9 @@
 //! The receiving side of the receipt protocol: a message is recorded, then acknowledged, then handled.
 //!
-//! To *answer* a message is to write its receipt. An *introduction* is the exchange in which two devices
-//! first establish their identities. Its first message is the *opening*, which is answered with a notice
-//! instead of a receipt. The sending side is in `sending.rs`.
+//! An *attempt* is one transmission of a message, and the *seen table* records the recent ones. To *answer*
+//! an attempt is to write its receipt. An *introduction* is the exchange in which two devices first establish
+//! their identities. Its first message is the *opening*, which is answered with a notice instead of a
+//! receipt. The sending side is in `sending.rs`.
 //!
 //! A receipt waits only for the connection, never for a handler. Every copy of an attempt is answered, unless
 //! its sender asked for no receipt. A copy is not handled if the seen table still remembers the attempt. The
@@ -214,6 +215,7 @@ impl Receipts {
     }
 
     /// Checks and records attempt `number` of a message, and spawns the task that answers and handles it.
+    /// If the machine is shutting down, spawning fails and the message is dropped.
     fn receive_message(&self, from: Sender, message: Message, number: u32) -> Result<Received, Dropped> {
         let Inner { host, config, .. } = &*self.0;
         let attempt = Attempt { peer: from.identity(), message: message.id, number };

@@ -1,4 +1,5 @@
-//! Transactions, which are messages as their origin signs them, and the time at which they are [`spent`].
+//! Transactions, which are messages as their origin signs them. A transaction is [`spent`] once no node can
+//! accept a copy of it any more.
 //!
 //! A transaction is encoded as: destination, id, sequence, optional *reply path* (the relay for replies),
 //! length-prefixed data, issue time, lifetime, and the origin's [`Seal`] (its delegation and signature).
@@ -142,7 +143,7 @@ impl Transaction {
         Ok(Self { encoded, data, kind, destination, id, sequence, reply_via, issued, lifetime_ms, seal })
     }
 
-    /// Decodes a transaction at the reader's position in `bytes`. Only the fixed-size fields are copied.
+    /// Decodes a transaction at the reader's position in `bytes`. The data shares the buffer of `bytes`.
     pub(super) fn read(bytes: &Bytes, reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let start = reader.position();
         let destination = Did(reader.array("destination")?);
@@ -190,12 +191,13 @@ impl Transaction {
         signed_hash(self.destination, self.id, self.sequence, self.reply_via, &self.data)
     }
 
-    /// The last instant at which it may be delivered.
+    /// The last instant of its lifetime, by the origin's clock.
     pub const fn expires(&self) -> WallMs {
         self.issued.plus_ms(self.lifetime_ms)
     }
 
-    /// The statement to sign for `purpose`: the transaction's hash, issue time and lifetime.
+    /// The statement to sign: the transaction's hash, issue time and lifetime. The origin signs it with
+    /// `Purpose::Transaction`, and each hop with `Purpose::Payload`.
     #[doc(hidden)]
     pub fn statement(&self, purpose: Purpose, network_id: NetworkId) -> Statement {
         Statement::new(purpose, network_id, &self.signed_hash(), [self.issued.0, self.lifetime_ms])
@@ -231,7 +233,7 @@ pub(super) fn spent_with_bugs(transaction: &Transaction, bugs: Bugs) -> WallMs {
 /// Why bytes could not be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The format marker is missing.
+    /// The fixed prefix that identifies the format is missing.
     #[error("the bytes do not begin with the marker")]
     NoMarker,
     /// The frame contains references that are valid only on its own connection.

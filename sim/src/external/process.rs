@@ -5,8 +5,8 @@
 //! that all of its threads are blocked. A [`Turn`] holds the file operations up to that point.
 //!
 //! There are two ways to run a turn. `wait_for_answer` keeps waiting while the program is asleep, and
-//! advances its clocks so that its timers fire. `take_turn` returns as soon as it is asleep. Replicas and
-//! their shared server need that, because each may be waiting for the other.
+//! advances its clocks so that its timers fire. `take_turn` returns as soon as it is asleep. That is needed
+//! if programs share a server, because a program and the server may each be waiting for the other.
 //!
 //! The methods of [`Process`] block in real time, during which no simulated time passes.
 
@@ -46,8 +46,9 @@ pub enum TurnEnd {
     TimedOut,
 }
 
-/// The file operations of one turn, and why it ended.
+/// What the program did in one turn, and why the turn ended.
 pub struct Turn {
+    /// The file operations.
     pub batch: Batch,
     pub end: TurnEnd,
 }
@@ -107,8 +108,8 @@ impl Process {
         self.clock.is_some() && self.threads.processes().into_iter().any(clock::is_ignored_by)
     }
 
-    /// Whether a thread is in a sleep that only the simulated clock ends. As a side effect, such a thread
-    /// wakes up and reads the clock again.
+    /// Whether a thread is in a sleep that only the simulated clock ends. As a side effect, each sleeping
+    /// thread checks the clock again.
     pub fn has_sleeper(&self) -> bool {
         self.clock.as_ref().is_some_and(SharedClock::wake_sleepers)
     }
@@ -190,7 +191,8 @@ impl Process {
         self.time_left -= length;
     }
 
-    /// The number of attempts to connect to `{port}` since the previous call.
+    /// The number of attempts since the previous call to connect to the port that replaces `{port}` in the
+    /// command.
     pub fn take_connection_attempts(&mut self) -> u64 {
         self.output.take_connection_attempts()
     }

@@ -13,7 +13,8 @@ pub const MAX_ACTIONS: usize = 1_000_000;
 /// The most faults that a plan may hold.
 pub const MAX_FAULTS: usize = 1_000_000;
 
-/// The maximum number of disk changes whose survival a planned crash may specify.
+/// A planned crash can list which of the disk's unflushed changes survive it. This is the most changes that
+/// it may choose from.
 pub const MAX_SURVIVORS: u32 = 1 << 20;
 
 /// A plan is malformed, invalid or in an unsupported format.
@@ -91,8 +92,8 @@ impl Plan {
 
     fn check_node_count(&self) -> Result<(), PlanError> {
         let node_count = self.nodes.len();
-        // Steady traffic may add nodes beyond the limit. Counting those parses the actions, so do it only if
-        // necessary.
+        // The senders of steady traffic and their relays may exceed the limit. Counting them parses the
+        // actions, so do it only if necessary.
         let is_within_limit = node_count <= MAX_NODES || node_count <= MAX_NODES + traffic::extra_nodes(self);
         let problem = format_args!("it has {node_count} nodes, but 1 to {MAX_NODES} are allowed");
         ensure(node_count > 0 && is_within_limit, "plan", problem)
@@ -107,13 +108,14 @@ impl Plan {
         Ok(())
     }
 
-    /// Checks that the protection declares every bug, kind of fault, invariant and deviation that the plan
-    /// names.
+    /// Checks that the protection's *vocabulary*, the ids that it declares, has every bug, kind of fault,
+    /// invariant and deviation that the plan names.
     fn check_ids(&self) -> Result<(), PlanError> {
         let protection = self.protection.id();
         let vocabulary = self.protection.vocabulary();
         // Looking up the bugs fails on an unknown id.
         vocabulary.bugs(&self.bugs).map_err(|problem| PlanError::wrong("plan", problem))?;
+        // `swarm` records the level that swarm testing chose for each kind of fault.
         for kind in self.swarm.keys() {
             let mut declared_kinds = vocabulary.keys().filter_map(|key| key.kind.as_ref());
             let problem = format_args!("unknown variant `{kind}`, which is not a kind of fault");

@@ -42,8 +42,8 @@ impl<'a> DiskView<'a> {
         Self { disks, nodes, root, link_delays: None, explanations: None }
     }
 
-    /// Adds the state that belongs to no single node: the delays that faults caused on links, and the list
-    /// that collects the invariants' explanations.
+    /// Adds the part of the fault record that belongs to no single node: the delays that faults caused on
+    /// links. Also adds the list that collects the invariants' explanations.
     pub(super) const fn with_fault_record(
         self,
         link_delays: &'a LinkDelays,
@@ -93,7 +93,7 @@ fn parse_record(content: Option<Option<Bytes>>) -> RecordImage {
 
 impl View for DiskView<'_> {
     /// Appends the record's generation, which is the number of the batch that wrote it, in each state that a
-    /// power failure could leave.
+    /// power failure could leave. `None` means that the record is absent or torn.
     fn surviving_generations(&self, node: NodeId, record: RecordName, into: &mut Vec<Option<u64>>) {
         // This is a hot path, so `with_record_path` is used to save allocations.
         let contents = with_record_path(self.root, record, |path| self.disk(node).possible_contents(path));
@@ -185,6 +185,7 @@ impl View for DiskView<'_> {
     }
 
     fn loaded_records(&self, node: NodeId) -> Vec<LoadedRecord> {
+        // Prefer the names that this boot found when it listed its store.
         let Some(listed) = self.fault_record(node).and_then(|faults| faults.reads.listed_names()) else {
             return load_visible_records(self, node);
         };
@@ -218,7 +219,7 @@ impl View for DiskView<'_> {
         }
     }
 
-    /// The state that the node publishes to invariants, if it is ready.
+    /// Asks a ready node for the state that it publishes to invariants, such as its counters.
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {
         let published_state = self.nodes[node.index()].state_provider.as_ref()?;
         published_state()

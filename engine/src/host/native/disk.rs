@@ -4,8 +4,8 @@
 //! two kinds of request: a `DiskRequest` is a basic operation on a file or directory, and a `FileRequest` is
 //! an additional one for updating or reading part of a file. Every function here blocks.
 //!
-//! A process locks a directory by locking a hidden *lock file* in it. The lock is held through a handle in
-//! the same table, which is registered under the directory's path.
+//! A process locks a directory by locking a hidden *lock file* in it. The open lock file has a handle in
+//! the same table, under the directory's path. The caller that holds this handle is the directory's *owner*.
 
 use super::lock::{self, LOCK_FILE};
 use crate::host::disk::{
@@ -36,7 +36,8 @@ pub(super) struct Files {
     /// `O_APPEND` cannot be used instead, because on Linux it also redirects the handle's positional writes
     /// to the end.
     append_locks: [Mutex<()>; 32],
-    /// Whether the machine only inspects the disk, and so must not create even a lock file.
+    /// Whether the disk is only being inspected. Directory locks are then shared, no lock file is created,
+    /// and `OpenWith` is refused. Other requests are not restricted.
     read_only: bool,
 }
 
@@ -57,9 +58,9 @@ struct OpenFile {
 /// failure. It stops after the mount point, or at the first directory that this process may not open. An
 /// error comes with the path that caused it.
 ///
-/// One gap remains. If an earlier call created `base` and then failed to flush it, the name may not be
-/// durable even after a successful flush. Removing and recreating `base` would close the gap, but an existing
-/// `base` belongs to the operator.
+/// One gap remains. If an earlier call created `base` and then failed to flush it, the kernel may have
+/// discarded that change, and a later flush succeeds without writing it. Recreating `base` would close the
+/// gap, but an existing `base` belongs to the operator and must not be removed.
 pub(super) fn prepare_base(base: &Path) -> Result<(), (PathBuf, io::Error)> {
     fs::create_dir_all(base).map_err(|error| (base.to_owned(), error))?;
     let base = base.canonicalize().map_err(|error| (base.to_owned(), error))?;
@@ -89,7 +90,6 @@ fn up_to_mount_point(base: &Path, device_of: impl Fn(&Path) -> io::Result<u64>) 
 }
 
 impl Files {
-    /// If `read_only` is set, directory locks are shared and no lock file is created.
     pub(super) fn new(base: &Path, read_only: bool) -> Self {
         Self { base: base.to_owned(), handles: Mutex::default(), append_locks: Default::default(), read_only }
     }
@@ -115,7 +115,6 @@ impl Files {
         locked(&self.handles).files.get(&file.0).map(|open| open.path.clone())
     }
 
-    /// Executes a [`FileRequest`].
     fn execute_file_request(&self, request: &FileRequest) -> Result<DiskAnswer, DiskErrorKind> {
         let answer = match request {
             FileRequest::OpenWith { .. } if self.read_only => return Err(DiskErrorKind::ReadOnly),
@@ -136,14 +135,13 @@ impl Files {
 
     /// Writes `bytes` at the end of the file, and returns its new length.
     fn append(&self, file: &File, bytes: &[u8]) -> io::Result<u64> {
-        let stripe = file.metadata()?.ino() as usize % self.append_locks.len();
-        let _guard = locked(&self.append_locks[stripe]);
+        let lock_index = file.metadata()?.ino() as usize % self.append_locks.len();
+        let _guard = locked(&self.append_locks[lock_index]);
         let end = file.metadata()?.len();
         file.write_all_at(bytes, end)?;
         Ok(end + bytes.len() as u64)
     }
 
-    /// Executes a [`DiskRequest`].
     fn execute(&self, request: DiskRequest) -> Result<DiskAnswer, DiskErrorKind> {
         let answer = match request {
             DiskRequest::Create { path } => self.register_file(File::create(self.real_path(&path))?, path),
@@ -165,8 +163,8 @@ impl Files {
         Ok(answer)
     }
 
-    /// Removes an empty directory, after its lock file. Fails with `WrongKind` if `path` is the root, a mount
-    /// point, not a directory or not empty.
+    /// Removes a directory that holds at most a lock file. Fails with `WrongKind` if `path` is the root, a
+    /// mount point or not a directory, or if it holds anything else.
     fn remove_directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
         let directory = self.real_path(path);
         let is_directory = fs::symlink_metadata(&directory)?.is_dir();
@@ -185,8 +183,8 @@ impl Files {
         Err(if is_mount_point { DiskErrorKind::WrongKind } else { error.into() })
     }
 
-    /// Removes the directory's lock file, if it has one. `held_lock` is the handle through which this machine
-    /// holds the lock, if it does. Fails if another process holds the lock.
+    /// Removes the directory's lock file, if it has one. `held_lock` is the lock's handle if it is in this
+    /// table. Fails if another process holds the lock.
     ///
     /// The file is also closed, because NFS keeps an unlinked file in its directory, under another name, for
     /// as long as it is open.
@@ -203,7 +201,8 @@ impl Files {
         Ok(())
     }
 
-    /// The handle through which this machine holds the directory's lock, if it does.
+    /// The handle of the directory's lock, if it is in this table. A handle whose lock file has since been
+    /// removed or replaced does not count.
     fn lock_handle(&self, path: &DiskPath) -> Option<FileHandle> {
         let directory = self.real_path(path);
         let is_lock = |open: &OpenFile| open.path == *path && lock::is_current(&open.file, &directory);
@@ -256,8 +255,8 @@ fn done<E>(result: Result<(), E>) -> Result<DiskAnswer, E> {
     result.map(|()| DiskAnswer::Done)
 }
 
-/// Opens a file for reading. Pipes and devices are refused, because opening or reading them may block
-/// forever. `IsADirectory` is used only because it converts to [`DiskErrorKind::WrongKind`].
+/// Opens a file or directory for reading. Pipes and devices are refused, because they may block forever.
+/// `IsADirectory` is used only because it converts to [`DiskErrorKind::WrongKind`].
 fn open_file(path: &Path) -> io::Result<File> {
     let kind = fs::metadata(path)?.file_type();
     if kind.is_file() || kind.is_dir() { File::open(path) } else { Err(ErrorKind::IsADirectory.into()) }

@@ -37,7 +37,8 @@ impl Diagram {
         notes.join(" ")
     }
 
-    /// The plan in words, with the names of the messages that each action sends.
+    /// The plan in words, with the names of the messages that each action sends. Empty if the plan is too
+    /// long to list.
     pub(super) fn plan_sentences(&self) -> Vec<String> {
         let Some(plan) = &*self.plan else { return Vec::new() };
         plan.sentences_with(|action: &Action| self.message_names_suffix(action))
@@ -66,8 +67,8 @@ impl Diagram {
         }
     }
 
-    /// Explains the short names of records in `diagram`, and each id in it that stands for several messages
-    /// at one node.
+    /// Explains the short names of records in the text of the diagram's steps. A node can also use one id of
+    /// its own for several messages, so this lists the messages behind each such id.
     fn legend(&self, diagram: &SequenceDiagram) -> Vec<String> {
         let mut sentences = Vec::new();
         for (record, content) in &self.rows.records {

@@ -7,7 +7,8 @@
 //!
 //! - A *target* is a scenario or plan, identified by its index in [`Results::targets`].
 //! - A *cause* is a group of failing runs that probably show the same bug. Each is shrunk and reported once.
-//! - A [`Part`] is the result of a phase other than the seeds, such as the regression cases.
+//! - A *phase* is one stage of a command. The *tally* holds the results of the phase that runs the targets'
+//!   seeds. A [`Part`] is the result of any other phase, such as the regression cases.
 //! - A *shard* is one machine's share of a nightly run.
 
 pub mod causes;
@@ -118,15 +119,15 @@ pub struct OtherResults {
     explanations: BTreeMap<ViolationKey, Explanation>,
     /// The results of the random-settings phase.
     random: RandomTally,
-    /// The work that this run had no time for.
+    /// The work that a nightly run had no time for, and leaves to the next.
     backlog: Backlog,
     /// After how many seeds each injected bug was detected.
     detected_after: BTreeMap<String, u64>,
-    /// The duration of all runs, excluding shrinking.
+    /// The duration of all runs, excluding shrinking. `None` while the clock is running.
     run_time: Option<Duration>,
-    /// The time spent before this run was resumed.
+    /// The time that the command had spent before it was resumed.
     run_time_before_resume: Duration,
-    /// The locked output folders of failing seeds.
+    /// The output folders of failing seeds. Keeping them here keeps them locked against other commands.
     locked_folders: BTreeMap<PathBuf, RunFolder>,
     /// The content of `trace.json`, which lists the events of a single run. `None` if there are too many.
     trace: Option<String>,
@@ -166,13 +167,13 @@ impl OtherResults {
 
     /// The result of shrinking `cause`, if that has been tried.
     fn minimal(&self, cause: &Cause) -> Option<&ShrinkResult> {
-        self.minimal.get(&cause.key()).map(|(.., minimal)| minimal)
+        self.minimal.get(&cause.key()).map(|(_target, _seed, shrink_result)| shrink_result)
     }
 
-    /// The timelines of all failures, including the events that their diagrams hide.
+    /// The timeline of each violation that has an explanation, including the events that its diagram hides.
     fn timelines(&self) -> Vec<Timeline> {
-        let minimal = self.minimal.values().filter_map(|(.., minimal)| minimal.explanation());
-        minimal.chain(self.explanations.values()).map(|explanation| explanation.timeline.clone()).collect()
+        let shrunk = self.minimal.values().filter_map(|(.., shrink_result)| shrink_result.explanation());
+        shrunk.chain(self.explanations.values()).map(|explanation| explanation.timeline.clone()).collect()
     }
 }
 
@@ -270,7 +271,8 @@ impl<'a> Results<'a> {
         self.add_part(part, failures);
     }
 
-    /// Stops the clock, so that the reported duration excludes shrinking.
+    /// Stops the clock, so that the reported duration excludes shrinking. It ignores any time before a
+    /// resume, because its only caller, `run`, does not resume.
     pub fn stop_clock(&self) {
         self.other_results().run_time = Some(self.started.elapsed());
     }

@@ -2,7 +2,8 @@
 //!
 //! A planned fault may never strike, or strike something unrelated. Invariants therefore ask the
 //! [`View`](super::view::View) for these effects instead of reading the plan. An [`Effect`] describes damage
-//! to one file, a [`LoadedRecord`] what a boot read, and a [`ClockSpan`] the errors of a clock.
+//! to one file, a [`LoadedRecord`] what a boot read, and a [`ClockSpan`] the errors of a clock. An
+//! `Explanation` links a violation to the effects that caused it.
 //!
 //! A node's store keeps each record in a file of its own, and a marker file that shows that the record should
 //! exist. The marker distinguishes a lost record from one that was never written.
@@ -90,7 +91,7 @@ pub enum EffectCause {
     BadSector,
     /// A sector of a write landed in the wrong file.
     MisdirectedWrite,
-    /// The file was changed from outside the node's program.
+    /// The file was changed from outside the node's program, as an operator might do.
     Operator,
     /// The disk was replaced with an earlier copy.
     Backup,
@@ -100,7 +101,8 @@ impl EffectCause {
     /// Whether even a correct program loses data to this fault.
     ///
     /// A correct program flushes what it relies on, and handles the errors of its writes and flushes. Power
-    /// failures and those errors can therefore explain a violation, but never excuse one.
+    /// failures and those errors can therefore explain a violation, but never excuse one. A read error is
+    /// unavoidable, because no program can use data that it cannot read.
     pub const fn is_unavoidable(self) -> bool {
         !matches!(self, Self::PowerFailure | Self::FailedFlush | Self::WriteError)
     }
@@ -152,7 +154,7 @@ pub struct Effect {
     pub number: u64,
     /// When it happened.
     pub at: SimTime,
-    /// The node's latest incarnation that had booted by then.
+    /// The boot during which it happened, or the previous boot if the node was down.
     pub life: Life,
     /// The fault of the plan that caused it, if any. A restored backup has none, because it is an action.
     pub fault: Option<FaultId>,

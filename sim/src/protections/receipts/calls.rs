@@ -59,7 +59,8 @@ impl Observer {
     }
 }
 
-/// Identifies an *answer*: a receipt, or the notice that an introduction's opening has arrived.
+/// Identifies an *answer*: a receipt, or the notice that an introduction's opening has arrived. The
+/// reference model tracks answers by this key.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct AnswerKey {
     pub to: Did,
@@ -176,8 +177,9 @@ pub(super) enum WriteResult {
 pub(super) struct CopyTag(pub u64);
 
 impl CopyTag {
-    pub fn appended_to(self, frame: &[u8]) -> Bytes {
-        [frame, &self.0.to_be_bytes()].concat().into()
+    /// Appends the tag to a payload, or to a frame that ends with its payload.
+    pub fn appended_to(self, bytes: &[u8]) -> Bytes {
+        [bytes, &self.0.to_be_bytes()].concat().into()
     }
 
     /// The tag at the end of a message's payload, or 0 if the payload is too short to hold one.
@@ -238,6 +240,7 @@ impl ObservedReceipts {
         self.observer.observe(Call::SendEnded { to, id, result });
     }
 
+    /// Passes a frame to the engine, without a limit on its backlog. `probes::backlog` tests that limit.
     pub fn receive(&self, from: Sender, bytes: &Bytes) -> Result<Received, Dropped> {
         let max_backlog = usize::MAX;
         let verdict = self.receipts.receive_within(max_backlog, from, bytes).map_err(|reason| match reason {

@@ -68,8 +68,8 @@ struct NewMessage {
 pub(in crate::program) struct Delivers {
     /// The reasons for which the program may refuse a new message on any node.
     expected_refusals: &'static [&'static str],
-    /// The record that a sender needs in order to send, if the program declares one. Only a fault's damage to
-    /// that record then excuses a withheld message.
+    /// The record without which a sender withholds its messages, if the program declares one. Damage to any
+    /// other record then does not excuse a withheld message.
     lease: Option<RecordName>,
     /// The time of quiescence, and each node's readiness and restarts since then.
     recovery: Recovery,
@@ -118,8 +118,8 @@ impl Delivers {
         }
     }
 
-    /// Forgets the refusal that a *challenge* has recorded. A challenge asks the sender to retry, and the
-    /// retry decides the message's fate.
+    /// A *challenge* is a refusal that asks the sender to retry. This forgets that refusal, so that the retry
+    /// decides the message's fate.
     fn forget_challenge(&mut self, id: MessageId) {
         if let Some(message) = self.messages.get_mut(&id)
             && matches!(message.fate, Fate::Refused { .. })
@@ -181,7 +181,8 @@ impl Judge for Delivers {
 
     fn begin(&mut self, plan: &Plan) {
         self.recovery = Recovery::new(plan);
-        self.settling_ns = plan.record_commit_ns().saturating_mul(FAILING_BATCHES);
+        let one_commit_ns = plan.record_commit_ns();
+        self.settling_ns = one_commit_ns.saturating_mul(FAILING_BATCHES);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {

@@ -100,8 +100,9 @@ impl LoadFalls {
         self.longest_send_ns = self.longest_send_ns.max(clocks.longest_ns(self.timing.longest_send_ns()));
     }
 
-    /// Disables the check if this delivery can make a correct node handle a message again: the frame is so
-    /// late that the window closes, or it is a duplicate that the seen table may have evicted.
+    /// Disables the check if this delivery can make a correct node handle a message again. That is so if the
+    /// frame, whether a message or a receipt, is so late that the window closes. It is also so for a
+    /// duplicate that the seen table may have evicted.
     fn record_delivery(&mut self, now: SimTime, frame: FrameNumber, duplicate: bool) {
         let sent_at = self.in_flight.remove(&frame).unwrap_or(now);
         let Some(faults_ended_at) = self.faults_ended_at else { return };
@@ -124,8 +125,8 @@ impl LoadFalls {
         let ReceiverStep { step, node, message, .. } = current;
         let is_settled = self.has_settled(found.at);
         let load = self.nodes.entry(node).or_default();
-        // No event marks the moment at which the run settles. So each step saves the backlog that it finds,
-        // and `discard_counts` clears that value until the run has settled.
+        // No event marks the moment at which the run settles, so the first step after it must save the
+        // backlog. Earlier steps save it too, but `discard_counts` below clears their value.
         let initial_backlog = *load.initial_backlog.get_or_insert(load.backlog);
         let minute = self.minutes.entry(found.at.0 / (60 * SECOND_NS)).or_default();
         match step {
@@ -141,7 +142,9 @@ impl LoadFalls {
                 load.handlers_started += 1;
                 minute.handlers_started += 1;
             }
+            // These copies leave the backlog without being handled.
             Step::Abandoned | Step::Duplicate => load.backlog = load.backlog.saturating_sub(1),
+            // These steps change no count, so there is nothing new to check.
             Step::Answered | Step::Finished => return,
         }
         if is_settled {
@@ -196,7 +199,8 @@ impl Judge for LoadFalls {
             Event::FrameSent { frame, from, .. } => {
                 self.in_flight.insert(frame, now);
                 if self.faults_ended_at.is_some() {
-                    self.widen_bounds(found.view.clock_span(from, now, now));
+                    let sender_clocks_now = found.view.clock_span(from, now, now);
+                    self.widen_bounds(sender_clocks_now);
                 }
             }
             Event::FrameDelivered { frame, duplicate, .. } => self.record_delivery(now, frame, duplicate),

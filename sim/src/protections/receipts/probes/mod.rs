@@ -37,8 +37,8 @@ use std::time::Duration;
 /// Lets the tasks of one probe run before the next begins, so that the order of their calls is unambiguous.
 const MIN_PAUSE: Duration = Duration::from_micros(10);
 
-/// Long enough for all work to end under the default limits. A send with its retries takes up to 37.4 s, and
-/// a message is deferred for up to 60 s while its sender is being introduced.
+/// Long enough for all work to end under the default limits. A send takes up to 37.4 s (three windows of
+/// 10 s, and the delays between them), and a message is deferred for up to 60 s.
 const UNTIL_IDLE: Duration = Duration::from_secs(100);
 
 /// The attempt number that asks for no receipt.
@@ -91,7 +91,8 @@ pub(super) async fn run(peer: Peer, config: Config) {
     backlog::check_limit(&prober.peer).await;
     // The flood fills the engine's tables. It comes last, so that an entry which the engine has leaked during
     // the probes makes a table fill early.
-    if config.faults.probe_floods == 1 {
+    let is_flood_enabled = config.faults.probe_floods == 1;
+    if is_flood_enabled {
         prober.flood().await;
     }
 }
@@ -135,7 +136,7 @@ impl Prober {
         self.receipts.report_counters();
     }
 
-    /// The first attempt of a new message of this kind. The peer is always the same.
+    /// The first attempt of a new message of this kind, always with the same remote device.
     fn fresh_attempt(&mut self, kind: Kind) -> Attempt {
         self.id_count += 1;
         let mut message = MessageId(numbered_id(self.id_count));
@@ -148,8 +149,8 @@ impl Prober {
 
     /// Passes a copy of a message to the engine. Its payload makes the handler follow `script`.
     fn deliver_message(&mut self, attempt: Attempt, binding: Binding, script: Script) {
-        // The payload is the script, and a tag by which the model recognises this copy. The first copy tests
-        // an empty payload instead, which reads as tag 0.
+        // The payload is the script, and a tag by which the model recognises this copy. Copy 0 tests an empty
+        // payload instead. It needs no tag, because a missing tag reads as 0.
         let body = if self.copy_count == 0 {
             Bytes::new()
         } else {
@@ -176,6 +177,7 @@ impl Prober {
     /// Starts a send in a task of its own, and cancels it after `cancel_after` if that is given.
     fn send(&mut self, to: Did, id: MessageId, cancel_after: Option<Duration>) {
         let kind = kind_of(id);
+        // The protocol expects no receipt for an opening, or on a device that cannot read receipts.
         let awaits_receipt = kind != Kind::Opening && self.config.reads_receipts(self.peer.id());
         // Skip a repeated send without a receipt, which the model could not tell from the first.
         if !awaits_receipt && !self.sends_without_receipt.insert((to, id)) {

@@ -3,6 +3,8 @@
 //!
 //! The callbacks receive a `GeneralPlan`, which holds a protection's own parts as JSON. `StreamsPlan::of`
 //! parses those parts into the types of streams.
+//!
+//! A plan can have a *ring*, an overlay network whose members route messages for each other.
 
 use super::node;
 use super::prelude::*;
@@ -79,7 +81,7 @@ impl Protection for Streams {
         let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
         let description = own.read::<OwnFault>().expect("the plan was checked").describe(&until);
         match Rewrite::read(&fault.kind) {
-            // The fault's options make it replace the value of `record`, which needs another description.
+            // A *rewrite* is an option that makes the fault replace the value of `record`.
             Ok(Some((rewrite, record))) => rewrite.describe(record, description),
             _ => description,
         }
@@ -105,13 +107,14 @@ impl Protection for Streams {
         lost_mail::conflict(scenario)
     }
 
+    /// Creates the collector of a run's throughput metrics.
     fn instrument(&self, plan: &GeneralPlan) -> Option<Box<dyn Instrument>> {
         let limits = plan.config.read().ok()?;
         let tuning = config::read_tuning(plan).ok()?;
         Some(Box::new(StreamsInstrument::new(limits, tuning)))
     }
 
-    /// Whether streams itself parses this action's `options`.
+    /// Whether streams itself parses this action's `options`. It does for a hostile flood.
     fn reads_options(&self, act: &Entry) -> bool {
         is_hostile(act)
     }
@@ -132,7 +135,7 @@ impl Protection for Streams {
         StreamsWorld(world).run_action(index, ordinal);
     }
 
-    /// Called when the timer of a scheduled event fires.
+    /// Runs the `ScheduledEvent` that streams has stored under `number`, now that its timer has fired.
     fn due(&self, world: &mut World, number: u32) {
         StreamsWorld(world).run_scheduled(number);
     }
@@ -174,11 +177,12 @@ impl Protection for Streams {
         StreamsWorld(world).tear_down_crashed_connection(node, connection);
     }
 
-    /// Called when a frame reaches the receiver's transport. Notifies the sender, resolves the frame's
-    /// delegation references, and hands it on to `received`.
+    /// Called when a frame reaches the receiver's transport. Resolves the frame's delegation references,
+    /// and hands it on to `received`.
     fn arrives(&self, world: &mut World, frame: Frame, duplicate: bool) {
         let mut world = StreamsWorld(world);
         let FrameTag { transfer, ends_transfer, .. } = *FrameTag::of_frame(&frame.sent);
+        // A transfer is the frames of one message. The sender's lane waits to hear that the last has arrived.
         if let Some(transfer) = transfer
             && ends_transfer
             && !duplicate
@@ -204,7 +208,7 @@ impl Protection for Streams {
         StreamsWorld(world).frame_lost(sent, given_up_at);
     }
 
-    /// Makes the members of the ring refresh their views of it.
+    /// Counts the change. Each member of the ring refreshes its view when it next sees a higher count.
     fn reachability_changed(&self, world: &mut World) {
         StreamsWorld(world).streams_mut().ring_changes += 1;
     }

@@ -5,7 +5,10 @@
 //! lists `(sequence, arrival time in ms)`.
 //!
 //! A frame uses lane 0 unless `on_lane` selects another, and lane N travels on channel N. `finish` runs until
-//! no frame is in flight.
+//! no frame is in flight. `lost` identifies frames by `FrameNumber`, which counts all sends from 0.
+//!
+//! A *signal* is a notice from the receiver's transport to the sender's, such as flow-control credit. A fault
+//! does not lose it. Instead, its delivery is retried at least every `RETRY_NS`.
 
 use super::*;
 
@@ -116,8 +119,8 @@ fn a_low_bandwidth_queues_frames_until_it_ends() {
 
 #[test]
 fn queued_frames_leave_at_the_speed_of_the_link_when_a_low_bandwidth_ends() {
-    // The fault holds four frames back until 100 ms. They and a fifth frame then take 1 ms each to leave, and
-    // 10 ms more to arrive.
+    // At 1 byte a second, four frames are still queued when the fault ends at 100 ms. They and a fifth frame
+    // then take 1 ms each to leave, and 10 ms more to arrive.
     let link = LinkPlan { bandwidth_bytes_per_s: 1_000_000, ..plain_link(0, 1) };
     let mut run = Run::with_nodes(2, &[link]);
     run.begin_fault(FaultId(0), BothWays(0, 1), LinkFault::Bandwidth { bytes_per_s: 1 });
@@ -146,7 +149,8 @@ fn a_stalled_channel_holds_its_frames_and_no_others_until_it_ends() {
     assert_eq!(run.arrived(), [(10, 10), (20, 10), (11, 11), (21, 11), (12, 12), (22, 12)]);
     assert_eq!(run.network.in_flight(), 3);
     run.send(at_ms(50), FORWARD.on_lane(1), 3);
-    // A frame that is due exactly when the stall ends still arrives after the held ones.
+    // Frame 3 is due at 60 ms, exactly when the stall ends, and must not overtake the held frames. Stop 1 ns
+    // earlier, so that the stall ends first.
     run.run_until(SimTime(60 * MS - 1));
     run.end_fault(at_ms(60), FaultId(0));
     run.finish();
@@ -154,7 +158,7 @@ fn a_stalled_channel_holds_its_frames_and_no_others_until_it_ends() {
 }
 
 #[test]
-fn a_stall_holds_second_deliveries_too() {
+fn a_stall_holds_duplicates_too() {
     // The link duplicates every frame. The stall begins between the original and its duplicate.
     let mut run = Run::with_nodes(2, &[LinkPlan { duplicate_per_mille: 1_000, ..plain_link(0, 1) }]);
     run.send(SimTime(0), FORWARD, 0);
@@ -224,7 +228,8 @@ fn a_signal_arrives_once_a_partition_ends() {
 
 #[test]
 fn a_signal_arrives_once_a_delay_ends() {
-    // The signal is retried as under a partition. One further retry is tolerated.
+    // The signal is retried as under a partition, instead of waiting out the hour. The exact count is not
+    // important.
     let retries = retries_of_signal_under(LinkFault::Delay { us: 3_600_000_000 });
     assert!((3..=4).contains(&retries), "{retries}");
 }

@@ -32,8 +32,8 @@ const DUPLICATE: Result<Received, Dropped> = Ok(Received::Duplicate);
 /// A call and its time in milliseconds.
 type TimedCall = (u64, Call);
 
-/// Small limits: one handler, one waiting send, two seen attempts, one deferred message for up to 500 ms, and
-/// one introduction every 500 ms.
+/// Small limits: one handler, one send in the wait table, two attempts in the seen table, one deferred
+/// message for up to 500 ms, and one introduction every 500 ms.
 fn config() -> Config {
     let config = serde_json::json!({
         "handler_ms": 0, "failing_per_mille": 0, "hanging_per_mille": 0, "openings_per_mille": 0,
@@ -96,7 +96,7 @@ fn handler_defers(number: u8) -> Call {
     Call::HandlerEnded { copy: CopyTag(number.into()), result: Handled::NotYet }
 }
 
-/// A model that has accepted every call of `history`.
+/// The model after `history`. Panics if it rejects a call.
 fn model_after(history: &[TimedCall]) -> DeviceModel {
     let mut model = DeviceModel::new(&config(), NodeId(0));
     for (ms, call) in history {
@@ -115,13 +115,13 @@ fn assert_accepts_and_rejects(history: &[TimedCall], accepted: TimedCall, reject
 
 #[test]
 fn the_wait_table_is_full_until_a_send_ends() {
-    let ended = |number, result| (0, Call::SendEnded { to: PEER, id: message(number).id, result });
-    let refused = ended(2, SendResult::Refused(NoPlace::WaitsFull { limit: 1 }));
+    let send_ends = |number, result| Call::SendEnded { to: PEER, id: message(number).id, result };
+    let refused = (0, send_ends(2, SendResult::Refused(NoPlace::WaitsFull { limit: 1 })));
     // Message 1 fills the wait table, so message 2 must be refused.
     let mut history = vec![(0, send(1)), (0, write_attempt(message(1), 1)), (0, send(2))];
     assert_accepts_and_rejects(&history, refused.clone(), (0, write_attempt(message(2), 1)));
-    // If message 1 is cancelled first, message 2 must be written.
-    history.insert(2, ended(1, SendResult::Cancelled));
+    // If message 1 is cancelled before that send, message 2 must be written.
+    history.insert(2, (0, send_ends(1, SendResult::Cancelled)));
     assert_accepts_and_rejects(&history, (0, write_attempt(message(2), 1)), refused);
 }
 
@@ -156,9 +156,9 @@ fn the_rate_limit_is_neither_exceeded_nor_enforced_early() {
 
 #[test]
 fn the_least_recently_seen_attempt_is_evicted() {
-    // The duplicate renews message 1, so message 3 evicts message 2. The pairs are messages and verdicts.
-    let history = [(1, RECORDED), (2, RECORDED), (1, DUPLICATE), (3, RECORDED)]
-        .map(|(number, verdict)| (0, arrive(number, verdict)));
+    // The duplicate renews message 1, so message 3 evicts message 2.
+    let history = [arrive(1, RECORDED), arrive(2, RECORDED), arrive(1, DUPLICATE), arrive(3, RECORDED)]
+        .map(|call| (0, call));
     assert_accepts_and_rejects(&history, (0, arrive(1, DUPLICATE)), (0, arrive(1, RECORDED)));
     assert_accepts_and_rejects(&history, (0, arrive(2, RECORDED)), (0, arrive(2, DUPLICATE)));
 }
@@ -258,7 +258,7 @@ fn queued_handlers_start_in_order() {
     ]
     .concat();
     let model_after_handling =
-        |first| model_after(&[&queued[..], &[(9, start_handler(first)), done(first)]].concat());
+        |number| model_after(&[&queued[..], &[(9, start_handler(number)), done(number)]].concat());
     // The model notices a wrong order only when the handler that was overtaken starts.
     let now = Duration::from_millis(9);
     model_after_handling(2).check(&config(), &start_handler(3), now).unwrap();

@@ -5,8 +5,9 @@
 //! after a restart it starts from the record that the node has read. It is emptied if the stream is spent
 //! when a transaction arrives.
 //!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! An admission is *abandoned* if its caller stops waiting, so that its result is never observed.
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the call returns. The
+//! answer is the window's verdict, a refusal or a failure. An admission is *abandoned* if its caller stops
+//! waiting, so that its answer is never observed.
 //!
 //! This file passes events to each stream's `WindowModel`. Answers can come in another order than arrivals,
 //! so a verdict waits there until all earlier arrivals have ended.
@@ -30,7 +31,8 @@ struct EndedAdmission<'a> {
     node: NodeId,
     life: Life,
     transaction: &'a Transaction,
-    /// How the transaction was delivered, or `None` if the admission was abandoned.
+    /// How this copy reached admission, which helps to match the answer with its arrival if there are several
+    /// copies. `None` if the admission was abandoned.
     passage: Option<Passage>,
     /// An abandoned admission has no answer. The model represents it as `Unscheduled`, which is otherwise the
     /// answer of an engine that is shutting down.
@@ -80,8 +82,9 @@ impl Verdict {
         let model = match entry {
             Some(model) if model.life == life => model,
             _ => {
-                if let Some(earlier) = entry {
-                    earlier.skip_waiting_verdicts(findings);
+                // The arrivals of an earlier boot will never be answered.
+                if let Some(previous_model) = entry {
+                    previous_model.skip_waiting_verdicts(findings);
                 }
                 let image = now.view.loaded_record(node, now.numbers.name(now.record())).image;
                 entry.insert(WindowModel::from_record(life, &image, stream))
@@ -114,9 +117,11 @@ impl Monitor for Verdict {
             Event::Seen(Observed::Arrived { node, life, wall, transaction, passage, .. }) => {
                 let arrival = Arrival {
                     sequence: transaction.sequence.0,
+                    // The model compares only the first 64 bits of digests.
                     digest_word: DigestKey::word(&transaction.digest),
                     spent: spent(transaction),
                     wall: *wall,
+                    // If the clock was set back, an admission at this time may have retired the stream.
                     highest_wall: now.lifespans.latest_since_boot(*node).max(*wall),
                     passage: *passage,
                     error_count: *self.error_count.at(*node),
@@ -135,7 +140,7 @@ impl Monitor for Verdict {
                 self.check_answer(ended, now, findings);
             }
             Event::Seen(Observed::AdmissionAbandoned { node, life, transaction, .. }) => {
-                // A batch can also fail for lack of budget, which no disk error shows.
+                // A batch also fails if it would exceed the store's size limit, which no disk error shows.
                 if now.budget.may_exceed(*node, now.view) {
                     *self.error_count.at(*node) += 1;
                 }

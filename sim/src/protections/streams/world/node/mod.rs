@@ -67,9 +67,10 @@ struct Process {
     oracle: Mutex<Oracle>,
     /// The digests of dispatched mail for which `take_mail` has not returned yet.
     untaken_mail: Mutex<SortedSet<Digest>>,
-    // One auditor for each component that is checked here, such as the evidence of forks.
+    // One auditor for each checked `Component` of the engine.
     framing_auditor: Auditor,
     verification_auditor: Auditor,
+    /// Checks the signed evidence of forks.
     evidence_auditor: Auditor,
     pipeline_auditor: Auditor,
     mail_drain_auditor: Auditor,
@@ -84,8 +85,8 @@ impl Process {
         let plan = shared.with(|world| Arc::clone(&StreamsWorld(world).streams().plan));
         let config = shared.with(|world| StreamsWorld(world).configure_boot(node));
         let nondeterminism = shared.with(|world| world.nondeterminism().cloned());
-        // The tuning is the lease length, custody size and lane window. If the plan has the documented
-        // values, use the engine's own defaults, as production does.
+        // The tuning is the lease length, the custody size and the limit on a lane's transfers in flight. If
+        // the plan has the documented values, use the engine's own defaults, as production does.
         let opened = if plan.tuning == specified::tuning() {
             Streams::open(host, store_root(), config).await
         } else {
@@ -102,8 +103,8 @@ impl Process {
             let auditor = audit.auditor(Component::Namespace, node);
             let application =
                 NamespaceApplication::open(&machine, config.bugs, auditor).await.map_err(|_| "disk")?;
-            // The namespace starts a new epoch at each boot, and accepts only payloads that are addressed to
-            // it. Publish the epoch so that senders can use it.
+            // The namespace starts a new epoch at each boot, and accepts only payloads that name this epoch.
+            // Publish it so that senders can use it.
             shared.with(|world| StreamsWorld(world).node_state(node).epoch = Some(application.epoch));
             // Tell the engine that the namespace has its own replay protection. With
             // `delegates_message_limit`, it also limits its own message rate in place of the engine's quota.
@@ -117,7 +118,7 @@ impl Process {
             engine = engine.with_chunk_bytes(chunks.chunk_bytes as usize).with_reassembly_limits(limits);
         }
         let life = machine.life();
-        let domain = Domain { network_id: NetworkId(plan.config.network_id), crypto: plan.crypto };
+        let signing_domain = Domain { network_id: NetworkId(plan.config.network_id), crypto: plan.crypto };
         Ok(Self {
             machine,
             node,
@@ -129,7 +130,7 @@ impl Process {
             nondeterminism,
             namespace,
             reassembly: Mutex::new(ReassemblyModel::new(limits, audit.auditor(Component::Reassembly, node))),
-            oracle: Mutex::new(Oracle::new(domain, config.account)),
+            oracle: Mutex::new(Oracle::new(signing_domain, config.account)),
             untaken_mail: Mutex::default(),
             framing_auditor: audit.auditor(Component::Framing, node),
             verification_auditor: audit.auditor(Component::Verification, node),

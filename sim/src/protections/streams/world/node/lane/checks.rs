@@ -18,10 +18,12 @@ impl SimLane<'_> {
     /// Checks one step that the engine reports for a frame.
     pub(super) fn check_step(&self, frame: &mut TrackedFrame, step: &Step<'_>) {
         let process = self.process;
-        // If the sender labelled the frame as valid or as defective, the step must agree with the label.
+        // `form` records whether the sender built the frame correctly or with a known defect. The step must
+        // agree with that.
         if let Some(form) = frame.inbound.tag.form {
             form.check(step, &process.framing_auditor);
         }
+        // There is a prediction only if the run checks `streams/verification`.
         if let Some(expected) = &mut frame.expected {
             process.oracle().check_step(expected, step, &process.verification_auditor);
         }
@@ -50,15 +52,18 @@ impl SimLane<'_> {
                     // Mail that is handed to its holder uses no connection, so it has no slot.
                     None if inbound.is_mail => (Introducer::Slotless, false),
                     Some(path) if !inbound.tag.out_of_band => {
+                        // The generation tells apart successive connections to the same peer.
                         let (slot, is_open) = self.process.connection_state(self.peer, path.generation);
                         (Introducer::Slot(slot), is_open)
                     }
+                    // Anything else is out-of-band signalling, which is charged to the node's own share.
                     _ => (Introducer::Own, false),
                 };
                 auditor.compare("the source of a frame", (introducer, connected), expected);
             }
             Step::Answered { .. } => {
-                // `SimLane::receive` clears this flag when the engine asks for the next frame.
+                // `SimLane::receive` clears this flag when the engine asks for the next frame. If it is still
+                // set, the engine has waited for the verdict instead.
                 let has_waited = self.must_receive_before_verdict.load(Ordering::Relaxed);
                 auditor.compare("waiting for a verdict before taking the next frame", has_waited, false);
             }
@@ -71,8 +76,9 @@ impl SimLane<'_> {
     /// routed elsewhere must be relayed instead.
     pub(super) fn check_rejection(&self, inbound: &Inbound, error: &ReceiveError) {
         let framing = &self.process.framing_auditor;
-        let owed_release = self.has_unreleased_rejection.swap(true, Ordering::Relaxed);
-        framing.compare("release of the previous rejected frame", !owed_release, true);
+        // `SimLane::release` clears this flag.
+        let is_previous_released = !self.has_unreleased_rejection.swap(true, Ordering::Relaxed);
+        framing.compare("release of the previous rejected frame", is_previous_released, true);
         if matches!(error, ReceiveError::OtherDestination(_)) {
             let routed_to = inbound.tag.name.destination;
             framing.compare(
