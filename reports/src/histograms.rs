@@ -1,7 +1,8 @@
 //! Exports latencies in the formats of HdrHistogram: `.hgrm` for its plotter and `.hlog` for its log
 //! analyzer, both in milliseconds.
 //!
-//! Corrected latency is measured from the intended send time, and uncorrected latency from the actual one.
+//! *Corrected* latency is measured from the intended send time, so it includes the time by which a sender
+//! fell behind (coordinated omission). *Uncorrected* latency is measured from the actual send time.
 
 use crate::format::{file_stem, reserve_unique_name};
 use crate::report::Report;
@@ -31,7 +32,8 @@ pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
             }
             if let Some(first) = series.first() {
                 let all_classes = merge_corrected(latencies.values(), first.histogram.sigfig());
-                let log = interval_log(&all_classes, &series, scenario.totals.covered_ns);
+                let simulated_ns = scenario.totals.covered_ns;
+                let log = interval_log(&all_classes, &series, simulated_ns);
                 files.push((format!("{prefix}{id}.hlog"), log));
             }
         }
@@ -109,19 +111,19 @@ fn percentile_distribution(nanoseconds: &Histogram<u64>) -> String {
     // Values are printed with as many decimals as the histogram has significant digits.
     let digits = usize::from(nanoseconds.sigfig());
     let mut text = "       Value     Percentile TotalCount 1/(1-Percentile)\n\n".to_owned();
-    let mut total = 0;
+    let mut samples_so_far = 0;
     for step in nanoseconds.iter_quantiles(TICKS_PER_HALF_DISTANCE) {
-        total += step.count_since_last_iteration();
+        samples_so_far += step.count_since_last_iteration();
         let value = to_ms(step.value_iterated_to());
         let quantile = step.quantile_iterated_to();
-        text.push_str(&format!("{value:12.digits$} {quantile:.12} {total:10}"));
+        text.push_str(&format!("{value:12.digits$} {quantile:.12} {samples_so_far:10}"));
         // The row for 100 % omits the fourth column, which would be infinite.
         if quantile < 1.0 {
             text.push_str(&format!(" {:14.2}", 1.0 / (1.0 - quantile)));
         }
         text.push('\n');
     }
-    debug_assert_eq!(total, nanoseconds.len(), "every sample is in one row");
+    debug_assert_eq!(samples_so_far, nanoseconds.len(), "every sample is in one row");
     append_statistics(&mut text, nanoseconds, digits);
     text
 }

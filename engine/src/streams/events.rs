@@ -1,8 +1,8 @@
 //! The events that streams report in addition to the store's commit events.
 //!
 //! A *transition* is one atomic operation on a node's tables: a reservation, an admission, or taking mail.
-//! Its events are reported under the lock, in the order in which they happened. Each is self-contained and
-//! borrows nothing.
+//! It holds the tables' lock while it reports its events, so they appear in the order in which they happened.
+//! Each event is self-contained and borrows nothing.
 //!
 //! An event has three representations, which follow the declarations: an alert for the log of a real node, a
 //! line for the simulator's timeline, and the bytes ([`Encode`]) that go into a run's fingerprint.
@@ -138,8 +138,8 @@ crate::events! {
         record: RecordName,
         /// What is wrong with it, in kebab case.
         reason: &'static str,
-        /// The table and stream in its storage key, if that is readable. For a record that was found in the
-        /// wrong file, they are not those that the file's name was derived from.
+        /// The table and stream that its storage key spells out, if that key is readable. If the record is in
+        /// the wrong file, they differ from the table and stream that the file belongs to.
         spells: Option<(Table, StreamKey)>,
     };
     /// A call was refused because its stream's record is bad. `refused` counts such calls since the open,

@@ -21,7 +21,7 @@ use crate::runner::options::{Jobs, PlanOptions, Polls, check_seed_range};
 use crate::runner::results::{Results, SummaryOptions, causes, failures};
 use crate::runner::shrinking::Budget;
 use crate::support::Result;
-use crate::support::catalogue::{SEEDS, scenario_of};
+use crate::support::catalogue::{self, scenario_of};
 use crate::support::durations::{YEAR, parse_real_time};
 use crate::support::external::with_program;
 use crate::support::invocation::{command, passed_options};
@@ -188,6 +188,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // Archive old results first, so that they cannot be mistaken for this run's.
     let out =
         arguments.out.as_ref().map(|folder| claim_folder(folder, /* resume_file */ None)).transpose()?;
+    // Reject invalid settings before any run starts, by checking the plan of each target's first seed.
     targets.iter().try_for_each(|target| arguments.plan_options.check(target, seeds.first))?;
     let corpus = arguments.regression_cases()?;
     let monitor = Monitor::listen(arguments.limits)?;
@@ -286,6 +287,7 @@ pub fn failures_of_run(
     let causes = causes::group_by_cause(&tally.by_target, plan.shows.as_deref());
     let violations =
         causes.iter().map(|cause| describe(failures::violation_failure(&cause.violation, repeat), cause));
+    // Failures other than violations, such as a run that ended early.
     let other_failures = failures::target_failures(
         &tally.by_target[0],
         /* all_stopped */ false,
@@ -317,7 +319,8 @@ fn detection_hints(campaign: &Campaign) -> String {
         };
         let why =
             text::wrapped(&format!("{} violates {invariant} in {location}", bug.id()), text::width(), INDENT);
-        let command = command(["run", scenario, "--bug", bug.id(), "--seeds", &SEEDS.to_string()]);
+        let seeds_to_detect = catalogue::SEEDS.to_string();
+        let command = command(["run", scenario, "--bug", bug.id(), "--seeds", &seeds_to_detect]);
         format!("  hint       {why}\n             {command}\n")
     };
     campaign.bugs.iter().map(hint).collect()

@@ -40,8 +40,8 @@ pub(super) struct DiskQueues {
 }
 
 impl DiskQueues {
-    fn queue_for(&mut self, operation: DiskOperation) -> &mut Queue {
-        if is_flush(operation) { &mut self.flushes } else { &mut self.others }
+    fn queue_for(&mut self, class: DiskOperation) -> &mut Queue {
+        if is_flush(class) { &mut self.flushes } else { &mut self.others }
     }
 }
 
@@ -55,7 +55,7 @@ struct Queue {
 #[derive(Debug)]
 struct WaitingCall {
     key: SlotKey,
-    operation: DiskOperation,
+    class: DiskOperation,
 }
 
 impl Queue {
@@ -64,37 +64,37 @@ impl Queue {
     fn release(&mut self, key: SlotKey, merge: bool) -> Option<Vec<SlotKey>> {
         let position = self.serving.iter().position(|serving| *serving == key)?;
         self.serving.swap_remove(position);
-        let WaitingCall { key: first, operation } = self.waiting.pop_front()?;
+        let WaitingCall { key: first, class } = self.waiting.pop_front()?;
         self.serving.push(first);
         let mut group = vec![first];
         if merge {
-            group.extend(self.waiting.iter().filter(|call| call.operation == operation).map(|call| call.key));
-            self.waiting.retain(|call| call.operation != operation);
+            group.extend(self.waiting.iter().filter(|call| call.class == class).map(|call| call.key));
+            self.waiting.retain(|call| call.class != class);
         }
         Some(group)
     }
 }
 
-const fn is_flush(operation: DiskOperation) -> bool {
-    matches!(operation, DiskOperation::Flush | DiskOperation::FlushDirectory)
+const fn is_flush(class: DiskOperation) -> bool {
+    matches!(class, DiskOperation::Flush | DiskOperation::FlushDirectory)
 }
 
 impl World {
     /// Starts to serve a call, or queues it if the disk is busy.
     pub(super) fn schedule_disk_call(&mut self, key: SlotKey) {
         let call = self.disk_calls.meta(key).expect("the slot is open");
-        let operation = call.queue_class();
+        let class = call.queue_class();
         // A depth of 0 means that the disk serves any number of calls at once.
         let depth = match self.plan.disk_model() {
-            Some(model) if is_flush(operation) => model.concurrent_flushes(),
+            Some(model) if is_flush(class) => model.concurrent_flushes(),
             Some(model) => model.queue_depth,
             None => 0,
         };
         if depth > 0 {
-            let queue = self.disk_queues.entry(call.node).or_default().queue_for(operation);
+            let queue = self.disk_queues.entry(call.node).or_default().queue_for(class);
             if queue.serving.len() >= depth as usize {
                 call.queued = true;
-                queue.waiting.push_back(WaitingCall { key, operation });
+                queue.waiting.push_back(WaitingCall { key, class });
                 return;
             }
             queue.serving.push(key);
@@ -104,17 +104,17 @@ impl World {
 
     /// Serves the next call in the queue of a completed one. A completed creation, rename or removal also
     /// adds to the time of the next directory flush.
-    pub(super) fn advance_disk_queue(&mut self, node: NodeId, operation: DiskOperation, completed: SlotKey) {
+    pub(super) fn advance_disk_queue(&mut self, node: NodeId, class: DiskOperation, completed: SlotKey) {
         if let Some(model) = self.plan.disk_model()
             && model.flush_name_ns > 0
-            && matches!(operation, DiskOperation::Create | DiskOperation::Rename | DiskOperation::Remove)
+            && matches!(class, DiskOperation::Create | DiskOperation::Rename | DiskOperation::Remove)
         {
             let queues = self.disk_queues.entry(node).or_default();
             queues.unflushed_names_ns = queues.unflushed_names_ns.saturating_add(model.flush_name_ns);
         }
         let Some(queues) = self.disk_queues.get_mut(&node) else { return };
-        let merge = is_flush(operation) && self.plan.disk_model().is_some_and(|model| model.merge_flushes);
-        if let Some(group) = queues.queue_for(operation).release(completed, merge) {
+        let merge = is_flush(class) && self.plan.disk_model().is_some_and(|model| model.merge_flushes);
+        if let Some(group) = queues.queue_for(class).release(completed, merge) {
             self.serve_disk_calls(&group);
         }
     }
@@ -132,6 +132,7 @@ impl World {
         for key in group {
             let call = self.disk_calls.meta(*key).expect("the slot is open");
             call.queued = false;
+            // Every call records the group's factor, so that it is rescheduled when the faults end.
             call.effect.slow_factor = slow_factor;
             self.timeline.schedule(completes_at, QueueEntry::Disk(*key));
         }
@@ -195,6 +196,7 @@ impl DiskCallMeta {
         if let Some(distribution) = flush_distribution
             && distribution.highest_ns().is_some()
         {
+            // Quantiles are scaled to integers, with `QUANTILES` as 100 %.
             let quantile = random.between(0, QUANTILES);
             return transfer_ns + distribution.latency_ns(fixed_ns, quantile);
         }

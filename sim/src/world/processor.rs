@@ -10,7 +10,8 @@ use crate::units::{FaultId, SimTime};
 use groundhog_engine::host::Work;
 use smallvec::SmallVec;
 
-/// The cost of some work in nanoseconds on one core. The costs of hashing and of coding are each rounded up.
+/// The cost of some work in nanoseconds on one core. The costs of hashed bytes and of coded (encoded or
+/// decoded) bytes are each rounded up.
 pub fn cost_ns(work: &Work, costs: &Costs) -> u64 {
     let per_kib_cost_ns = |bytes: u32, kib_ns: u64| (u128::from(bytes) * u128::from(kib_ns)).div_ceil(1_024);
     let ns = u128::from(work.signatures) * u128::from(costs.signature_ns)
@@ -85,7 +86,7 @@ impl Processor {
         let starts_at = (*first_free).max(now);
         let ends_at = starts_at.plus_ns(cost_ns.saturating_mul(factor));
         *first_free = ends_at;
-        // Remember the work that `heal_all` may have to reschedule.
+        // At quiescence, `heal_all` reschedules slowed work and any work that may be queued behind it.
         if factor > 1 || !self.slowed_work.is_empty() {
             self.slowed_work.retain(|work| work.ends_at > now);
             self.slowed_work.push(SlowedWork { timer, core, cost_ns, starts_at, ends_at });

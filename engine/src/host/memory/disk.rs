@@ -106,7 +106,8 @@ impl Disk {
         effect(self).or_else(error)
     }
 
-    /// Returns an operation's name and path. For a rename, the path is the destination.
+    /// The name and path by which an operation is matched against injected failures and named in errors. For
+    /// a rename, the path is the destination.
     pub fn describe(&self, request: &DiskRequest) -> (&'static str, DiskPath) {
         let path = match request {
             DiskRequest::Rename { to, .. } => to.clone(),
@@ -216,7 +217,7 @@ impl Disk {
 
     /// Opens a file, and first creates or truncates it if `options` ask for that.
     fn open_with(&mut self, path: DiskPath, options: OpenOptions) -> OperationResult {
-        // The root exists although it has no entry.
+        // `is_directory` covers the root, which exists but is not in `entries`.
         if options.create_new && (self.entries.contains_key(&path) || self.is_directory(&path)) {
             return Err(DiskErrorKind::AlreadyExists);
         }

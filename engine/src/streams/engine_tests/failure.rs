@@ -1,10 +1,10 @@
 //! Tests of what a failed batch undoes, and what it leaves in place.
 //!
-//! When a batch fails, its calls and those of the batch gathering behind it return `persistence`, and their
-//! changes are rolled back in memory. `admit` and `reserve` only start a call. `verdict` and `reserve_range`
-//! also wait for its result. `state_digest` hashes the tables in memory, so it shows whether a rollback was
-//! complete.
+//! When a batch fails, its calls and those of the batch gathering behind it return the error `persistence`,
+//! and their changes are rolled back in memory. `state_digest` hashes the tables in memory, so it shows
+//! whether a rollback was complete.
 //!
+//! `admit` and `reserve` only start a call. `verdict` and `reserve_range` also wait for its result.
 //! `transaction_from` takes an origin and a sequence, and `reserve` takes a number of sequences.
 //! `block_commits` holds each batch at its directory flush until `unblock_commits`.
 
@@ -80,7 +80,7 @@ async fn a_completed_reservation_stays_when_a_later_batch_fails() {
 /// A model of the tables, built only from the calls that did not fail with their batch.
 #[derive(Clone, Default)]
 struct Model {
-    /// The receiver table, by origin.
+    /// The receiver table, by origin. `observe` takes an `Option`, which it fills at the first admission.
     windows: BTreeMap<u8, Option<Window>>,
     /// The sender table, by origin.
     leases: BTreeMap<u8, crate::reserve::Counter>,
@@ -91,7 +91,8 @@ impl Model {
     fn digest(&self) -> [u8; 32] {
         let mut digest = StateDigest::default();
         for (origin, window) in &self.windows {
-            // All transactions of an origin have the same stream and spent time.
+            // In these tests, all transactions of an origin have the same stream and are spent at the same
+            // time.
             let sample = transaction_from(*origin, 0);
             let key = stream_of(&sample);
             let window = window.as_ref().expect("a window");

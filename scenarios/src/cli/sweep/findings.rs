@@ -30,10 +30,12 @@ use groundhog_sim::protection;
 /// The maximum number of findings that one sweep shrinks.
 const MAX_SHRUNK: usize = 5;
 
-/// One way to fail: the most severe invariant, its first failing point, and the other invariants.
+/// A group of violations that are reported as one failure.
 struct Finding<'a> {
+    /// The most severe invariant in the group.
     invariant: &'static str,
     other_invariants: Vec<&'static str>,
+    /// Where `invariant` was first violated.
     location: Location<'a>,
 }
 
@@ -99,6 +101,7 @@ impl Sweep<'_> {
                     outcome.map(|outcome| outcome.violations).unwrap_or_default()
                 }
             };
+            // Always include the known invariant, in case the run was skipped or stopped.
             violations.iter().map(|violation| violation.invariant).chain([*invariant]).collect()
         };
         // A group keeps the order of the invariants, so its first one is the most severe.
@@ -201,6 +204,7 @@ impl Sweep<'_> {
             Some(paths) => with_program(command(["replay", &paths[0].display().to_string()])),
             None => current_command_line(),
         };
+        // `point.runs` counts all runs of the sweep that violated this invariant.
         let first_found = format!("{}; {}", describe_crashes(point), counted(point.runs, "run"));
         FailingPlan { plan, message: point.saw.clone(), first_found, repeat }
     }

@@ -2,8 +2,11 @@
 //!
 //! A *target* is a scenario or a fixed plan, and is identified by its index in [`Campaign::targets`]. The
 //! [`pool`] runs the seeds, the [`monitor`] stops them on a signal or an exceeded limit, [`check`] repeats
-//! some of them to test determinism, and the [`tally`] adds up the results. An outcome's `cut` is the reason
-//! why its run ended early.
+//! some of them in a child process to test determinism, and the [`tally`] adds up the results.
+//!
+//! The flag `run_settings.stop` ends the campaign. It is set when the monitor stops the whole command, and
+//! also by the caller when the campaign's own time is over. An outcome's `cut` is the reason why its run
+//! ended early.
 
 pub mod check;
 pub mod executable;
@@ -88,7 +91,7 @@ fn claim_check_without_madsim() -> bool {
 }
 
 /// Whether the campaign can end early. Runs of an external program are expensive, so its campaign can end at
-/// the first failure.
+/// the first error, such as a timeout, or at the first violation.
 fn needs_no_more_seeds(tally: &Tally) -> bool {
     tally.has_aborted_program() || (external::stops_at_first_violation() && tally.has_failed_program())
 }
@@ -119,6 +122,7 @@ impl Campaign {
                 }
                 let plan = self.targets[target].plan(seed, &self.bugs);
                 let result = self.run_monitored(worker, target, &plan, monitor, &cut_short)?;
+                // A fixed plan has its own seed, which can differ from `seed`.
                 Some((plan.seed, RunSummary::new(plan, result, keep_run)))
             }))
         };
@@ -207,7 +211,7 @@ impl Campaign {
         }
         match check::rerun_and_compare(plan, &outcome, &self.run_settings) {
             Ok(difference) => Ok((outcome, difference)),
-            // The interrupt may have killed the child too.
+            // The interrupt may have killed the check's child process too.
             Err(_) if self.run_settings.stop.load(Ordering::Relaxed) => Ok((outcome, None)),
             Err(error) => Err(failed(Exit::Incomplete, "groundhog itself", format!("--check: {error}"))),
         }

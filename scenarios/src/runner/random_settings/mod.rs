@@ -90,15 +90,16 @@ impl RandomRuns<'_> {
         // Choose the scenario with a probability proportional to its share of seeds.
         let shares = self.targets.iter().map(|target| (target, target.seeds_per_thousand() as u32));
         // `Dice` is a random stream, determined by a seed, a purpose and an index.
-        let base = Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>());
+        let base_target = Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>());
         // The settings are kept outside the closure, so that the repeat command has them even after a panic.
         let mut settings = Vec::new();
         let plan = catch_unwind(AssertUnwindSafe(|| {
-            if let Source::Scenario(scenario) = &base.source {
+            if let Source::Scenario(scenario) = &base_target.source {
                 sample::sample(scenario, seed, &mut settings);
             }
-            // Read the settings as `run --set` does, so that the repeat command gives the same plan.
-            target::find(&base.argument, &settings).map(|targets| targets[0].plan(seed, self.bugs))
+            // Read the settings as `run --set` does, so that the repeat command gives the same plan. The
+            // argument names one scenario, so there is one target.
+            target::find(&base_target.argument, &settings).map(|targets| targets[0].plan(seed, self.bugs))
         }));
         let mut verdict = match plan {
             Ok(Ok(plan)) => self.run_plan(plan),
@@ -106,7 +107,7 @@ impl RandomRuns<'_> {
             Ok(Err(error)) => Verdict::Contradictory(error),
             Err(_) => incomplete("groundhog itself", "generating the plan panicked"),
         };
-        let repeat = self.repeat_command(base, seed, &settings);
+        let repeat = self.repeat_command(base_target, seed, &settings);
         if let Verdict::Failed(failure) = &mut verdict {
             failure.repeat = Some(repeat.clone());
         }
@@ -115,9 +116,9 @@ impl RandomRuns<'_> {
 
     /// Runs `plan` within the work limits, and classifies the outcome.
     fn run_plan(&self, mut plan: Plan) -> Verdict {
-        // A ceiling limits how often a tolerated deviation may occur, and exceeding it is normally a
-        // violation. Ceilings change no event, so they are removed here and checked below. Every remaining
-        // violation is then one that no tolerated deviation explains.
+        // A ceiling limits how often a tolerated deviation may occur. Exceeding it is normally a violation,
+        // but here it only shows that the settings go beyond the protection's guarantee. Ceilings change no
+        // event, so they are removed for the run and checked separately below.
         let ceilings = std::mem::take(&mut plan.deviations);
         let run_settings = RunSettings { max_polls: MAX_POLLS, ..RunSettings::default() };
         let deadline = self.deadline.min(Instant::now() + MAX_REAL_TIME);
@@ -133,7 +134,8 @@ impl RandomRuns<'_> {
             // `explained` runs the plan again, to add the cause to the failure.
             let run_settings =
                 RunSettings { max_polls: MAX_POLLS, ..RunSettings::stopped_by(&self.monitor.stop) };
-            return Verdict::Failed(Box::new(explained(failure, &plan, &run_settings, None)));
+            let failure = explained(failure, &plan, &run_settings, /* folder */ None);
+            return Verdict::Failed(Box::new(failure));
         }
         // `cut` is the reason why the run ended early, if it did.
         match outcome.cut {
@@ -158,13 +160,13 @@ impl RandomRuns<'_> {
     }
 
     /// The `groundhog run` command that repeats this seed with these settings.
-    fn repeat_command(&self, base: &Target, seed: u64, settings: &[Setting]) -> String {
+    fn repeat_command(&self, base_target: &Target, seed: u64, settings: &[Setting]) -> String {
         let mut arguments =
-            vec!["run".to_owned(), base.argument.clone(), "--seed".to_owned(), seed.to_string()];
+            vec!["run".to_owned(), base_target.argument.clone(), "--seed".to_owned(), seed.to_string()];
         for Setting { key, value } in settings {
             arguments.extend(["--set".to_owned(), format!("{key}={value}")]);
         }
-        for bug in self.bugs.iter().filter(|bug| base.protection().vocabulary().bugs.contains(bug)) {
+        for bug in self.bugs.iter().filter(|bug| base_target.protection().vocabulary().bugs.contains(bug)) {
             arguments.extend(["--bug".to_owned(), bug.id().to_owned()]);
         }
         (self.command)(arguments)

@@ -1,15 +1,13 @@
 //! Changes when a plan's faults strike, to make a minimal case easier to read and to help it shrink further.
 //!
-//! A fault's *trigger* is its field `at`, a `When`. It is a time, or the Nth disk operation, task poll or
-//! step in one incarnation (`Life`) of a node. A *step* is a named stage that the engine reports, such as one
-//! of a commit.
+//! A fault's *trigger* is its field `at`. It is a time, or the Nth disk operation, task poll or step in one
+//! incarnation (`Life`) of a node. A *step* is a named stage that the engine reports, such as a rename.
 //!
 //! An operation or poll number means nothing to a reader, so `simplify_triggers` replaces it with a step or a
 //! time. Removing earlier work changes these numbers, so `with_shifted_triggers` proposes nearby ones.
 //!
-//! A *waiting crash* has a start time and a deadline, and strikes at the Nth occurrence of its *awaited
-//! event* between them. The plan stores that event separately, and its methods call it a trigger too:
-//! `Fault::can_have_trigger` identifies a waiting crash, and `Plan::trigger` returns its awaited event.
+//! A *waiting crash* starts to wait at the time in `at`, and strikes at the Nth occurrence of its *awaited
+//! event* before the deadline `until_us`. The plan's crash model stores that event.
 
 use super::search::Search;
 use super::times::NS_PER_US;
@@ -32,7 +30,7 @@ const MAX_SHIFT: i32 = 4;
 /// changes the plan's times, and one after.
 const TRIGGER_ROUNDS: u32 = 2;
 
-/// Tries simpler triggers for every fault.
+/// Tries simpler triggers for every fault of `search.best`, the smallest failing plan so far.
 pub(super) fn simplify_triggers(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let item_count = search.best.actions.len() + search.best.faults.len();
     let rounds = search.trigger_rounds.entry(item_count).or_default();
@@ -54,8 +52,7 @@ pub(super) fn simplify_triggers(search: &mut Search<'_>) -> Result<(), OutOfTime
 fn with_trigger(plan: &Plan, index: usize, at: When) -> Plan {
     let mut plan = plan.clone();
     let fault = &mut plan.faults[index];
-    let is_waiting_crash = fault.can_have_trigger();
-    if is_waiting_crash {
+    if is_waiting_crash(fault) {
         // Without its deadline, the crash no longer waits for an event, and strikes at `at`.
         fault.until_us = None;
     }
@@ -64,11 +61,11 @@ fn with_trigger(plan: &Plan, index: usize, at: When) -> Plan {
 }
 
 /// Alternative triggers for a fault, simplest first. Crashes prefer a step of the engine, which is more
-/// informative than a time and stays valid when times change. `began` is when the fault struck in the best
-/// run, if it did.
+/// informative than a time and stays valid when times change. `began` is when the fault struck in the run
+/// of `plan`, if it did.
 fn alternative_triggers(plan: &Plan, fault: &Fault, began: Option<SimTime>) -> Vec<When> {
     let mut triggers = Vec::new();
-    // The same step without its restriction to one table of the store, at the same or a low count.
+    // The same step in any table of the store. Its number may then differ, so also try the first three.
     if let When::Step { node, life, step, table: Some(_), count } = fault.at {
         triggers.extend([count, 1, 2, 3].map(|count| When::Step { node, life, step, table: None, count }));
     }
@@ -82,9 +79,7 @@ fn alternative_triggers(plan: &Plan, fault: &Fault, began: Option<SimTime>) -> V
         triggers.extend([Phase::After, Phase::Before].map(in_phase));
     }
     // The time at which the fault struck, unless it is a plain time already.
-    let is_in_incarnation = fault.at.life().is_some();
-    let is_waiting_crash = fault.can_have_trigger();
-    if is_in_incarnation || is_waiting_crash {
+    if is_numbered(fault.at) || is_waiting_crash(fault) {
         triggers.extend(began.into_iter().flat_map(time_triggers));
     }
     triggers
@@ -104,6 +99,16 @@ fn incarnations_to_search(plan: &Plan, node: NodeId, trigger: When) -> Vec<Life>
     }
 }
 
+/// Whether a trigger is a numbered operation, poll or step, rather than a time.
+fn is_numbered(trigger: When) -> bool {
+    trigger.life().is_some()
+}
+
+fn is_waiting_crash(fault: &Fault) -> bool {
+    // In `Fault::can_have_trigger` and `Plan::trigger`, "trigger" means the awaited event and not `at`.
+    fault.can_have_trigger()
+}
+
 fn is_crash_of(fault: &Fault, node: NodeId) -> bool {
     matches!(fault.kind, FaultKind::Crash { node: crashed, .. } if crashed == node)
 }
@@ -119,12 +124,11 @@ fn time_triggers(began: SimTime) -> [When; 2] {
     [began.as_us(), began.0.div_ceil(NS_PER_US)].map(|us| When::Time { us })
 }
 
-/// Candidates in which one fault waits for a nearby trigger, or for the time at which it struck in `run`.
+/// Candidates in which one fault moves to a nearby trigger, or to the time at which it struck in `run`.
 pub(super) fn with_shifted_triggers(plan: &Plan, run: &CandidateResult) -> Vec<Plan> {
     let strike_times = |fault: &Fault| run.began.get(&fault.id).copied().into_iter().flat_map(time_triggers);
     let mut candidates = Vec::new();
-    // Faults at a numbered operation, poll or step.
-    for (index, fault) in plan.faults.iter().enumerate().filter(|(_, fault)| fault.at.life().is_some()) {
+    for (index, fault) in plan.faults.iter().enumerate().filter(|(_, fault)| is_numbered(fault.at)) {
         let triggers = nearby(fault.at).chain(strike_times(fault));
         candidates.extend(triggers.map(|at| with_trigger(plan, index, at)));
     }

@@ -2,13 +2,16 @@
 //! simulation runs.
 //!
 //! The *gate* stands between the replicas and their shared server, and carries their traffic in simulated
-//! time. A *request* is what the simulator asks of the replica's program, such as to decide a packet. A
-//! *call* is what the program sends to the server.
+//! time. It listens on each replica's `{port}`, and keeps that replica's state in a *route*. A *request* is
+//! what the simulator asks of the replica's program, such as to decide a packet. A *call* is what the program
+//! sends to the server. A `Boot` holds the program's real process and the mirror of its files.
 //!
-//! The gate listens on the replica's `{port}`. The replica runs in *turns*, each until all of its threads are
-//! blocked ([`TurnEnd::Asleep`]). After each turn, its file operations are applied to the simulated disk, and
-//! what it has written to its sockets is sent as calls. A *delivery*, which is a reply or the news of a
-//! broken connection, starts the next turn, and so does the passing of time.
+//! The replica runs in *turns*, each until all of its threads are blocked ([`TurnEnd::Asleep`]). After each
+//! turn, its file operations are applied to the simulated disk, and what it has written to its sockets is
+//! sent as calls. A *delivery*, which is a reply or the news of a broken connection, starts the next turn.
+//!
+//! If nothing is in flight, time passes in growing steps (`WaitSteps`), with a turn after each. A step passes
+//! in both real and simulated time, because the program's threads may be waiting on either clock.
 
 use super::connections::Connections;
 use super::{ToReplica, ToServer, mailbox, with_peer_gate};
@@ -30,8 +33,8 @@ use std::time::Duration;
 /// one would wait forever, so broken connections are also closed once the replica is blocked for this long.
 const BLOCKED_BEFORE_RESET: Duration = Duration::from_millis(100);
 
-/// How much faster than real time a replica's sleep passes. It is not skipped, because other threads may be
-/// waiting in real time.
+/// While a replica sleeps, the real pause is this many times shorter than the simulated step. The pause is
+/// not skipped, because other threads may be waiting in real time.
 const SLEEP_SPEED_UP: u32 = 50;
 
 /// The range of the interval at which a first boot checks whether the server has started.
@@ -120,7 +123,7 @@ impl Replica {
         self.peer.observe(&ServerAccess::Began(message));
         self.prepare_turn(boot)?;
         boot.with_process(|process| process.send(request))?;
-        let mut blocked = WaitSteps::default();
+        let mut idle_wait = WaitSteps::default();
         loop {
             match self.take_turn(boot).await? {
                 TurnEnd::Answered(line) => {
@@ -129,7 +132,7 @@ impl Replica {
                 }
                 TurnEnd::Exited(status) => return Err(Stop::Exited(status)),
                 TurnEnd::TimedOut => return Err(self.timeout_message(boot, request)?.into()),
-                TurnEnd::Asleep => self.wait_for_next_turn(boot, &mut blocked).await?,
+                TurnEnd::Asleep => self.wait_for_next_turn(boot, &mut idle_wait).await?,
             }
         }
     }
@@ -155,19 +158,19 @@ impl Replica {
     }
 
     /// Waits until the program has a reason to run again: a delivery, or the passing of time if nothing is in
-    /// flight. `blocked` adds up the time that the request has waited with nothing in flight.
-    async fn wait_for_next_turn(&mut self, boot: &mut Boot, blocked: &mut WaitSteps) -> Result<(), String> {
+    /// flight. `idle_wait` adds up the time that the request has waited with nothing in flight.
+    async fn wait_for_next_turn(&mut self, boot: &mut Boot, idle_wait: &mut WaitSteps) -> Result<(), String> {
         if let Some(delivery) = receive_in_flight(&self.peer).await {
             self.prepare_turn(boot)?;
             self.deliver(boot, delivery);
             return Ok(());
         }
         // Nothing is in flight, so the program waits for a timer or a lock.
-        let delivery = self.let_time_pass(boot, blocked).await?;
+        let delivery = self.let_time_pass(boot, idle_wait).await?;
         self.prepare_turn(boot)?;
         if let Some(delivery) = delivery {
             self.deliver(boot, delivery);
-        } else if blocked.total >= BLOCKED_BEFORE_RESET && self.connections.has_broken() {
+        } else if idle_wait.total >= BLOCKED_BEFORE_RESET && self.connections.has_broken() {
             self.connections.close_broken();
             self.report_connection_fault(boot, Step::Disconnected);
         } else {
@@ -180,16 +183,21 @@ impl Replica {
         Ok(())
     }
 
-    /// Lets the next step of `blocked` pass, first in real time and then in simulated time. A delivery ends
+    /// Lets the next step of `idle_wait` pass, first in real time and then in simulated time. A delivery ends
     /// the simulated wait early, and is returned.
-    async fn let_time_pass(&self, boot: &Boot, blocked: &mut WaitSteps) -> Result<Option<ToReplica>, String> {
-        let step = blocked.next_step();
+    async fn let_time_pass(
+        &self,
+        boot: &Boot,
+        idle_wait: &mut WaitSteps,
+    ) -> Result<Option<ToReplica>, String> {
+        let step = idle_wait.next_step();
         let waits_for_server = self.connections.unanswered_call().is_some();
         boot.with_process(|process| {
             // A sleep ends by the simulated clock, so the real pause can be shorter than the step. However,
             // only real time counts towards the timeout, so short pauses would delay the timeout of a program
             // that sleeps forever. The speed-up therefore ends once the simulated wait reaches the timeout.
-            let can_speed_up = !waits_for_server && blocked.total < process.timeout && process.has_sleeper();
+            let can_speed_up =
+                !waits_for_server && idle_wait.total < process.timeout && process.has_sleeper();
             process.pause(if can_speed_up { step / SLEEP_SPEED_UP } else { step });
             Ok(())
         })?;

@@ -1,13 +1,15 @@
 //! Injected bugs in identifying a sender, and in merging the records that earlier releases stored under
-//! several spellings of its DID.
+//! several spellings of its DID, which is its account name.
 //!
-//! `node.receive(peer, sequence)` judges a fresh message, and returns "accept" or the id of the refusal.
-//! `verdict` converts the result of a direct call to the guard to the same strings. `HORIZON_MS` is the
-//! longest time for which a message stays fresh, and a quarantine lasts 1 ms longer. `config.semantics` is
-//! the record version that a boot writes and expects; `SEMANTICS` is the current one.
+//! `node.receive(peer, sequence)` judges a fresh message, and returns "accept" or the id of the refusal, such
+//! as "floor" for a sequence at or below the highest stored one. `verdict` converts the result of a direct
+//! call to the guard to the same strings.
 //!
-//! A *migration* is a peer's change of regime, from an in-memory counter to a durable one. The sequences of
-//! the two counters are unrelated, so the guard quarantines the peer.
+//! The guard *quarantines* a peer whose floor it cannot trust: it refuses the peer until all earlier messages
+//! are stale, which takes `HORIZON_MS + 1`. One cause is a *migration*, in which the peer replaces its
+//! in-memory counter with a durable one whose sequences are unrelated.
+//!
+//! `config.semantics` is the record version that a boot writes and expects. `SEMANTICS` is the current one.
 
 use super::*;
 
@@ -38,13 +40,9 @@ fn alice() -> KeyPair {
 async fn receive_spelled(node: &Node, message: SpelledMessage) -> &'static str {
     let SpelledMessage { case, sequence, shown, .. } = message;
     let sequence_and_timestamp = (Sequence(sequence), WallMs(node.now_ms));
-    let mut envelope = Envelope::sign(
-        &alice(),
-        sequence_and_timestamp,
-        (PAYLOAD_KIND, "".into()),
-        NetworkId(1),
-        Crypto::KeyedHash,
-    );
+    let kind_and_payload = (PAYLOAD_KIND, "".into());
+    let mut envelope =
+        Envelope::sign(&alice(), sequence_and_timestamp, kind_and_payload, NetworkId(1), Crypto::KeyedHash);
     if case == Case::Upper {
         envelope.from = upper_case(&envelope.from).into();
     }
@@ -120,7 +118,7 @@ async fn mixing_two_counters_skips_the_migration() {
 #[tokio::test]
 async fn resetting_the_floor_after_a_quarantine_admits_a_replay() {
     let peer = alice().public().did();
-    // The legacy record, which predates record versions, causes a quarantine, after which the current
+    // The legacy record predates record versions, so the peer is quarantined. Afterwards, the current
     // record's floor of 7 must still hold.
     let legacy_and_current_records = async |bugs| {
         let mut node = node_with_two_records(
@@ -148,7 +146,8 @@ async fn a_damaged_record_weakens_one_of_another_release() {
     let scenario = async |bugs| {
         let of_unknown_version = SpelledMessage { semantics: UNKNOWN_VERSION, ..spelled(Case::Upper, 9) };
         let mut node = node_with_two_records(bugs, [spelled(Case::Lower, 7), of_unknown_version]).await;
-        // Truncate the lower-case record. The other one must still block the peer after the quarantine.
+        // Damage the lower-case record, which alone would only quarantine the peer. The record of an unknown
+        // version must still block it afterwards.
         let path = peer_record_path(peer);
         let bytes = node.machine.content(&path).unwrap();
         node.machine.put(&path, &bytes[..bytes.len() - 1]);

@@ -42,7 +42,7 @@ pub struct Streams {
     verifier: Verifier,
     signers: Signers,
     own_name: String,
-    /// The open connections, by the peer's name. Dropping a lease frees its slot.
+    /// The open connections, by the peer's name. Each `SlotLease` occupies a slot until it is dropped.
     connections: BTreeMap<String, SlotLease>,
 }
 
@@ -60,6 +60,7 @@ fn link_local_namespace() -> Namespace {
 impl Judge for Streams {
     type Line = Line;
     type Config = Limits;
+    /// The field of a log record that identifies the sender.
     const ORIGIN: &'static str = "origin";
 
     fn open(machine: &Arc<MemoryMachine>, name: &str, limits: &Limits) -> Opening<Self> {
@@ -132,12 +133,15 @@ impl Streams {
         // Only application traffic has namespaces. Other classes always use the durable window.
         let is_link_local = arriving.link_local && arriving.class == Class::Application;
         let namespace = is_link_local.then(link_local_namespace);
+        // A transaction belongs to a namespace if its data starts with that namespace's prefix.
         let prefix = namespace.as_ref().map(Namespace::prefix);
         let payload = self.signers.sign_payload(arriving, prefix)?;
         let verified = self.verifier.verify(payload, now).map_err(|error| error.id())?;
-        // Only the logged digest may distinguish a replay from a fork, so it replaces the computed one.
+        // Only the logged digest may distinguish a replay from a fork, so an id derived from it replaces the
+        // computed digest.
         let verified = verified.with_recorded_digest(id_from_name(&arriving.digest));
-        // The introducer is the slot or share whose limit a new stream counts against.
+        // The introducer is the slot or share whose limit a new stream counts against. `link` holds the
+        // connection's in-memory window for link-local traffic.
         let (introducer, link) = match arriving.via.as_deref() {
             Some(via) if self.is_keyword(via, "inbox") => (Introducer::Inbox, None),
             Some(via) if self.is_keyword(via, "self") => (Introducer::Own, None),

@@ -1,13 +1,14 @@
-//! Tests the search of `groundhog size` against a fake *oracle*. A real oracle runs a trial of each value.
-//! The fake one takes its verdicts from a closure.
+//! Tests the search of `groundhog size` against a fake *oracle*. A real oracle simulates each value to see
+//! whether it meets the requirement. The fake one asks a closure.
 //!
-//! The search first bisects to a `Boundary` between a good and a bad value, and then confirms it with more
-//! thorough trials. A `Finding` has the verdicts of both phases, `searched` and `confirmed`. `decisive`
-//! returns those that the answer rests on.
+//! The search bisects to a `Boundary` between a good and a bad value, and spot-checks one more value on each
+//! side. It then confirms the boundary with more thorough trials. A `Finding` has the verdicts of both
+//! phases, `searched` and `confirmed`. `decisive` returns the confirmed ones, or the searched ones if there
+//! are none.
 //!
-//! If one bad seed is enough to violate the requirement, the search moves the answer back by a safety
-//! *margin*, which depends on the number of seeds and on whether the trials have faults. The fake oracle
-//! always reports such a requirement, 32 seeds and no faults.
+//! Values just before the boundary may fail too rarely for the tested seeds to show it. If one bad seed
+//! violates the requirement, the search therefore moves the answer back by a safety *margin*. The margin is
+//! proportional to the distance from the first failure to the first *clear* one, which chance cannot explain.
 
 use super::{Boundary, Finding, Options, Oracle, Phase, search};
 use std::ops::RangeInclusive;
@@ -16,7 +17,7 @@ struct FakeOracle<F> {
     passes: F,
     /// If the varied key is a limit: the peak use of that limit, which every trial reports.
     peak: Option<i64>,
-    /// Failures below this value are within the noise. With `None`, every failure is clear.
+    /// The lowest value whose failure is clear. With `None`, every failure is clear, so the margin is 0.
     fails_clearly_from: Option<i64>,
 }
 
@@ -35,10 +36,12 @@ impl<F: Fn(i64, Phase) -> bool> Oracle for FakeOracle<F> {
         Ok(self.fails_clearly_from.is_none_or(|from| value >= from))
     }
 
+    /// One bad seed violates the requirement, and the good value has passed 32 seeds.
     fn worst_case_seeds(&self, _: Boundary) -> Option<u64> {
         Some(32)
     }
 
+    /// With faults, the search would keep a margin even if every failure is clear.
     fn has_faults(&self, _: i64) -> bool {
         false
     }
@@ -48,7 +51,7 @@ impl<F: Fn(i64, Phase) -> bool> Oracle for FakeOracle<F> {
 const EXACT: u8 = 0;
 const ONE_PERCENT: u8 = 1;
 
-/// Searches `range` and confirms the result, with trials that have no noise.
+/// Searches `range` and confirms the result, with an oracle whose failures are all clear.
 fn find(range: RangeInclusive<i64>, precision_percent: u8, passes: impl Fn(i64, Phase) -> bool) -> Finding {
     let options = Options { precision_percent, confirm: true };
     let mut oracle = FakeOracle { passes, peak: None, fails_clearly_from: None };
@@ -109,8 +112,8 @@ fn a_margin_has_no_digits_beyond_the_precision() {
     let Ok(finding) =
         search(&mut oracle, 1_000_000, 10_000_000, Options { precision_percent: 2, confirm: true });
     let good = finding.decisive().boundary().expect("it is bracketed").good;
-    // The margin moves the answer well below 4,900,000. The precision is just under 100,000 there, so
-    // values are rounded to multiples of 10,000.
+    // The margin moves the answer well below 4,900,000. Values are rounded to the largest power of ten
+    // within the precision. That is 10,000, because 2 % of 4,900,000 is 98,000.
     assert!(good < 4_700_000 && good % 10_000 == 0, "{finding:?}");
     assert_eq!(finding.clearly_bad.map(|value| value % 10_000), Some(0));
 }
@@ -133,7 +136,8 @@ fn a_failure_on_the_passing_side_is_noticed_and_becomes_the_answer() {
 #[test]
 fn peak_use_gives_an_exact_answer_and_a_wrong_peak_does_no_harm() {
     let options = Options { precision_percent: 1, confirm: false };
-    // The true limit is 90,050. With a wrong peak, bisection still gets within 1 % of it.
+    // The search first tries the peak use as the limit. The smallest sufficient limit is 90,050, and with a
+    // wrong peak, bisection still gets within 1 % of it.
     for (peak, highest_answer) in [(90_050, 90_050), (20_000, 90_950), (150_000, 90_950)] {
         let mut oracle =
             FakeOracle { passes: |value, _| value >= 90_050, peak: Some(peak), fails_clearly_from: None };

@@ -36,7 +36,7 @@ pub struct Decision {
     pub previous_handling: Option<Handled>,
     /// Whether this incarnation has already refused the message as `full`.
     pub was_refused_as_full: bool,
-    /// The number of other ids that the registry must hold.
+    /// The number of other ids that the registry must hold, because they are neither released nor expired.
     pub other_held_ids: usize,
     /// The highest wall clock reading at any decision of this incarnation, in seconds.
     pub highest_clock_s: u64,
@@ -134,7 +134,7 @@ struct History {
     registries: SortedMap<RegistryKey, RegistryHistory>,
     /// The facts about the next decision. A server records them as a `Checked` event just before it acts on
     /// or refuses the message.
-    checked: Option<Observed>,
+    pending_facts: Option<Observed>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -151,7 +151,7 @@ struct RegistryHistory {
     highest_clock_s: u64,
     /// The latest handling of each message.
     handled: FxHashMap<MessageId, Handled>,
-    /// The expiry in seconds and the id of each reserved message, so that the first to expire comes first.
+    /// The ids that are `Running` or `Reserved` and have not expired, keyed by their expiry in seconds.
     held_ids: SortedSet<(u32, MessageId)>,
     /// Messages that were refused because the registry was full.
     refused_as_full: FxHashSet<MessageId>,
@@ -182,7 +182,7 @@ impl History {
     fn apply(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
         if let Some(observed) = event.seen::<Observed>() {
             match observed {
-                Checked { .. } => self.checked = Some(observed),
+                Checked { .. } => self.pending_facts = Some(observed),
                 Answered { message, node, releases, answer, .. } => {
                     self.record_answer(RegistryKey { node, releases }, message, answer);
                 }
@@ -194,7 +194,7 @@ impl History {
             NodeEvent::Refused { message, why, .. } => (message, Some(why)),
             _ => return None,
         };
-        let checked = self.checked.take().expect("a `Checked` event precedes each decision");
+        let checked = self.pending_facts.take().expect("a `Checked` event precedes each decision");
         Some(self.record_decision(at, message, refusal, checked))
     }
 

@@ -7,7 +7,7 @@
 //!
 //! A batch is in exactly one phase:
 //!
-//! - `Gathering`, from the first transition that stages a record in it or joins it, until it is closed.
+//! - `Gathering`, from the first transition that stages a record in it, until it is closed.
 //! - `Temporaries`, until every record that it writes is flushed under its temporary name.
 //! - `Renames`, until all of these records are renamed.
 //! - `DirectoryFlush`, until the batch is reported as durable, which can be later than the end of the flush.
@@ -16,6 +16,9 @@
 //! A batch that only removes records skips `Temporaries` and `Renames`.
 //!
 //! A batch's *roles* show whether it has sender records (`leases`), receiver records (`windows`) or both.
+//!
+//! A correct engine writes one batch at a time. If a bug makes it write several, they are all counted, but
+//! only the latest one's phase is tracked.
 
 use crate::protections::streams::event::Report;
 use crate::protections::streams::model::interning::PerNode;
@@ -59,7 +62,7 @@ pub struct NodeBatches {
     /// Whether another batch was gathering when the latest failure occurred, so that both were rolled back.
     failed_with_another: bool,
     /// The number of batches that are closed, but neither durable nor failed.
-    closed: u32,
+    writing_count: u32,
 }
 
 /// The batches of every node.
@@ -79,11 +82,11 @@ impl Batches {
     /// The number of the node's unfinished batches: those that are closed but neither durable nor failed,
     /// plus the one that is gathering, if any.
     pub fn unfinished_count(&self, node: NodeId) -> u32 {
-        self.get(node).map_or(0, |batches| batches.closed + u32::from(batches.gathering.is_some()))
+        self.get(node).map_or(0, |batches| batches.writing_count + u32::from(batches.gathering.is_some()))
     }
 
-    /// The phase and roles of each of the node's batches, oldest first. A gathering batch is included only if
-    /// no older batch is being written or waiting to release its results.
+    /// The phase and roles of each batch that a crash now would interrupt, oldest first. A batch that is
+    /// gathering behind an older one is omitted, so such a crash counts only for the older batch's phase.
     pub fn phases(&self, node: NodeId) -> impl Iterator<Item = (BatchPhase, Roles)> + '_ {
         self.get(node).into_iter().flat_map(|batches| {
             let unreleased = batches.unreleased.map(|roles| (BatchPhase::BeforeRelease, roles));
@@ -139,7 +142,7 @@ impl NodeBatches {
         self.records.extend(records.iter().map(|(record, bytes)| (*record, bytes.is_some())));
         let writes = self.records.iter().filter(|(_, is_written)| *is_written).count();
         self.writing = Some(Writing { batch, roles, writes, flushed: 0, renamed: 0 });
-        self.closed += 1;
+        self.writing_count += 1;
     }
 
     fn note_step(&mut self, step: Step, batch: BatchNumber) {
@@ -158,7 +161,7 @@ impl NodeBatches {
     fn note_durable(&mut self, batch: BatchNumber) {
         if let Some(written) = self.writing.take_if(|writing| writing.batch == batch) {
             self.unreleased = Some(written.roles);
-            self.closed = self.closed.saturating_sub(1);
+            self.writing_count = self.writing_count.saturating_sub(1);
         }
     }
 
@@ -167,10 +170,10 @@ impl NodeBatches {
         self.failed_with_another = self.gathering.take().is_some();
         let failed_write = self.writing.take_if(|writing| writing.batch == batch);
         if failed_write.is_none() {
-            // The failed batch was not the one being written, so `records` does not describe it.
+            // The failed batch is not the latest closed one, so `records` does not describe it.
             self.records.clear();
         }
-        self.closed = self.closed.saturating_sub(1);
+        self.writing_count = self.writing_count.saturating_sub(1);
     }
 }
 

@@ -8,8 +8,8 @@
 //! | Sender record | 0, stream key, last leased sequence |
 //! | Receiver record | 1, stream key, highest sequence, 32 optional digests, custody list, introducer, spent time |
 //!
-//! The 32 positions of a window are its *slots*. They are unrelated to the connection slot that an introducer
-//! can name. `Stored` is a decoded record of either kind.
+//! After the *spent time*, no copy of the stream's transactions can be valid. `Stored` is a decoded record of
+//! either kind.
 
 use super::prelude::*;
 use super::stored_records::WINDOW_SLOTS;
@@ -154,23 +154,24 @@ impl Parser<'_> {
         })
     }
 
-    /// Reads the highest sequence and the window's slots, oldest first. Each slot is 0 if it is empty, or 1
-    /// and a digest. The last slot belongs to the highest sequence and must be set. Slots of negative
-    /// sequences must be empty.
+    /// Reads the highest sequence, and then one entry for each of the `WINDOW_SLOTS` sequences up to it,
+    /// oldest first. An entry is 0 if its sequence is unused, or 1 and a digest.
     fn window(&mut self) -> Result<Window, Defect> {
         let high: u64 = self.number()?;
-        let mut slots = [None; WINDOW_SLOTS as usize];
-        for (slot, below_high) in slots.iter_mut().zip((0..WINDOW_SLOTS).rev()) {
+        let mut digests = [None; WINDOW_SLOTS as usize];
+        for (digest, below_high) in digests.iter_mut().zip((0..WINDOW_SLOTS).rev()) {
             match self.byte()? {
+                // The highest sequence must have a digest.
                 0 => require(below_high > 0, Defect::InvalidWindow)?,
                 1 => {
+                    // A negative sequence must not have one.
                     require(below_high <= high, Defect::InvalidWindow)?;
-                    *slot = Some(self.bytes()?);
+                    *digest = Some(self.bytes()?);
                 }
                 _ => return Err(Defect::Undecodable),
             }
         }
-        Window::restore(Sequence(high), &slots).or(Err(Defect::InvalidWindow))
+        Window::restore(Sequence(high), &digests).or(Err(Defect::InvalidWindow))
     }
 
     fn custody_entry(&mut self) -> Result<CustodyEntry, Defect> {

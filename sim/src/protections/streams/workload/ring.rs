@@ -6,8 +6,8 @@
 //! Any two members of a ring can connect, so the plan does not list their links. It holds a [`LinkTemplate`],
 //! from which a link's properties are sampled using only the seed and its two nodes.
 //!
-//! The generators add to a `Draft`, the streams plan under construction. `plan::Draft` is the part of it that
-//! all protections share. `draft.roll` samples a scenario key from `dice`, a seeded random stream.
+//! A *draft* is a plan under construction. `plan::Draft` is the part that all protections share, and `Draft`
+//! adds the part for streams. `draft.roll` samples a scenario key from `dice`, a seeded random stream.
 
 use super::draft::prelude::*;
 use crate::accounts::account;
@@ -73,7 +73,7 @@ impl LinkTemplate {
         LinkPlan {
             a,
             b,
-            // This distinguishes links between the same two nodes, and the ring has only one.
+            // This distinguishes parallel links, but a ring has only one link for each pair of nodes.
             number: 0,
             latency_us: sample_between(self.latency_us),
             jitter_us: sample_between(self.jitter_us),
@@ -137,7 +137,8 @@ fn pick_late_joiners(draft: &plan::Draft) -> Vec<NodeId> {
     let count = draft.intensity(&RING.outside).count(count);
     let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
     dice.shuffle(&mut nodes);
-    // Keep at least two members, because a ring of one has no traffic.
+    // Keep at least two members, because a ring of one has no traffic. If that lowers the count, the user is
+    // advised to add nodes.
     let max_count = u64::from(draft.scenario.nodes) - 2;
     let count = draft.limit_and_report(&RING.outside, count, max_count, MORE_NODES);
     nodes.truncate(count as usize);

@@ -3,7 +3,8 @@
 //! Swarm testing sets each *kind* of fault to a *level*: off, light or heavy. The tests generate the same
 //! seed at different levels of one kind, and compare the plans. `Scope` states what each kind may change.
 //!
-//! An *act* is what an action of the plan does, such as sending a *burst*, which is a series of messages.
+//! An `Act` is what an action of the plan does, such as sending a *burst*, which is a series of messages.
+//! `Scope::Acts` covers only those acts of adversaries that are not traffic, such as reconnections.
 
 use super::scenarios::{base_scenario, on_ring, with_adversaries, with_mail, with_second_runtimes};
 use super::scope::{Scope, scope_of};
@@ -105,9 +106,10 @@ fn assert_nothing_else_changed(kind: Kind, lower: &Plan, higher: &Plan) {
     // A node's entry in the plan includes the errors of its clock.
     let may_change_nodes = matches!(scope, Scope::Clocks | Scope::SecondRuntimes);
     check(may_change_nodes || lower.nodes == higher.nodes, "nodes");
-    check(lower.profile == higher.profile && lower.config == higher.config, "machines");
+    check(lower.profile == higher.profile && lower.config == higher.config, "machine profile or config");
     check((lower.quiesce_us, lower.end_us) == (higher.quiesce_us, higher.end_us), "times");
 
+    // Joins add traffic too: the first contacts of the new members.
     let adds_traffic = matches!(scope, Scope::Traffic | Scope::Members | Scope::SecondRuntimes);
     if adds_traffic {
         // Replays and faults are aimed at the nodes that carry traffic, so they cannot be compared.

@@ -17,7 +17,7 @@ use groundhog_engine::units::WallMs;
 /// What a destination does with a mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MailVerdict {
-    /// It leaves the mail for a later pass.
+    /// It leaves the mail at the carrier until it next fetches its relay inbox.
     Deferred,
     /// It rejects the mail for the reason with this id.
     Rejected(&'static str),
@@ -50,7 +50,7 @@ impl HostilePeer {
     pub fn invalid_mail(&mut self, now: WallMs) -> (Bytes, MailVerdict) {
         const UNDECODABLE: MailVerdict = MailVerdict::Rejected("undecodable");
         // Start from the parts of a valid mail, then spoil one.
-        // `held_at` is when the holder claims to have accepted the mail. It may be ahead by the tolerance.
+        // `held_at` is when the holder claims to have accepted the mail: now, or the latest valid time.
         let mut held_at = self.pick(&[now, now.plus_ms(CLOCK_TOLERANCE_MS)]);
         // `draft` is the transaction before it is signed.
         let mut draft = self.next_draft(held_at);
@@ -86,8 +86,8 @@ impl HostilePeer {
         let mail =
             HeldMail::sign(self.sign_message(draft, kind), held_at, &holder, holder_network, self.crypto);
         let bytes = if verdict == UNDECODABLE {
-            let min_bytes = 0;
-            self.truncate_or_pad(mail.encoded(), min_bytes)
+            let min_truncated_length = 0;
+            self.truncate_or_pad(mail.encoded(), min_truncated_length)
         } else {
             mail.encoded().clone()
         };
