@@ -42,7 +42,7 @@ pub enum Shape {
     Sizes(BTreeMap<u32, u64>),
     /// Latency histograms by kind of message.
     Latency(ByName<Latency>),
-    /// How much of a limit was in use.
+    /// A gauge: how much of a limit was in use.
     Limit {
         /// The peak over the whole run.
         #[serde(flatten)]
@@ -53,8 +53,8 @@ pub enum Shape {
     },
     /// Named time series of counts.
     Rates(ByName<Vec<u64>>),
-    /// Named time series of maxima: durations in nanoseconds, or samples of a gauge. A time slice without a
-    /// sample holds 0.
+    /// Named time series of the largest sample in each time slice, or 0 if it has none. The samples are
+    /// durations in nanoseconds, or readings of a gauge.
     Longest(ByName<Vec<u64>>),
     /// Intervals, in order of their start.
     Spans(Vec<Span>),
@@ -96,7 +96,7 @@ pub struct Span {
 pub enum Cell {
     /// Counts are added.
     Count(u64),
-    /// The use closest to its limit is kept.
+    /// The peak that is the largest fraction of its limit is kept.
     Limit(LimitUse),
     /// The longest duration is kept.
     Longest {

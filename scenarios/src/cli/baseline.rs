@@ -2,7 +2,7 @@
 //!
 //! A baseline is a JSON file with the approved metrics and fingerprints of some seeds of one scenario. It is
 //! loaded as a [`Measured`], the same type that holds the results of a new run, so the two can be compared.
-//! [`measured`] reads either from a file or folder.
+//! [`measured`] loads saved baselines or results from a file or folder.
 //!
 //! `check` reruns the seeds and reports slowdowns. `update` rewrites only the baselines that changed.
 
@@ -89,9 +89,9 @@ pub fn main(action: &Action) -> Result<Exit> {
 fn check(arguments: &Check) -> Result<Exit> {
     let targets = seed_list::select(&arguments.scenarios)?;
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
-    // `baseline_seeds` takes a selection of the targets, and this command selects all of them.
-    let all_indices = Vec::from_iter(0..targets.len());
-    let (seeds_by_target, missing_baselines) = slowdowns::baseline_seeds(&targets, &all_indices, &baselines);
+    let all_target_indices = Vec::from_iter(0..targets.len());
+    let (seeds_by_target, missing_baselines) =
+        slowdowns::baseline_seeds(&targets, &all_target_indices, &baselines);
     let Measurements { finished, mut failures } = measure(&targets, &seeds_by_target, arguments.jobs)?;
     let approved = slowdowns::baselines_of(&finished, &targets, &baselines);
     print_changes(&approved, &finished, arguments.verbose);
@@ -129,7 +129,7 @@ fn measure(targets: &[Target], seeds_by_target: &[FixedSeeds], jobs: Jobs) -> Re
 
 fn print_changes(before: &[Measured], after: &[Measured], verbose: bool) {
     if !before.is_empty() {
-        let (comparison, _) = compare(before, after);
+        let (comparison, _threshold_failures) = compare(before, after);
         text::out(&if verbose { comparison.text(text::width()) } else { comparison.brief(text::width()) });
     }
 }
@@ -185,7 +185,7 @@ fn save(folder: &Path, after: &[Measured], Update { reason, verbose, .. }: &Upda
     check_same_seeds(&before, after)?;
     print_changes(&before, after, *verbose);
 
-    let (comparison, _) = compare(&before, after);
+    let (comparison, _threshold_failures) = compare(&before, after);
     let is_unchanged =
         |scenario: &str| comparison.scenarios.iter().any(|pair| pair.scenario == scenario && pair.is_same());
     let changed = after.iter().filter(|result| !is_unchanged(&result.scenario));

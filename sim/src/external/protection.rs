@@ -4,8 +4,8 @@
 //! that every program has. [`Supervised`] wraps the result to add what real processes and a shared server
 //! need.
 //!
-//! The *gate* is the proxy that connects the replicas to their shared server. A *session* holds the running
-//! processes of one node.
+//! If the nodes share a server, their connections to it pass through the *gate*, which can inject faults. A
+//! *session* holds the running processes of one node.
 
 use super::boot::with_world;
 use super::gate::generate::{self, ServerKeys};
@@ -101,7 +101,7 @@ impl Protection for Supervised {
         self.inner.draw(draft);
         generate::add_attacks_and_faults(draft);
         replays::generate(draft);
-        // Move each crash that waits for a trigger into a burst that its node receives.
+        // Move crashes into their nodes' traffic, or most would strike before the program stores anything.
         crash_times::spread(draft);
         let timed_boots: u8 = settings::sample(draft, &TIMING.timed_boots);
         // Unless the scenario gives boots a duration, the load and the faults wait until a node is ready.
@@ -125,7 +125,7 @@ impl Protection for Supervised {
         faults::describe(plan, json).unwrap_or_else(|| self.inner.told_fault(plan, fault, json))
     }
 
-    /// Activates a fault of the gate, which connects the replicas to their server.
+    /// Activates a fault of the gate.
     fn begin_fault(&self, world: &mut World, index: usize) -> bool {
         faults::begin(world, index);
         // Returning true asks the world to call `end_fault` at the fault's planned end.
@@ -164,7 +164,7 @@ impl Protection for Supervised {
         &self.vocabulary
     }
 
-    /// Describes an action for reports, with the declaration that an attack depends on.
+    /// Describes an action for reports. For an attack, adds the ability that the program must declare.
     fn told(&self, node: NodeId, act: &Entry) -> String {
         let description = self.inner.told(node, act);
         let declaration = match act.read::<Attack>() {

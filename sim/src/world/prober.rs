@@ -2,8 +2,8 @@
 //! point of one incarnation (one boot of a node, `Life`), with the disk states that a crash there could
 //! leave. The module `probe` defines the results.
 //!
-//! An *image* is such a state, together with its *survivors*: the unflushed changes that the crash keeps. A
-//! plan can list the survivors of a crash, to reproduce one image.
+//! A crash's *survivors* are the unflushed changes that it keeps. An *image* is a disk state together with
+//! the survivors that produce it, so that a plan can list them to reproduce that state.
 //!
 //! Each point also has a digest of the *externally visible* events before it. A sweep skips a run as a repeat
 //! only if both the state and this digest are equal. If a message was acted on before only one of two
@@ -67,9 +67,9 @@ impl Prober {
         match event {
             Event::Booted { .. } if concerns_target => {
                 self.is_running = true;
-                // No crash may follow quiescence, the end of all faults. `late` tells the sweep that
-                // quiescence came during the probed startup, whose remainder therefore has no points. Assume
-                // that it will, until the node becomes ready or crashes.
+                // `late` tells the sweep that the probed startup was still running at quiescence, the end of
+                // all faults. No crash may follow that, so some of its points are missing. The flag is set
+                // now, and cleared if the node becomes ready or crashes first.
                 self.results.late = is_startup_only;
             }
             Event::Ready { .. } if concerns_target => self.results.late = false,
@@ -103,11 +103,12 @@ impl Prober {
         if only_new {
             images.retain(|state, _| self.reported_states.insert((crash_kind, *state)));
         }
-        CrashImages { seen: state_count, images, more: !complete }
+        let has_omitted_states = !complete;
+        CrashImages { seen: state_count, images, more: has_omitted_states }
     }
 }
 
-/// Whether a path is one of the store's temporary files, which `open` deletes without reading.
+/// Whether a path is one of the store's temporary files, which the next boot deletes without reading.
 fn is_temporary_store_file(root: &DiskPath, path: &DiskPath) -> bool {
     let text = path.as_str();
     let is_in_store = text.rfind('/').is_some_and(|slash| text[..slash] == *root.as_str());
@@ -154,10 +155,9 @@ impl World {
         let Some(prober) = &mut self.prober else { return };
         let Some(fault) = survival.fault else { return };
         let Some(decided_changes) = survival.decided_count() else { return };
-        // Selects the files that the next boot deletes without reading them.
-        let unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
+        let is_deleted_unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
         let decided_changes = u32::try_from(decided_changes).unwrap_or(u32::MAX);
-        let state = self.disks[survival.node.index()].state(unread);
+        let state = self.disks[survival.node.index()].state(is_deleted_unread);
         prober.results.deaths.push(ObservedCrash { fault, of: decided_changes, state });
     }
 
@@ -190,6 +190,7 @@ impl World {
             at,
             time: self.now(),
             given_out: prober.visible_events_digest,
+            // The plan's own crashes at this point.
             own: planned_crashes.map(|fault| fault.id).collect(),
             process: CrashImages::default(),
             power: CrashImages::default(),
@@ -214,7 +215,8 @@ impl World {
             let Some(call) = self.disk_calls.meta_if_waiting(key) else { continue };
             let request = call.request.clone();
             match at {
-                // The struck operation is in flight only in the `Partly` phase.
+                // A crash before or after its own operation does not interrupt it. One during it does, and
+                // decides that operation first.
                 When::Operation { operation, phase, .. } if operation == number => {
                     if phase == Phase::Partly {
                         interrupted.insert(0, (number, request));
@@ -236,13 +238,13 @@ impl World {
         {
             return states.clone();
         }
-        let unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
+        let is_deleted_unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
         let disk = &self.disks[target.node.index()];
         // An external program leaves too many unflushed changes to enumerate, so its states are sampled.
         let states = if self.protection().is_external() {
-            disk.sampled_crash_states(&requests, unread, target.most_images)
+            disk.sampled_crash_states(&requests, is_deleted_unread, target.most_images)
         } else {
-            disk.crash_states(&requests, unread, target.most_images)
+            disk.crash_states(&requests, is_deleted_unread, target.most_images)
         };
         prober.cached_states = Some((numbers, states.clone()));
         states

@@ -28,13 +28,14 @@ async fn no_result_is_returned_before_its_batch_is_durable() {
     node.machine.unblock();
     assert_eq!(ticket.await, Ok(BatchNumber(1)));
 
-    // The events must show that the result was released only after the flush.
+    // The order of the events must show that the result was released only after the flush. A batch is
+    // closed when it stops gathering.
     let events = node.machine.take_commit_events();
     let batch = BatchNumber(1);
     let transition_count = 1;
-    // The batch writes one record, with the length of its value. The result depends on that record as this
-    // batch wrote it.
+    // Each record that the batch writes, with the length of its value.
     let records = vec![(name_of_key(KEY_A), Some(VALUE_BYTES))];
+    // Each record that the result depends on, with the batch that wrote it.
     let dependencies = vec![(name_of_key(KEY_A), batch)];
     let closed = index_of(&events, &RecordedCommitEvent::Closed { batch, records, transition_count });
     let directory_flushed =
@@ -59,12 +60,12 @@ async fn a_read_only_result_waits_for_the_latest_pending_batch() {
 
     // One read runs while only batch 1 is pending, and another once batch 2 is gathering too. The second read
     // waits for batch 2, although its key was written by batch 1.
-    // Each `set` and `read_key` takes the next transition number, and the calls above took 0 and 1.
-    let transition_behind_first = TransitionNumber(2);
-    let transition_behind_second = TransitionNumber(4);
     let mut read_behind_first = node.read_key(KEY_A);
     let _second = node.set(KEY_B, 20);
     let mut read_behind_second = node.read_key(KEY_A);
+    // The transitions so far are: read (0), set (1), read (2), set (3) and read (4).
+    let transition_behind_first = TransitionNumber(2);
+    let transition_behind_second = TransitionNumber(4);
     run_until_idle().await;
     assert!(is_pending(&mut read_behind_first) && is_pending(&mut read_behind_second));
     // Discard the events so far.

@@ -1,7 +1,7 @@
 //! Link-local transactions, for which the application provides the replay protection.
 //!
-//! An application declares a [`Namespace`], a prefix of transaction data, and may *delegate* checks to it,
-//! which the engine then leaves to the namespace. This is unrelated to the delegation of a signing key.
+//! An application declares a [`Namespace`], a prefix of transaction data. The namespace can take over
+//! some of the engine's checks, which are then *delegated*. This is unrelated to delegating a signing key.
 //!
 //! A transaction is link-local if its namespace takes over replay protection and it arrives directly from its
 //! origin. [`Namespaces::treatment`] decides this from the transaction and its connection alone; the
@@ -30,7 +30,7 @@ use crate::locked;
 use crate::units::Sequence;
 use std::sync::{Arc, Mutex};
 
-/// The length of the message kind and the length byte that precede the name in a namespace's prefix.
+/// Where the name starts in a namespace's prefix: after one byte each for the kind and the name's length.
 const NAME_OFFSET: usize = 2;
 
 /// The checks that a namespace takes over from the engine.
@@ -139,7 +139,7 @@ impl Namespaces {
 
     /// The checks that the namespace of `data` takes over. There are none if it is in no declared namespace.
     fn delegated_checks(&self, data: &[u8]) -> Delegates {
-        // A namespace's prefix starts with an application message kind, so a match also checks the class.
+        // The class needs no check: each prefix starts with a message kind that only application traffic has.
         let namespace = self.0.iter().find(|namespace| data.starts_with(&namespace.prefix));
         namespace.map(|namespace| namespace.delegates).unwrap_or_default()
     }

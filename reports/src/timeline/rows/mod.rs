@@ -1,6 +1,6 @@
 //! Converts each event of a run to a row of a sequence diagram.
 //!
-//! [`Rows`] receives each event as a [`Line`]. The module `captions` chooses the row's place, text and
+//! [`Rows`] receives each event as a [`Line`]. The module `captions` chooses the row's `Place`, text and
 //! [`Role`]. An event without a caption becomes a *detail*, a row that is hidden by default.
 //!
 //! A [`Place`] is a node's column, an arrow between two columns, or the whole width. `Place::Broken` is the
@@ -122,9 +122,10 @@ pub struct Rows {
     /// The most recent details.
     details: VecDeque<DetailRow>,
     pub names: MessageNames,
-    /// The latest description that a caption has given of each record in the nodes' stores.
+    /// The latest description of each record in the nodes' stores, for the diagram's legend.
     pub records: BTreeMap<RecordName, String>,
-    /// The message that an attacker replayed, by time in microseconds and node.
+    /// The message of each replay, by its time in microseconds and the attacker's node. The description of
+    /// the plan uses it to name what a replay action sent.
     pub replays: BTreeMap<(u64, NodeId), MessageId>,
     /// The column and the label of each planned fault.
     fault_labels: BTreeMap<FaultId, (NodeId, String)>,
@@ -132,15 +133,16 @@ pub struct Rows {
     /// The protection's function for captioning its own events.
     describer: Option<Describer>,
     frames: BTreeMap<FrameNumber, Frame>,
-    /// The messages that a node has acted on.
+    /// The messages that a node has acted on, so that a caption does not call them lost or unsent.
     dispatched: BTreeSet<MessageId>,
     /// Whether the protection is an external program. Its system calls are events of their own, which its
     /// disk operations only repeat.
     is_external: bool,
     /// The node whose disk holds the state of all others.
     pub server: Option<NodeId>,
+    /// Whether the plan has faults. If not, their end gets no caption.
     has_faults: bool,
-    /// The number of main rows when each node became ready in its first boot.
+    /// The number of main rows when each node became ready in its first boot, for `creates_empty_store`.
     rows_before_ready: BTreeMap<NodeId, usize>,
 }
 

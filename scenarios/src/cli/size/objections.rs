@@ -1,17 +1,11 @@
 //! The reasons for which `size` withholds an answer: its trials did not test what was asked, were too short,
 //! or met a rare bug.
 //!
-//! The *question* is what the user asks: which value of the *varied* key (`--vary`) meets the requirement,
-//! under the settings of `--set` and `--by`. A *trial* runs some seeds with one value of that key, and its
-//! *verdict* is whether the value passed.
+//! The *question* is which value of the *varied* key (`--vary`) meets the requirement, under the settings of
+//! `--set` and `--by`. A *trial* runs some seeds with one value, and its *verdict* is whether it passed.
 //!
-//! The search looks for the [`Boundary`] between a passing (`good`) and a failing (`bad`) value, and the
-//! answer is the good one. A *confirmation* may then test the boundary again with more seeds and longer runs.
-//! A [`Finding`] holds the verdicts of both. The *decisive* ones are those of the confirmation if there was
-//! one, and otherwise those of the search.
-//!
-//! The plan generator cannot always use a setting as given. An [`Adjustment`] then records the `requested`
-//! value and the `applied` one, which is `None` if the key was ignored.
+//! The search finds a [`Boundary`] between a passing (`good`) and a failing (`bad`) value, and the answer is
+//! the good one. A *confirmation* may then test it again with more seeds and longer runs.
 
 use super::confirmation::has_traffic;
 use super::experiment::{Experiment, max_value};
@@ -31,10 +25,11 @@ const MAX_RANDOM_SHIFT_PERCENT: u128 = 25;
 
 /// The first reason to withhold an answer although some values passed, as a clause.
 pub fn find(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Finding) -> Option<String> {
+    // The decisive verdicts are those of the confirmation if there was one, or else those of the search.
     let verdicts = finding.decisive();
     let answer_values = match verdicts.boundary() {
         Some(boundary) => vec![boundary.good],
-        // Every value passed. The verdicts are a map from each tested value to whether it passed.
+        // Every tested value passed, so the answer rests on all of them.
         None => verdicts.passed_by_value.keys().copied().collect(),
     };
     let trials: Vec<&Trial> =
@@ -79,6 +74,9 @@ fn unapplied_settings(experiment: &Experiment<'_>, search: &SearchTrials, trial:
 }
 
 /// Whether a trial with this adjustment may be easier than the one that was asked for.
+///
+/// An adjustment records a setting that could not be used as given: the `requested` value, and the `applied`
+/// one, which is `None` if the key had no effect.
 fn weakens_question(
     experiment: &Experiment<'_>,
     search: &SearchTrials,
@@ -89,16 +87,16 @@ fn weakens_question(
     let varied = experiment.varied.path();
     let has_traffic = has_traffic(&trial.scenario);
     let Some(applied) = *applied else {
-        // The key had no effect at all. That matters for the varied key, and for the question's faults.
+        // An unused key matters if it is the varied one, or describes one of the question's faults.
         let is_varied_and_nonzero = key == varied && *requested != 0;
         return is_varied_and_nonzero || is_requested_fault(experiment, search, trial, key);
     };
     match key.as_str() {
-        // Some planned faults did not take effect. That matters only if none did. Under steady traffic,
-        // `missed_traffic` checks this instead.
+        // This is not a scenario key: `applied` is the number of planned faults that took effect. One is
+        // enough. Under steady traffic, `missed_traffic` checks this instead.
         "faults" => applied == 0 && !has_traffic,
-        // The run was lengthened to fit a longer fault. Without steady traffic, that dilutes the faults,
-        // which matters if their duration is the varied key.
+        // The run was lengthened to fit a longer fault. Without steady traffic, the same faults are then
+        // spread over more time, which matters if their duration is the varied key.
         "time.chaos_ms" => !has_traffic && is_fault_key(varied) && matches!(Unit::of(varied), Unit::Time(_)),
         // The generator shortens a period when it rounds a rate of faults up. That makes the trial harder.
         _ if key.ends_with(".period_ms") => false,
@@ -116,8 +114,8 @@ fn lowering_weakens_question(experiment: &Experiment<'_>, key: &str, has_traffic
     if experiment.sets_key(key) {
         return true;
     }
-    // Only the scenario file sets this key. If the search varies the number of nodes, a small number is
-    // expected to limit such keys.
+    // Only the scenario file sets this key. If the search varies the number of nodes, such keys are expected
+    // to be lowered in the trials with few nodes.
     if experiment.varied.path() == "nodes" {
         return false;
     }
@@ -145,6 +143,7 @@ fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<Stri
     // `met_traffic` maps each planned kind of fault to whether it touched the measured traffic.
     let touched_traffic =
         |kind: &str| trials.iter().any(|trial| trial.metrics.met_traffic.get(kind) == Some(&true));
+    // Search backwards, so that the message names the last trial that planned the fault.
     let mut planned_faults = trials
         .iter()
         .rev()
@@ -171,8 +170,8 @@ fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Findin
     let boundary = finding.decisive().boundary()?;
     // The value nearest to the boundary that fails beyond doubt.
     let clearly_bad = finding.clearly_bad?;
-    // `length_settings` holds the settings that lengthened the confirmation's runs. If it is empty, they were
-    // no longer than those of the search, so there is nothing to compare.
+    // A setting that lengthened the confirmation's runs. Without one, they were no longer than those of the
+    // search, so there is nothing to compare.
     let length_setting = search.passing_trial(boundary.good).length_settings.first()?;
     let larger_values_fail = boundary.direction() > 0;
     let unconfirmed_answer = answer_before_confirmation(finding, larger_values_fail)?;

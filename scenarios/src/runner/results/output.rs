@@ -15,7 +15,7 @@ use crate::support::Result;
 use crate::support::file_names::stem_among;
 use crate::support::print::github;
 use crate::support::target::Target;
-use groundhog_reports::{Exit, PLAN, Report, RunFolder, exit, write, write_files, write_with_timelines};
+use groundhog_reports::{Exit, PLAN, Report, RunFolder, exit, write_files, write_with_timelines};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
@@ -31,8 +31,8 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);
 const ONLY_TARGET: usize = 0;
 
 impl Results<'_> {
-    /// Whether failures are written to disk. Rerunning a minimal case writes them only to an explicit output
-    /// folder.
+    /// Whether failures are written to disk. They are, unless the command only reruns a minimal case and has
+    /// no output folder (`out`).
     pub(super) fn writes_failures(&self) -> bool {
         self.out.is_some() || self.minimal_case_invariant().is_none()
     }
@@ -67,7 +67,8 @@ impl Results<'_> {
         let mut other_results = self.other_results();
         let last_write = other_results.last_write;
         let is_due = self.is_interim_write_due(last_write, failed_seeds);
-        let have_causes_changed = causes.len() != last_write.causes;
+        let written_cause_count = last_write.causes;
+        let have_causes_changed = causes.len() != written_cause_count;
         if !have_causes_changed && !is_due {
             return;
         }
@@ -108,6 +109,7 @@ impl Results<'_> {
         let report = self.report(&contents);
         // An interim report must not look like a finished one if the command is killed.
         let exit = if is_running { Exit::Incomplete } else { report.exit };
+        // Only a nightly run has this tally, which counts its runs with random settings by result.
         self.write_random_settings_tally(folder.path())?;
         let timelines = self.other_results().timelines();
         let path = write_with_timelines(folder.path(), &Report { exit, ..report }, &timelines, is_running)?;
@@ -119,6 +121,7 @@ impl Results<'_> {
     /// Writes and prints the final results. `stopped` is the reason if the runs were stopped early.
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
+        // `write_errors.record` keeps an error for later, and returns the value of a write that succeeded.
         let mut write_errors = std::mem::take(&mut self.other_results().write_errors);
         // A command with a single run writes the report of that run. Any other writes a report of all runs.
         let single_run = self.tally().single_run.take();
@@ -126,7 +129,6 @@ impl Results<'_> {
         if let Some((plan, outcome)) = &single_run {
             write_errors.record(self.write_single_run(plan, outcome, state));
         } else {
-            // `record` keeps an error for later, and returns the value of a write that succeeded.
             report_path = write_errors.record(self.write(state)).flatten();
         }
         if let Some(history) = &self.history {
@@ -143,9 +145,9 @@ impl Results<'_> {
 
         // The report of a single run shows that run, and the command that repeats its seed.
         let mut report = self.report(&contents);
-        let repeat = single_run.as_ref().map(|(plan, _)| (self.repeat)(ONLY_TARGET, plan.seed));
+        let repeat_command = single_run.as_ref().map(|(plan, _)| (self.repeat)(ONLY_TARGET, plan.seed));
         report.run = single_run.as_ref().map(|(plan, outcome)| (plan, outcome));
-        report.command = repeat.as_deref().unwrap_or(report.command);
+        report.command = repeat_command.as_deref().unwrap_or(report.command);
         if self.is_nightly() {
             github::publish(&report);
         }
@@ -170,7 +172,7 @@ impl Results<'_> {
         let Some(folder) = &self.out else { return };
         // Written like an interim report, without histograms: they hold no verdict, and the disk may be full.
         let is_interim = true;
-        if write(folder.path(), &self.report(contents), is_interim).is_err() {
+        if groundhog_reports::write(folder.path(), &self.report(contents), is_interim).is_err() {
             // Rename the outdated reports instead, so that nothing reads their verdict.
             folder.mark_stale();
         }

@@ -2,6 +2,10 @@
 //! guarantee permits that, if the program has declared the reason, or if a shared server explains it.
 //!
 //! A *challenge* refuses a packet and sends a token to its sender, which then retries with that token.
+//!
+//! If the nodes are replicas that share a server, a *request* is one replica's work to decide one packet. A
+//! *rival request* is another replica's request for the same message, which has reached the server and is
+//! still undecided. If that replica goes on to accept the message, a refusal meanwhile was right.
 
 use super::accepted::{Accepted, Refusal, report_refusal};
 use super::forgery_log::ForgeryLog;
@@ -21,11 +25,11 @@ pub(in crate::program) struct AcceptedAsGuaranteed {
     /// Messages that have not been acted on.
     pending: SortedMap<MessageId, Route>,
     boots: SortedMap<NodeId, BootHistory>,
+    /// The forged packets so far. A violation mentions them as a likely cause of the refusal.
     forgeries: ForgeryLog,
-    /// Used if the nodes are replicas that share a server. A *request* is one replica's work to decide one
-    /// packet. This tracks which requests have reached the server, and the faults that they met.
+    /// The requests that have reached the shared server, and the faults that they met.
     server_requests: ServerRequests,
-    /// Refusals that are right only if another replica, which is still deciding a copy, accepts it.
+    /// Refusals that cannot be judged until their rival requests have ended.
     postponed: Vec<Refusal>,
 }
 
@@ -94,7 +98,8 @@ impl AcceptedAsGuaranteed {
         }
     }
 
-    /// Judges the event if it refuses a new packet that arrived in order.
+    /// Judges the event if it refuses a new packet that arrived in order. A permitted refusal counts as a
+    /// skipped case, except for a challenge, which has rules of its own.
     fn check_decision(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(NodeEvent::Refused { message, node, copy, in_order: true, why, .. }) =
             event.seen::<NodeEvent>()
@@ -102,7 +107,7 @@ impl AcceptedAsGuaranteed {
             // Other decisions are only counted.
             return Accepted.event(event, found);
         };
-        // If an attacker's copy was acted on first, this one must be refused.
+        // The refusal is right if the message was already acted on, such as through an attacker's copy.
         let Some(route) = self.pending.get(&message).copied() else { return found.checked() };
         let refusal = Refusal { node, message, copy, why };
         match self.guarantee.new_packets {
@@ -130,9 +135,8 @@ impl AcceptedAsGuaranteed {
         let Some(boot) = self.boots.get(&node) else { return };
         let name = found.name(message);
         let sender = route.sender;
-        // Once a boot has accepted a packet from a sender, it need not challenge that sender's originals. A
-        // retry is different: it may carry the token of an earlier boot. Challenging a retry is therefore
-        // wrong only if this boot asked for it.
+        // Challenging an original is wrong once this boot has accepted a packet from its sender. Challenging
+        // a retry is wrong only if this boot asked for it, since it may carry the token of an earlier boot.
         let is_original = copy == 0;
         let is_needless = is_original && boot.accepted_senders.contains(&sender);
         let text = if boot.challenged.contains(&message) {
@@ -148,10 +152,7 @@ impl AcceptedAsGuaranteed {
         found.violation_about(ViolationSubject::message(node, message), text);
     }
 
-    /// Judges the postponed refusals that no longer have a *rival request*.
-    ///
-    /// A rival request is another replica's request for the same message, which has reached the server and is
-    /// still undecided. If that replica goes on to accept the message, the refusal was right.
+    /// Judges the postponed refusals that no longer have a rival request.
     fn check_postponed(&mut self, found: &mut Found<'_>) {
         let is_due =
             |refusal: &mut Refusal| !self.server_requests.has_rival_request(refusal.node, refusal.message);

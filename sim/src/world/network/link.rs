@@ -27,7 +27,7 @@ pub(super) struct Conditions {
     pub bandwidth_bytes_per_s: u64,
     /// One bit for each stalled channel.
     pub stalled: u8,
-    /// One bit for each channel whose receiver is stalled after the transport has accepted its frames.
+    /// One bit for each channel whose frames the receiver's transport accepts, but then holds.
     pub receiver_stalled: u8,
 }
 
@@ -53,6 +53,7 @@ impl Conditions {
                 self.delay_ns = self.delay_ns.saturating_add(SimTime::from_us(us).0);
             }
             LinkFault::Bandwidth { bytes_per_s } => {
+                // A fault's bandwidth must not be 0, which would mean unlimited.
                 let limited = bytes_per_s.max(1);
                 self.bandwidth_bytes_per_s = match self.bandwidth_bytes_per_s {
                     0 => limited,
@@ -99,7 +100,7 @@ fn combined_per_mille(a: u16, b: u16) -> u16 {
 pub(super) struct Channel {
     /// The latest scheduled delivery, if the channel is ordered.
     pub last_deliver_at: SimTime,
-    /// Its frames in flight or held.
+    /// Its frames that are in flight, or held by a stall.
     pub chain: Chain,
 }
 
@@ -179,9 +180,9 @@ impl Link {
     /// to distinguish parallel links, and the two directions of a loopback link.
     pub fn identity(&self, frame_identity: Identity, side: usize) -> Identity {
         let is_loopback_return = self.is_loop() && side == 1;
-        // `plan.number` tells parallel links between the same two nodes apart.
+        // One number for each such case. `plan.number` counts the parallel links between two nodes from 0.
         let path = u64::from(self.plan.number) << 1 | u64::from(is_loopback_return);
-        // Link 0 uses `frame_identity` unchanged, except in the return direction of a loopback link.
+        // The ordinary case, the first link between two nodes, needs no extension.
         if path == 0 { frame_identity } else { frame_identity.with(path) }
     }
 

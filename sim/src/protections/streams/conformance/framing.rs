@@ -30,17 +30,20 @@ impl Form {
     /// Checks one step in the processing of a frame of this form.
     #[inline]
     pub fn check(self, step: &Step<'_>, auditor: &Auditor) {
-        // Some steps show only that the frame has passed the checks up to `last_checked`. If one of those
-        // should have found its defect, the engine has taken it for well-formed, and the comparison fails.
-        // If only a later check can find the defect, the engine is right so far, and the comparison passes.
-        let implied_by_passing =
-            |last_checked: Self| if self <= last_checked { Self::WellFormed } else { self };
+        // The form implied by a step which shows only that all checks up to `last_checked` have passed.
+        let implied_by_passing = |last_checked: Self| {
+            let has_missed_defect = self <= last_checked;
+            // If only a later check can find the defect, the engine is right so far, so `self` matches.
+            if has_missed_defect { Self::WellFormed } else { self }
+        };
         let implied = match step {
             // An error that names no defect of form can arise only after the payload has been decoded.
             Step::Rejected(error) => {
                 Self::from_error(error).unwrap_or(implied_by_passing(Self::UndecodablePayload))
             }
+            // The frame was decoded as a chunk. The reassembled message is checked later.
             Step::Chunk { .. } => implied_by_passing(Self::UndecodableChunk),
+            // Admission follows all checks of form.
             Step::Admitting { .. } => Self::WellFormed,
             _ => return,
         };
@@ -72,15 +75,15 @@ mod tests {
 
     #[test]
     fn a_rejection_must_match_the_defect() {
-        let reject = |form: Form, error: ReceiveError| {
+        let violations = |form: Form, error: ReceiveError| {
             violated_by(Component::Framing, |auditor| form.check(&Step::Rejected(&error), &auditor))
         };
         let undecodable = DecodeError::NoMarker.into();
         let reassembly_full = Rejected::Full { limit: 1 }.into();
         // A full reassembly buffer may hide a defect that is found after reassembly, but not an earlier one.
-        assert!(reject(Form::UndecodablePayload, undecodable).is_empty());
-        assert!(reject(Form::ChunkOfChunk, reassembly_full).is_empty());
-        assert_eq!(reject(Form::WellFormed, undecodable), ["links/framing"]);
-        assert_eq!(reject(Form::UndecodablePayload, reassembly_full), ["links/framing"]);
+        assert!(violations(Form::UndecodablePayload, undecodable).is_empty());
+        assert!(violations(Form::ChunkOfChunk, reassembly_full).is_empty());
+        assert_eq!(violations(Form::WellFormed, undecodable), ["links/framing"]);
+        assert_eq!(violations(Form::UndecodablePayload, reassembly_full), ["links/framing"]);
     }
 }

@@ -1,20 +1,12 @@
 //! Updates the `SharedModel`, the state that the monitors of streams share, from each event.
 //!
-//! Most parts are updated before the monitors run, so monitors see the event's effect on them. Custody,
-//! lifespans, readiness and the count of arrivals are updated afterwards, so monitors can compare the event
-//! with the state that preceded it.
+//! Most parts are updated before the monitors run, so monitors see the event's effect on them. The others are
+//! updated afterwards, so monitors can compare the event with the state that preceded it. These are custody,
+//! readiness, the count of arrivals, and `lifespans`, which predicts when a stream may be retired.
 //!
-//! These parts have names that need explaining:
-//!
-//! - `numbers` holds the indices of the stream, record and transaction that the current event refers to.
-//! - `fates` holds what became of each message, and `budget` bounds the growth of each store.
-//! - `lifespans` holds the clock readings at admissions, and the time at which each record is spent.
-//! - `acts` holds what the plan does to stores, and `stalls` the active faults that hold up traffic.
-//! - `told` is what the slot model concludes from the current event, such as that a share was exceeded.
-//! - `link` is the connection of the current event's transaction if it is link-local, and otherwise `None`.
-//!
-//! A link-local transaction is checked only in memory and has no record. It is therefore charged to no slot,
-//! and is left out of the count of arrivals.
+//! An *arrival* is the start of an admission, and its *answer* is the verdict or refusal. `self.link` is the
+//! connection of the event's transaction if that is link-local. Such a transaction is checked only in memory
+//! and has no record, so it is charged to no slot and is left out of the count of arrivals.
 
 use super::SharedModel;
 use super::batches::NodeBatches;
@@ -26,10 +18,13 @@ impl SharedModel {
     /// Applies the updates that monitors must see together with the event.
     #[inline]
     pub(in crate::protections::streams) fn before_monitors(&mut self, event: &Event<'_>, view: &dyn View) {
+        // Look up the indices of the event's stream, record and transaction, which the other parts use.
         self.numbers.event(event);
         self.budget.event(event);
         self.signers.event(event, &self.numbers);
+        // `fates` tracks what becomes of each message.
         self.is_first_dispatch = self.fates.event(event);
+        // The slot model's finding (`told`) and the link describe only the current event.
         self.told = None;
         self.link = None;
         match event {
@@ -72,12 +67,14 @@ impl SharedModel {
             }
             Event::World(World::Died { node, .. }) => _ = self.ready.remove(node),
             Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
-                // Every admission retires spent streams, even one that a link-local window judges.
+                // Note the clock even for a link-local transaction, since any admission retires streams.
                 self.lifespans.arrived(*node, *wall);
                 self.slots.at(*node).saw_clock(*wall);
                 if self.link.is_none() {
+                    // Remember the record's spent time before this transaction can extend it.
                     self.lifespans.note_arrival(self.numbers.transaction(), self.numbers.record());
-                    *self.arrivals.entry(DigestKey::word(&transaction.digest)).or_default() += 1;
+                    let short_digest = DigestKey::word(&transaction.digest);
+                    *self.arrivals.entry(short_digest).or_default() += 1;
                 }
             }
             Event::World(World::Booted { node, .. }) => self.lifespans.booted(*node),
@@ -90,6 +87,7 @@ impl SharedModel {
         }
     }
 
+    /// Applies a report of the engine. For a quota charge, also predicts its result in `quota_answer`.
     fn note_report(&mut self, node: NodeId, report: &Report<'_>, view: &dyn View) {
         if let Report::Commit(CommitEvent::Opened { .. }) = report {
             self.load_store(node, view);
@@ -100,6 +98,7 @@ impl SharedModel {
         }
     }
 
+    /// Notes a fault that changes a store (`acts`) or holds up traffic (`stalls`).
     fn note_fault_began(&mut self, id: FaultId) {
         if let Some(act) = self.acts.get_mut(&id) {
             act.has_begun = true;
@@ -130,13 +129,15 @@ impl SharedModel {
         if touched_records.is_empty() {
             return;
         }
-        // A restored record may belong to a stream that no event has named at this node.
+        // `open.restored` holds the intact records that the node read. One may belong to a stream that no
+        // event has named at this node, so give it an index first.
         for restored in touched_records.iter().filter_map(|name| store.open.restored.get(name)) {
             self.numbers.intern_record(node, restored.stored.table(), restored.stored.key());
         }
         let mut touched_streams = SortedSet::new();
         let mut mail_in_custody = SortedSet::new();
         for name in touched_records {
+            // A record without an index is in none of the models.
             let Some(record) = self.numbers.of_name(node, name) else { continue };
             let (Table::Receiver, stream) = self.numbers.identity(record) else { continue };
             let stored = store.open.restored.get(&name).map(|restored| &restored.stored);

@@ -63,8 +63,8 @@ impl StreamsWorld<'_> {
         self.connection(node, peer).is_some()
     }
 
-    /// Connects two nodes if both have a free slot. A link that the plan does not list uses the ring's
-    /// template.
+    /// Connects two nodes if both have a free slot. If the plan lists no link between them, one is generated
+    /// from the ring's link settings.
     fn connect_if_slots_are_free(&mut self, node: NodeId, peer: NodeId) {
         let plan = &self.streams().plan;
         let Some(ring) = &plan.ring else { return };
@@ -90,7 +90,7 @@ impl StreamsWorld<'_> {
         self.member_mut(peer).connected.remove(&node);
     }
 
-    /// Closes a connection and removes each end from the other's view. `retire_connection` only closes it.
+    /// Closes a connection with `retire_connection`, and also removes each end from the other's view.
     fn lose_peer(&mut self, node: NodeId, peer: NodeId) {
         self.retire_connection(node, peer);
         self.member_mut(node).view.drop_member(peer);
@@ -143,7 +143,7 @@ impl StreamsWorld<'_> {
         view.refresh(ring_order, node, successor_count, |peer| {
             nodes[peer.index()].member.present && !network.is_cut(node, peer)
         });
-        let peers = view.peers().to_vec();
+        let wanted_peers = view.peers().to_vec();
         let changes_seen = *ring_changes;
         let member = self.member_mut(node);
         member.view = view;
@@ -155,7 +155,7 @@ impl StreamsWorld<'_> {
                 self.retire_connection(node, peer);
             }
         }
-        for peer in peers {
+        for peer in wanted_peers {
             self.connect_if_slots_are_free(node, peer);
         }
     }
@@ -180,7 +180,8 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Removes the node from the ring: with an announcement if `hand_off` is set, or else by crashing it.
+    /// Removes the node from the ring. With `hand_off`, a ready node announces its departure and hands off
+    /// its mail. Otherwise it crashes.
     pub(super) fn leave(&mut self, node: NodeId, hand_off: bool) {
         let was_member = std::mem::replace(&mut self.node_state(node).should_run, false);
         if !was_member {

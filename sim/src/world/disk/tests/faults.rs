@@ -81,7 +81,7 @@ fn after_a_failed_flush_later_flushes_succeed_without_writing() {
         let failed = disk.try_request(DiskRequest::Flush { file }, Some(DiskFault::FailedFlush.into()));
         assert_eq!(failed, Err(DiskErrorKind::Io));
         assert_eq!(disk.read("d/a"), Ok(record(SECOND_GEN, TWO_SECTOR_LEN)), "reads give the new bytes");
-        // Neither a retry, a write-back nor a directory flush makes the data durable.
+        // The data stays pending after a retry, a write-back of all changes and a directory flush.
         disk.flush(file).expect("the retry reports success");
         disk.write_back(&mut keep_all);
         disk.flush_directory("d");
@@ -141,19 +141,19 @@ fn later_flushes_do_not_persist_the_names_of_a_failed_directory_flush() {
         let failed =
             disk.try_request(flush, Some(DiskFault::FailedDirectoryFlush { read_only: false }.into()));
         assert_eq!(failed, Err(DiskErrorKind::Io));
-        // A later name becomes durable, but `d/a` does not. `d/b` is empty, which reads as a torn record.
-        // `Torn` as its only possible content shows that the file exists after any power failure.
+        // A later name becomes durable, but `d/a` does not. An empty file reads as a torn record.
+        let durable_and_empty = [RecordContent::Torn];
         disk.create("d/b");
         disk.flush_directory("d");
         disk.write_back(&mut keep_all);
-        assert_eq!(possible_contents(&disk, "d/b"), [RecordContent::Torn]);
+        assert_eq!(possible_contents(&disk, "d/b"), durable_and_empty);
         assert!(possible_contents(&disk, "d/a").len() > 1, "{profile:?}");
         assert_eq!(after_power_failure(&disk, "d/a", lose_all), None);
         // Writing the name `d/a` again, by a rename over it, lets a flush make it durable.
         disk.create("d/t");
         disk.rename("d/t", "d/a");
         disk.flush_directory("d");
-        assert_eq!(possible_contents(&disk, "d/a"), [RecordContent::Torn], "a rewrite becomes durable");
+        assert_eq!(possible_contents(&disk, "d/a"), durable_and_empty, "a rewrite becomes durable");
     }
 }
 

@@ -14,6 +14,7 @@ enum Step {
     Wait { us: u64 },
     // Unless `only_this_link` is set, the fault affects all links between the same two nodes.
     BeginFault { link: prop::sample::Index, only_this_link: bool, one_way: bool, fault: LinkFault },
+    // Faults are numbered from 0 as they begin. This id need not be that of an active one.
     EndFault { fault_id: u32 },
     Crash { node: u16 },
     Boot { node: u16 },
@@ -56,22 +57,24 @@ fn any_link(a: u16, b: u16, number: u8) -> impl Strategy<Value = LinkPlan> {
     let latency_us = 0u64..20_000;
     let jitter_us = 0u64..20_000;
     let channels = 2u8..=4;
-    // The rate of duplicates. The rate of losses is derived from it.
-    let per_mille = 0u16..300;
+    let duplicate_per_mille = 0u16..300;
     let unlimited_or_low_bandwidth = prop_oneof![Just(0), 10_000u64..900_000];
-    (latency_us, jitter_us, unlimited_or_low_bandwidth, channels, any::<bool>(), per_mille).prop_map(
-        move |(latency_us, jitter_us, bandwidth_bytes_per_s, channels, ordered, per_mille)| LinkPlan {
-            latency_us,
-            jitter_us,
-            bandwidth_bytes_per_s,
-            channels,
-            ordered,
-            loss_per_mille: per_mille / 3,
-            duplicate_per_mille: per_mille,
-            number,
-            ..plain_link(a, b)
-        },
-    )
+    (latency_us, jitter_us, unlimited_or_low_bandwidth, channels, any::<bool>(), duplicate_per_mille)
+        .prop_map(
+            move |(latency_us, jitter_us, bandwidth_bytes_per_s, channels, ordered, duplicate_per_mille)| {
+                LinkPlan {
+                    latency_us,
+                    jitter_us,
+                    bandwidth_bytes_per_s,
+                    channels,
+                    ordered,
+                    loss_per_mille: duplicate_per_mille / 3,
+                    duplicate_per_mille,
+                    number,
+                    ..plain_link(a, b)
+                }
+            },
+        )
 }
 
 /// Sends a frame over the route's connection with this index. Either end of a loopback connection can send,
@@ -193,6 +196,7 @@ proptest! {
         prop_assert_eq!(&runs[0], &runs[1]);
     }
 
+    // Shrinking removes messages from a plan, and the failure must not vanish because the others move.
     #[test]
     fn removing_one_message_does_not_change_other_arrivals(
         // Each send is its time in microseconds, its lane, and whether it goes from node 1 to node 0.

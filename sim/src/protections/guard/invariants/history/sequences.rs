@@ -5,8 +5,8 @@
 //! where it can be a false positive. If enough others follow, a rotation of the filter can also raise the
 //! floor above it.
 //!
-//! The *legacy* release is the older one that a scenario can make a node run in its first boots. An upgrade
-//! discards the sequences that it has seen, so each release has its own highest arrival.
+//! The *legacy* release is the older one that a scenario can make a node run in its first boots. The upgraded
+//! node discards the sequences that it saw before, so the highest arrival is tracked for each release.
 
 use rustc_hash::FxHashSet;
 
@@ -17,15 +17,15 @@ pub(super) struct Sequences {
     highest_under_legacy: Option<u64>,
     /// The highest sequence that arrived while the receiver ran the current release.
     highest_under_current: Option<u64>,
-    /// The highest sequence that arrived before the receiver's last crash.
+    /// The highest sequence that arrived before the receiver's last crash. The floor may have risen to it.
     pub highest_before_boot: Option<u64>,
     /// The highest sequence that this boot has accepted.
     highest_accepted: Option<u64>,
     /// The sequences that this boot has accepted or has not decided yet. Undecided ones count because the
     /// verdicts of one batch are reported in any order.
     maybe_accepted: FxHashSet<u64>,
-    /// One entry per addition to `maybe_accepted`: the highest sequence added up to then. It never decreases,
-    /// so a binary search finds when a sequence was overtaken.
+    /// One entry per addition to `maybe_accepted`: the highest sequence added up to then. The arrivals 1, 4,
+    /// 2, 5 give 1, 4, 4, 5. It never decreases, so a binary search finds when a sequence was overtaken.
     running_highest: Vec<u64>,
 }
 
@@ -70,8 +70,10 @@ impl Sequences {
 
     /// Whether a higher sequence has been accepted, or arrived earlier and has no verdict yet.
     pub fn is_overtaken(&self, sequence: u64) -> bool {
+        let is_higher_accepted = self.highest_accepted > Some(sequence);
+        // A higher arrival that was refused has left `maybe_accepted`, and overtakes nothing.
         let may_overtake = |highest: &u64| *highest > sequence && self.maybe_accepted.contains(highest);
-        self.highest_accepted > Some(sequence) || self.running_highest_from(sequence).iter().any(may_overtake)
+        is_higher_accepted || self.running_highest_from(sequence).iter().any(may_overtake)
     }
 
     /// The number of sequences that this boot may have accepted since `sequence` was overtaken. A rotation

@@ -27,7 +27,7 @@ const LEGACY_VERSION: u64 = format::LEGACY_VERSION as u64;
 pub(super) struct RestoredPeer {
     pub floor: u64,
     pub regime: Regime,
-    /// Whether and why its messages are blocked.
+    /// What blocks its messages: nothing, a quarantine, or a record that this release does not support.
     pub hold: Hold,
 }
 
@@ -57,7 +57,10 @@ pub(super) struct Startup {
 }
 
 /// Merges the records of one peer, each given as its integers or as `None` if it is damaged. `version` is the
-/// record version of the running release. No record may weaken the protection that another one gives.
+/// record version of the running release.
+///
+/// No record may weaken the protection that another one gives, so the highest floor and the strictest hold
+/// apply.
 fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> RestoredPeer {
     // Indexed by `format::regime_tag`: unproven, durable, migrating.
     let mut highest_by_regime = [None; 3];
@@ -125,13 +128,13 @@ impl Startup {
         self.records = loaded.into_iter().map(decode).collect();
         let lease_end = self.take_lease_end(names.lease, version);
         let mut peers = SortedMap::new();
-        for (name, mut spellings) in self.records_by_peer(names) {
-            let expected = merge(spellings.iter().map(|record| self.records[record].as_deref()), version);
+        for (name, mut peer_records) in self.records_by_peer(names) {
+            let expected = merge(peer_records.iter().map(|record| self.records[record].as_deref()), version);
             let action = format_args!("restored record {}", name.short());
             expect_equal(action, self.reported.remove(&name), Some(expected), describe_restored)
                 .map_err(|mismatch| (name, mismatch))?;
-            // The remaining records are those under other spellings.
-            spellings.retain(|record| *record != name);
+            // The aliases are the peer's records under other spellings than the canonical one.
+            peer_records.retain(|record| *record != name);
             let quarantine_ns = if expected.hold == Hold::Quarantine { limits.quarantine_ns() } else { 0 };
             let status = PeerStatus {
                 regime: expected.regime,
@@ -140,16 +143,17 @@ impl Startup {
                 is_unsupported: expected.hold == Hold::Unsupported,
                 is_dormant: false,
                 has_record: self.records.get(&name).is_some_and(Option::is_some),
-                aliases: spellings,
+                aliases: peer_records,
             };
             peers.insert(name, PeerModel::new(status, expected.floor));
         }
+        // The loop removed each expected peer from `reported`, so any that remains has no record.
         if let Some(name) = self.reported.keys().next() {
             let mismatch =
                 format!("restored a peer from record {}; the model expects no such peer", name.short());
             return Err((*name, mismatch));
         }
-        // The node may have used any sequence of its lease before the crash.
+        // The node may have issued any sequence of its lease before the crash, so all of them count as used.
         Ok(Tables::new(limits, peers, lease_end.map(|end| Lease { used: end, end }), now_ns))
     }
 

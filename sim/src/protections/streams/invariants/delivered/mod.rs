@@ -3,8 +3,8 @@
 //!
 //! A message is checked if its sender, its destination and any relay are ready when it is sent. It may still
 //! be lost for a cause that is not a fault: a link that always loses some frames, a cancelled request, a
-//! typed refusal or, on a relayed route, a window that other transactions of its stream have advanced.
-//! `is_permitted` has the full list.
+//! refusal with a stated reason or, on a relayed route, a window that other transactions of its stream have
+//! advanced. `is_permitted` has the full list.
 //!
 //! `reads!` lists the events that this invariant receives. `Quiesced` marks the end of all faults, and
 //! `Intended` the moment at which the workload asks a node to send a message.
@@ -82,7 +82,8 @@ impl Monitor for Delivered {
             Event::Seen(Observed::Unverified { message: Some(message), reason, .. }) => {
                 self.rejections.insert(*message, Rejection { at: now.at, reason });
             }
-            // A full store can fail the receiver's admission, or the sender's reservation of a sequence.
+            // A store at its budget can fail the receiver's admission, or the sender's reservation of a
+            // sequence. The `if` applies to both patterns.
             Event::Seen(Observed::Answered {
                 message: Some(message),
                 node,
@@ -100,8 +101,9 @@ impl Monitor for Delivered {
                 answer: Answer::Verdict(verdict),
                 ..
             }) if !verdict.dispatches() => {
+                // The window refused the message. A fault in any boot of the sender can excuse that.
                 let since_first_boot = Life(0);
-                let (_, excuse) = excuses::reused_sequence(transaction, since_first_boot, now);
+                let (_sender_record, excuse) = excuses::reused_sequence(transaction, since_first_boot, now);
                 if let Some(deviation) = excuse {
                     self.reused_sequences.insert(*message, deviation);
                 }
@@ -120,8 +122,7 @@ impl Monitor for Delivered {
 impl Delivered {
     /// Checks that the message was dispatched, or was lost for a reason that the guarantee allows.
     fn check_outcome(&self, due: &DueMessage, now: &Now<'_>, findings: &mut Found) {
-        // `fates` is the shared model of deliveries. `NotIntended` means that it never saw the message
-        // offered.
+        // The message's final status in the shared model, which is `NotIntended` if it was never offered.
         let status = now.fates.ending(due.message);
         if status == DeliveryStatus::Lost(LossCause::FAILED_BATCH) && self.is_batch_failure_explained(due) {
             return findings.skipped();
@@ -174,14 +175,15 @@ fn is_permitted(due: &DueMessage, cause: LossCause, plan: &Plan) -> bool {
     let (from, to, _) = due.ends;
     let is_end = |node: NodeId| [from, to].contains(&node);
     match cause {
+        // The caller gave up, or the message was refused with a reason or for lack of room in its lane.
         LossCause::CALLER_GONE | LossCause::REFUSED | LossCause::LANE_FULL => true,
         // A handler's bounded mailbox drops messages when it is full.
         LossCause::DROP_AFTER_ADMISSION => plan.config.links.mailbox_messages > 0,
         // The message may have been relayed, so any lossy link of either end counts.
         LossCause::LINK_LOSS => {
             let mut links = plan.links.iter().filter(|link| is_end(link.a) || is_end(link.b));
-            let on_ring = plan.ring.as_ref().is_some_and(|ring| ring.links.loss_per_mille > 0);
-            on_ring || links.any(|link| link.loss_per_mille > 0)
+            let is_ring_lossy = plan.ring.as_ref().is_some_and(|ring| ring.links.loss_per_mille > 0);
+            is_ring_lossy || links.any(|link| link.loss_per_mille > 0)
         }
         // A relayed route does not keep a stream in order, so its window may move past a message.
         LossCause::VERDICT => plan.actions.iter().any(|action| match &action.act {

@@ -16,10 +16,10 @@
 //!
 //! Each arrival raises the upper bounds while it is pending, and its answer then updates the two sets.
 //!
-//! A stream has at most one *main entry* among the possible charges, under the introducer that the answers
-//! show. The answers can leave the real introducer or spent time open: an admission may have failed and still
-//! reached the disk, or two introducers may have delivered identical copies. The stream then also gets an
-//! *extra entry* for each alternative, so that every upper bound still holds.
+//! A possibly charged stream is listed under the introducer that the answers show. That is its *main entry*.
+//! But an admission may have failed and still reached the disk, or two introducers may have delivered
+//! identical copies. The real introducer or spent time is then unknown, so the stream also gets an *extra
+//! entry* for each alternative, and every upper bound still holds.
 //!
 //! This file holds the state. `arrivals` interprets admissions, `sets` maintains the two sets, and
 //! `connections` checks the choice of a slot. Their methods identify a stream by its index in
@@ -42,9 +42,10 @@ use groundhog_engine::streams::slots::SlotIndex;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
-/// Stream indices, each with a *key*: the stream's spent time when it was inserted. Later admissions can
-/// extend the real spent time, but to save work they do not update the set. A key is instead corrected once
-/// the clock has passed it.
+/// Pairs of a *key* and a stream index, so that the streams that are spent first come first.
+///
+/// The key is the stream's spent time when it was inserted. Later admissions can extend the spent time, but
+/// to save work the key is corrected only once the clock has passed it.
 type SpentSet = SortedSet<(WallMs, usize)>;
 
 /// The charge state of one stream.
@@ -56,9 +57,10 @@ struct StreamCharge {
     possible_key: Option<WallMs>,
     /// Its key in the set of certainly charged streams.
     certain_key: Option<WallMs>,
+    /// Its arrivals that have no answer yet.
     pending: SmallVec<[PendingArrival; 1]>,
-    /// The latest spent time among admissions that were answered while others were pending. The stream's
-    /// first admission may be among the pending ones.
+    /// The latest spent time among admissions that were answered while others were pending. Within a batch,
+    /// the stream's first admission can be answered after later ones, and must then include their spent time.
     spent_answered_early: Option<WallMs>,
     /// Other introducers that it may be charged to, because it may have restarted without an answer that
     /// shows it.
@@ -181,8 +183,8 @@ impl ReferenceSlots {
     /// Resets a stream to the record that the node has restored after a fault changed it. `charge` is the
     /// record's introducer and spent time.
     ///
-    /// The stream only raises the upper bounds, because a booting node restores a record even if its
-    /// introducer has filled its share since.
+    /// The stream becomes possibly charged, but not certainly. A booting node restores a record even if its
+    /// introducer has filled its share since, so the lower bounds must not count it against that share.
     pub(super) fn restore(&mut self, record: RecordNumber, charge: Option<(Introducer, WallMs)>) {
         let stream = self.stream_index(record);
         self.mark_uncertain(stream);

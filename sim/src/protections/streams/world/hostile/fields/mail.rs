@@ -1,12 +1,11 @@
-//! Generates hostile mail, to test how the victim verifies it. Mail wraps a payload with a *hold time*, at
-//! which the holder claims to have stored it, and with the holder's *seal*: a signature and its delegation. A
-//! `Claim` is the content that a seal signs, and `domain` is the network and signature scheme.
+//! Generates hostile mail, to test how the victim verifies it.
 //!
-//! The victim checks the payload and the seal against the hold time instead of its own clock, so they are
-//! generated for that time.
+//! Mail wraps a payload with a *hold time*, at which the holder claims to have stored it, and with the
+//! holder's *seal*: a signature and its delegation. The victim checks the payload and the seal against the
+//! hold time instead of its own clock, so they are generated for that time.
 //!
 //! The hold time and the holder's delegation may be at the edge of their validity. In addition, either the
-//! payload gets a defect, or the mail may be altered after the holder has signed it.
+//! payload gets an *odd* (invalid or barely valid) field, or the mail may be altered after it was signed.
 
 use super::KIND_COUNT;
 use crate::protections::streams::conformance::verification::claims::Claim;
@@ -22,12 +21,15 @@ use groundhog_engine::units::WallMs;
 #[derive(Clone, Copy)]
 enum MailChange {
     HoldTime,
+    /// Another valid payload replaces the signed one.
     Payload,
     HolderSeal,
+    /// The fixed prefix of the encoding is damaged.
     Marker,
     Nothing,
 }
 
+/// Each change with its relative weight.
 const MAIL_CHANGES: &[(MailChange, u32)] = &[
     (MailChange::HoldTime, 1),
     (MailChange::Payload, 1),
@@ -41,8 +43,9 @@ impl HostilePeer {
     pub fn mail_with_odd_field(&mut self, now: WallMs) -> Bytes {
         let held_at_ms = self.hold_time_ms(now);
         let is_payload_odd = self.dice.per_mille(500);
-        let other_kind = self.dice.below(KIND_COUNT) as u8;
-        let kind = self.dice.weighted(&[(CUSTOM, 9), (CHUNK, 1), (other_kind, 1)]);
+        // Mostly use `CUSTOM`, an application's own message, because no other kind is valid as mail.
+        let any_kind = self.dice.below(KIND_COUNT) as u8;
+        let kind = self.dice.weighted(&[(CUSTOM, 9), (CHUNK, 1), (any_kind, 1)]);
         let payload = if is_payload_odd {
             let (bytes, _form) = self.payload_with_odd_field(kind, WallMs(held_at_ms));
             bytes
@@ -53,6 +56,7 @@ impl HostilePeer {
         if self.dice.per_mille(300) {
             mail.holder.delegation = self.delegation_at_edge(held_at_ms);
         }
+        // The claim is what the holder signs, and the domain is the network and signature scheme.
         let claim = Claim::of_holder(&mail);
         mail.holder.signature = self.domain().sign(self.signer.key(), &claim);
         // The payload may already have a defect, so do not alter the mail as well.
