@@ -7,7 +7,8 @@
 //! - `Migrates`: it has declared a durable counter, but no message from that counter has been accepted yet.
 //! - `Durable`: a message from its durable counter has been accepted.
 //!
-//! A message's `shown` is the kind of counter that its connection declares, or `None` if peers are not asked.
+//! A message's `shown` is the counter that its connection declares: `Shown::Durable`, `Shown::Unproven`, or
+//! `None` if this guard does not ask peers about their counters.
 //!
 //! A peer is *quarantined* if its record is damaged or it starts to migrate. Its messages are then refused
 //! until all that were accepted earlier are stale, measured on this node's monotonic clock. A peer whose
@@ -108,7 +109,8 @@ impl Peer {
         Self::restored(MergedRecords { storage_key, ..MergedRecords::default() }, now, config)
     }
 
-    /// Restores a peer from its records. Deadlines are not stored, so a quarantine restarts at each boot.
+    /// Restores a peer from its records. `must_wait` means that they call for a quarantine. Deadlines are not
+    /// stored, so it starts afresh at each boot.
     pub(super) fn restored(records: MergedRecords, now: MonotonicNs, config: &GuardConfig) -> Self {
         let MergedRecords { storage_key, aliases, remembered } = records;
         let bugs = config.bugs;
@@ -133,7 +135,7 @@ impl Peer {
     }
 
     /// Returns what is kept when an idle peer is removed: its regime, if it declared a durable counter, but
-    /// no sequences.
+    /// no sequences. The injected bug `ForgetsWaiting` keeps nothing, even of a quarantined peer.
     pub(super) fn to_dormant(&self, config: &GuardConfig) -> Option<Self> {
         let keeps_regime = self.regime != Regime::Unproven && !config.bugs.has(Bug::ForgetsWaiting);
         keeps_regime.then(|| Self { is_dormant: true, ..self.with_empty_window() })
@@ -162,13 +164,13 @@ impl Peer {
         let waited = now.since(self.quarantined_since?);
         let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
         let ends_early = config.bugs.has(Bug::WaitEndsAtHorizon);
-        // A message can stay fresh for `horizon_ms()`, so a correct quarantine lasts 1 ms longer. The
-        // injected bug omits that millisecond.
+        // A message can stay fresh for `horizon_ms()`, the maximum age plus the maximum skew. A quarantine
+        // lasts `wait_ms()`, which is 1 ms longer. The injected bug omits that millisecond.
         let wait_ms = if ends_early { config.limits.horizon_ms() } else { config.limits.wait_ms() };
         wait_ms.checked_sub(waited_ms).filter(|left_ms| *left_ms > 0)
     }
 
-    /// Discards the floor once the quarantine has ended. Used only by the injected bug `WaitEndsAtFloorZero`.
+    /// Empties the window once the quarantine has ended. Used only by the injected bug `WaitEndsAtFloorZero`.
     pub(super) fn reset_window_after_quarantine(&mut self, now: MonotonicNs, config: &GuardConfig) {
         if self.quarantined_since.is_some() && self.quarantine_left_ms(now, config).is_none() {
             (self.quarantined_since, self.window) = (None, Window::default());
@@ -195,7 +197,8 @@ impl Peer {
         if let Some(left_ms) = self.quarantine_left_ms(arriving.now, config) {
             return Err(Refusal::Quarantined { left_ms });
         }
-        // Without an injected bug, this is always false.
+        // Only injected bugs skip the check: one spares a new peer its migration, and the other lets a
+        // migrating peer downgrade.
         let skips_regime_check = match self.regime {
             Regime::Unproven => self.window.highest() == Sequence(0) && config.bugs.has(Bug::NewPeerProven),
             Regime::Durable => false,

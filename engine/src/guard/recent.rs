@@ -5,9 +5,9 @@
 //! discards the full filter, puts the newest in its place and starts an empty one.
 //!
 //! An inserted sequence is contained until its filter is discarded. The insertion that discards a filter
-//! returns an upper bound of its sequences, so a caller that raises its floor to that bound never accepts a
-//! replay. Each filter has a false positive rate of about 1 in 5,000 when it is full. An insertion can be
-//! undone exactly.
+//! returns an upper bound of its sequences, so a caller that refuses everything up to that bound never
+//! accepts a replay. Each filter has a false positive rate of about 1 in 5,000 when it is full. An insertion
+//! can be undone exactly.
 
 use crate::bugs::{Bug, Bugs};
 use crate::identity::signing::sha256;
@@ -91,7 +91,7 @@ pub struct Recent {
     /// The number of sequences in the newest filter.
     insertions: u32,
     full: Option<Filter>,
-    /// No sequence in the full filter is higher.
+    /// An upper bound of the sequences in the full filter.
     full_up_to: Sequence,
 }
 

@@ -31,6 +31,9 @@ impl DiskPath {
     }
 
     /// Appends one component.
+    ///
+    /// # Panics
+    /// If `name` is empty, `.` or `..`, or contains a slash.
     pub fn join(&self, name: &str) -> Self {
         assert!(
             !name.is_empty() && !name.as_bytes().contains(&b'/') && !matches!(name, "." | ".."),
@@ -116,6 +119,7 @@ pub struct DirectoryEntry {
 
 crate::named! {
     /// A disk operation. The string after each variant is its `id()`, which names it in error messages.
+    /// `FileRequest` has the further operations that update a file in place.
     #[doc(hidden)]
     #[derive(Clone, Debug)]
     pub enum DiskRequest {

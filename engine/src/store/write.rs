@@ -15,7 +15,8 @@
 //! - `unflushed_markers`: markers that were created since the last directory flush.
 //! - `unknown_markers`: markers that may or may not survive a power failure, because an operation failed.
 //!
-//! [`Roles`] counts sender and receiver records. It appears only in progress reports to the simulator.
+//! Each step of a batch is reported, so that the simulator can inject a crash there. The report's [`Roles`]
+//! counts the sender and receiver records that the step touches.
 //!
 //! `self.bugs` holds the injected bugs. It is empty in production, so each `self.bugs.has(..)` is then false.
 
@@ -49,7 +50,8 @@ impl FileStore {
     /// the next batch.
     ///
     /// # Errors
-    /// [`BatchError`]. The store is unchanged unless [`BatchError::landed`] is set.
+    /// [`BatchError`]. If [`BatchError::landed`] is set, part of the batch may be on disk. Otherwise the
+    /// store is unchanged.
     pub async fn write_batch(
         &mut self,
         batch: BatchNumber,
@@ -127,6 +129,7 @@ impl FileStore {
             .map(|removal| removal.name)
             .filter(|name| self.index.contains_key(name))
             .collect();
+        // Even an empty batch must go on if there are unknown markers to repair.
         if puts.is_empty() && removed.is_empty() && self.unknown_markers.is_empty() {
             return Ok(());
         }
@@ -186,6 +189,7 @@ impl FileStore {
 
     /// Encodes a record, and writes and flushes it as the temporary file `path`.
     async fn write_put(&self, batch: BatchNumber, put: &Put, path: &DiskPath) -> Result<(), DiskError> {
+        // From `last_durable_batch`, the next open learns which records may exist only in the page cache.
         let bytes = frame::encode(batch, self.last_durable_batch, &put.record);
         self.write_temporary(path.clone(), bytes).await?;
         self.report_step(Step::TemporaryFlushed, batch, Roles::of([put.table]));
@@ -212,7 +216,7 @@ impl FileStore {
     ///
     /// - If the record is being removed or does not exist, the marker is created and then unlinked. The flush
     ///   then has a change to persist whether or not the marker existed. An error fails the batch.
-    /// - Otherwise the marker is renewed. If that fails, it stays unknown, and the next batch tries again.
+    /// - Otherwise a new marker is renamed over it. If that fails, it stays unknown until a later batch.
     async fn rewrite_unknown_markers(&self, removed: &[RecordName]) -> Result<Vec<RecordName>, DiskError> {
         let mut rewritten = Vec::new();
         for name in &self.unknown_markers {
@@ -345,8 +349,7 @@ impl FileStore {
         }
     }
 
-    /// Reports progress to observers, so that the simulator can inject a crash at this point. `roles` counts
-    /// the sender and receiver records that the step touches.
+    /// Reports a completed step to the host's observer.
     pub(super) fn report_step(&self, step: Step, batch: BatchNumber, roles: Roles) {
         self.host.observe(CommitEvent::Step { step, batch, roles });
     }

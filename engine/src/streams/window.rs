@@ -119,7 +119,7 @@ pub enum InvalidWindow {
     /// The slot of the highest sequence is empty.
     #[error("the slot of the highest sequence {high} is empty")]
     HighestEmpty { high: Sequence },
-    /// A slot below sequence zero is set. Slots are counted from the lowest.
+    /// A slot below sequence zero is set. `slot` is its index in the stored order, not in the ring.
     #[error("slot {slot} is set, which lies below sequence 0 when the highest is {high}")]
     BelowZero { slot: usize, high: Sequence },
 }
@@ -267,7 +267,8 @@ const fn slot_bit(sequence: Sequence) -> u32 {
     1 << slot_index(sequence)
 }
 
-/// Like [`Window::observe`], but if there is no window, creates one and returns `First` without an undo.
+/// Like [`Window::observe`], but if there is no window, creates one and returns `First`. That has no undo:
+/// to revert it, set `window` to `None`.
 #[doc(hidden)]
 pub fn observe(
     window: &mut Option<Window>,

@@ -25,7 +25,7 @@ use crate::sorted::SortedMap;
 use crate::words::time;
 use std::sync::Arc;
 
-/// Describes an acceptance in `FirstRequest::action`, which reports print after "the request that first".
+/// Completes the phrase "the request that first ..." in a report about an acceptance.
 const ACCEPTED: &str = "accepted the message";
 
 /// Something that a node must do at most once.
@@ -43,7 +43,7 @@ enum AtMostOnceAction {
 struct Occurrence {
     /// The number of crashes before it, which is also the index of the next one in [`History::crashes`].
     crashes_before: usize,
-    /// The request that performed it, which is the first request if the action is later repeated.
+    /// The request that performed it. A report on a later repetition calls this the first request.
     first_request: FirstRequest,
 }
 
@@ -78,6 +78,7 @@ impl History {
             }
             Event::Died { death: kind, fault, .. } => {
                 let interrupted = std::mem::take(&mut self.unanswered);
+                // Without a fault, the program ended by itself.
                 let is_fault = fault.is_some();
                 self.crashes.push(Crash::new(node, line.at, kind, is_fault, interrupted));
             }
@@ -139,6 +140,7 @@ impl History {
             return cause::describe_crashes(latest_crash, None);
         }
         let Some(earlier) = &self.repeated else {
+            // The violation is not a repetition, so only show the files that the latest crash left.
             let files = self.crashes.last().and_then(|crash| crash.files.clone());
             return Diagnosis { files, ..Diagnosis::default() };
         };

@@ -71,9 +71,8 @@ impl Mirror {
         let node = self.peer.id();
         let contents = Arc::new(self.peer.inspect_disk(visible_files));
         self.report(Step::Started(Arc::clone(&contents)));
-        // Every restart records `Step::Lost`, even if nothing was lost. Losses can depend on random file
-        // contents. The fingerprint omits an event's details but includes its presence, so that must not
-        // vary.
+        // Record `Step::Lost` even if nothing was lost. The fingerprint includes the event but not its
+        // details, and losses can depend on random file contents, which must not affect the fingerprint.
         let is_restart = self.boot_number() > 0;
         if is_restart {
             let losses = with_world(&self.peer, |world| {
@@ -110,7 +109,8 @@ impl Mirror {
         }
         if is_answered {
             sessions::with(node, |session| session.losses.answered_operations = last_number);
-            let operations = last_number_before_request + 1..last_number + 1;
+            let first_number_of_request = last_number_before_request + 1;
+            let operations = first_number_of_request..last_number + 1;
             self.report(Step::Answered(Arc::new(RequestWork { operations, changed: changed_by_request })));
         }
         Ok(())
@@ -139,7 +139,8 @@ impl Mirror {
     /// The path on the simulated disk for a path in the program's directory.
     fn disk_path(&self, path: &str) -> DiskPath {
         match path.strip_prefix(UNNAMED) {
-            // An `O_TMPFILE` file is kept outside the program's directory, so that no later boot sees it.
+            // An `O_TMPFILE` file has a numbered placeholder for a path. It is kept outside the program's
+            // directory, so that no later boot sees it.
             Some(number) => DiskPath::new(&format!("unnamed-{}-{number}", self.boot_number())),
             None => DiskPath::new(format!("{DATA_DIRECTORY}/{path}").trim_end_matches('/')),
         }

@@ -3,15 +3,15 @@
 //! The pipeline has two stages. The first submits frames for admission without waiting for the disk, so one
 //! group commit covers many frames. The second waits for each verdict in turn and dispatches the message.
 //!
-//! Only a message whose route *ends here* is admitted; others are forwarded or rejected. Normally the signed
-//! destination decides that, because the routing header ([`Route`]) is unsigned. The header decides in two
-//! cases: mail that this node is asked to hold, and *lookups*, which are requests that travel along the ring
-//! until they reach the responsible node. Their sender does not know that node, and so signs them for the
-//! first hop.
+//! A frame's routing header ([`Route`]) asks this node to deliver the message (`Local`), relay it (`Forward`)
+//! or keep it as mail (`Hold`). Only a message that *ends here* is admitted; others are forwarded or
+//! rejected. The header is unsigned, so the signed destination decides where a message ends, except for:
 //!
-//! A long lookup is split into chunks at each hop. The origin signs its chunks for the first hop, which
-//! reassembles the lookup and then admits or forwards it. A relay that forwards the lookup splits it again,
-//! and signs the new chunks with its own account as their destination.
+//! - Mail to hold, which ends here although it is signed for an offline node.
+//! - A *lookup*, which travels along the ring to a node that its origin does not know. It is signed for the
+//!   first hop, so the header decides.
+//! - The chunks of a long lookup after its first hop. That hop reassembles the origin's chunks, and splits
+//!   the lookup again to forward it. It signs the new chunks for itself, so the header decides.
 //!
 //! A frame's *tag* is the transport's own data about it. *Releasing* the tag returns it to the transport,
 //! once the node has finished with the frame. Branches that test `is_injected` implement injected bugs, and
@@ -125,11 +125,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let kind = message.transaction().kind();
         let destination = message.transaction().destination;
         let is_signed_for_us = destination == self.node.streams.config.account;
-        // `Hold` asks this node to keep the message as mail, `Local` to deliver it, and `Forward` to relay
-        // it.
         let ends_here = match route {
             Route::Hold => true,
-            // A lookup is signed for its first hop, so only the header can specify where it ends.
             _ if kind.is_lookup() || is_split_by_relay(&message) => route == Route::Local,
             _ => is_signed_for_us,
         };
@@ -179,8 +176,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         if destination != node.streams.config.account && !is_relayed_lookup {
             return Err(ReceiveError::OtherDestination(destination));
         }
-        // If this node is the first hop of a long lookup, the origin's chunks end here even though the lookup
-        // does not. Forward the reassembled lookup as if it had arrived in one frame.
+        // The origin signs a lookup's chunks for the first hop, so that hop reassembles them even if their
+        // header is `Forward`. The header then applies to the whole lookup.
         if route == Route::Forward && is_lookup {
             self.forward(&message, tag).await;
             return Ok(None);
@@ -191,7 +188,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
 
     /// Buffers a chunk and reports the step. Returns the unverified payload if the chunk completes it.
     fn reassemble(&self, chunk: &Verified, tag: &mut T::Tag) -> Result<Option<Payload>, ReceiveError> {
-        // An envelope is a chunk with the fields that identify its message.
+        // The envelope holds the chunk's bytes, and the fields that identify the whole message.
         let envelope = Envelope::of(chunk)?;
         let now = self.node.streams.host.wall_now();
         let mut reassembly = locked(&self.node.reassembly);
@@ -232,8 +229,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let StreamsConfig { network_id, crypto, account, .. } = node.streams.config;
         let payload = Payload::sign(message.transaction().clone(), &signer, network_id, crypto);
         let mut work = payload.signing_work();
-        // `split` returns `None` if one frame is enough. The chunks name this node as their destination; see
-        // `is_split_by_relay`.
+        // `split` returns `None` if one frame is enough. Otherwise it signs the chunks for this node (see
+        // `is_split_by_relay`), and adds the processor cost of that to `work`.
         let chunks = if message.transaction().kind().is_lookup() {
             node.split(&payload, account, &signer, &mut work)
         } else {

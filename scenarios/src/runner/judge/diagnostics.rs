@@ -56,7 +56,7 @@ pub struct Diagnostics {
     /// Whether the log's clock counts from its own start instead of from 1970. The first `at_ms` above 0
     /// decides.
     has_relative_clock: Option<bool>,
-    /// The names of ignored fields. One more than is listed is kept, to show that there are others.
+    /// The names of ignored fields: up to `MAX_LISTED + 1`, so that the note can tell if there are others.
     extra_fields: BTreeSet<String>,
     /// Timestamp fields that had a fractional value.
     rounded_fields: BTreeSet<&'static str>,
@@ -81,8 +81,7 @@ impl Diagnostics {
             self.has_relative_clock.get_or_insert(at_ms < PLAUSIBLE_SECONDS.start);
         }
         // After 12 days, the milliseconds of a relative clock look like Unix seconds, which must not cause a
-        // warning. Other timestamps may be days ahead of `at_ms`, so the exemption starts at half of that
-        // time.
+        // warning. A record's other timestamps may be days ahead of `at_ms`, so stop warning after 6 days.
         let has_large_relative_times =
             self.has_relative_clock == Some(true) && at_ms >= PLAUSIBLE_SECONDS.start / 2;
         for field in fields.used() {

@@ -48,8 +48,8 @@ impl Results<'_> {
     /// The totals of one scenario with the required counts of its coverage points.
     fn scenario_facts(&self, target: &Target, totals: &Totals, state: State<'_>) -> ScenarioFacts {
         let why_not_judged = self.why_coverage_is_not_judged(target, totals, state);
-        // The minimum count of each coverage point per 1,000 seeds. Swarm testing turns faults off in some
-        // seeds, so a point can have a separate minimum for it.
+        // The coverage points that this scenario must reach, each with its minimum count per 1,000 seeds.
+        // Swarm testing turns faults off in some seeds, so a point can have a separate minimum for it.
         let mut coverage = names::coverage_due(&totals.scenario);
         if !totals.swarm.is_empty() {
             for (point, minimum) in &mut coverage {
@@ -61,7 +61,7 @@ impl Results<'_> {
     }
 
     /// The required counts of coverage points apply only to enough complete runs of an unmodified scenario.
-    /// Returns the reason if they do not apply. The messages call these counts "targets".
+    /// Returns the reason if they do not apply. In these messages, "targets" means the counts, not scenarios.
     fn why_coverage_is_not_judged(
         &self,
         target: &Target,
@@ -113,7 +113,7 @@ impl Results<'_> {
     pub(super) fn failure(&self, cause: &Cause, tally: &Tally, other_results: &OtherResults) -> Failure {
         let runs = tally.runs();
         let repeat = (self.repeat)(cause.target, cause.seed);
-        // Neither an injected bug nor a replayed minimal case is a new finding.
+        // Only a new finding is suggested for the corpus. An injected bug or a replayed minimal case is not.
         let is_new = self.bugs.is_empty() && self.minimal_case_invariant().is_none();
         let mut failure = failures::violation_failure(&cause.violation, repeat);
         let violation_key = (cause.target, cause.seed, cause.invariant);
@@ -178,7 +178,8 @@ impl Results<'_> {
             failures.push(self.stopped_failure(reason, &tally));
         }
         // A command that found no failure passes only if it has checked something.
-        if failures.is_empty() && !matches!(state, State::Running) {
+        let has_ended = !matches!(state, State::Running);
+        if failures.is_empty() && has_ended {
             return self.nothing_checked_failures(&tally);
         }
         failures
@@ -252,6 +253,7 @@ impl Results<'_> {
             parts,
             failures,
             exit: exit(failures),
+            // Only the report of a single run has these two.
             run: None,
             trace: None,
         }

@@ -1,4 +1,5 @@
-//! Shrinking passes that remove parts of a plan. An *item* is an action or a fault.
+//! Shrinking passes that remove parts of a plan. An *item* is an action or a fault, and a *chunk* is a
+//! group of consecutive items that are removed together.
 //!
 //! `coarse_pass` runs once, and removes large groups of items. `fine_pass` then runs repeatedly, and removes
 //! small groups and single items, nodes, links and injected bugs. Every step starts from `search.best`, the
@@ -18,22 +19,22 @@ use std::iter::successors;
 /// The maximum number of candidates in one batch, which bounds memory use.
 const MAX_BATCH: usize = 32;
 
-/// With more items than this, the expensive passes wait until the plan is smaller.
+/// With more items than this, `trim_burst_starts` and `remove_and_retarget` wait until the plan is smaller,
+/// because they try several candidates for each item.
 const MAX_ITEMS_FOR_COSTLY_PASSES: usize = 24;
 
 /// Up to this many items, most are needed, so removing groups first does not save runs.
 const MAX_ITEMS_WITHOUT_CHUNKS: usize = 8;
 
-/// The first chunk size in a plan with few items. A *chunk* is a group of consecutive items that are removed
-/// together.
+/// The first chunk size in a plan with few items.
 const SMALL_CHUNK_SIZE: usize = 4;
 
 /// Cheap steps that remove a lot. They run once, at the start.
 pub(super) fn coarse_pass(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     if search.best.protection.is_external() {
-        // Try without faults before the plan is shortened. Packets are replayed both after a crash and by the
-        // plan's actions. If those actions were cut off first, the crash would be the only source of replays,
-        // and the minimal case would keep it even for a bug that needs no crash.
+        // Try without faults first. Packets are replayed both after a crash and by the plan's actions, which
+        // `remove_unrelated` may drop when it shortens the run. The crash would then be the only source of
+        // replays, and the minimal case would keep it even for a bug that needs no crash.
         remove_all_faults(search)?;
         remove_unrelated(search)?;
         return remove_in_few_runs(search);

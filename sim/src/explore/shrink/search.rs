@@ -44,16 +44,15 @@ pub(super) struct Search<'r> {
     pub(super) removes_earliest_first: bool,
     /// The number of schedule seeds with which each candidate is currently tried.
     schedule_count: usize,
-    /// Whether each violating candidate is also run without the injected bugs, and not only the result of
-    /// each pass. It has an effect only if `needs_bugs` is set.
+    /// When to check that the plan still needs its bugs: at each violating candidate if true, and otherwise
+    /// once after each pass. Ignored unless `needs_bugs` is set.
     checks_each_candidate: bool,
     /// The digests and schedule seeds of the candidates that did not violate the invariant.
     non_violating_trials: SortedSet<(PlanDigest, u64)>,
     /// The candidates that violate the invariant even without the injected bugs.
     unrelated_failures: SortedSet<PlanDigest>,
-    /// How often the search has looked for simpler triggers, which are the points at which faults strike. The
-    /// key is the number of actions and faults that the best plan had at the time. `simplify_triggers` limits
-    /// its rounds for each key, so it tries again only once the plan has lost an item.
+    /// How often `simplify_triggers` has run, by the number of actions and faults in the best plan. That pass
+    /// moves the points at which faults strike. It is expensive, so its rounds are limited for each number.
     pub(super) trigger_rounds: SortedMap<usize, u32>,
     /// The number of runs so far.
     pub(super) runs: u64,
@@ -99,6 +98,7 @@ impl<'r> Search<'r> {
         if fails_at_end && !search.needs_bugs {
             search.assumptions.require_end_margins(plan);
         }
+        // This implements the first way, and has no effect in the second.
         search.checks_each_candidate = fails_at_end;
         search
     }
@@ -171,8 +171,8 @@ impl<'r> Search<'r> {
         self.best.protection.is_external() || Size::of(&self.best).messages > COSTLY_MESSAGES
     }
 
-    /// Whether the plan's times have already been minimised. Only the passes after that step try several
-    /// schedule seeds, so the number of seeds identifies them.
+    /// Whether the plan's times have been minimised, and so leave no room for an edit that delays messages.
+    /// This is inferred from `schedule_count`, because only the passes after that step try several seeds.
     pub(super) const fn has_tight_times(&self) -> bool {
         self.schedule_count > 1
     }
@@ -256,7 +256,7 @@ impl<'r> Search<'r> {
         Ok(true)
     }
 
-    /// Switches to a schedule seed below `SCHEDULE_SEEDS`, if the invariant is violated under one.
+    /// Simplifies the schedule seed to one below `SCHEDULE_SEEDS`, if the invariant is violated under one.
     pub(super) fn try_small_schedule_seeds(&mut self) -> Result<(), OutOfTime> {
         if self.best.schedule_seed < SCHEDULE_SEEDS as u64 {
             return Ok(());

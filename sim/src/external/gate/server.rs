@@ -58,7 +58,7 @@ pub async fn run(peer: Peer) {
 }
 
 impl Server {
-    /// Starts the server, waits until it listens, and then handles its mailbox forever.
+    /// Starts the server, waits until it listens, and then handles the gate's input forever.
     async fn serve(&mut self) -> Result<Infallible, Stop> {
         let port = Port::reserve().map_err(|error| format!("cannot reserve a port: {error}"))?;
         self.boot.start(Some(port.number))?;
@@ -68,6 +68,7 @@ impl Server {
                 ToServer::Call(call) => {
                     let replica = call.connection.replica;
                     self.execute_call(call, port.number).await?;
+                    // A replica waits while its calls are in flight, and this one may have had no reply.
                     with_peer_gate(&self.boot.peer, |gate| gate.route(replica).calls_in_flight -= 1);
                 }
                 ToServer::Broken(connection) if self.upstreams.contains_key(&connection) => {
@@ -143,7 +144,7 @@ impl Server {
         }
     }
 
-    /// Sets the server's clocks, and lets it do what has become due.
+    /// Sets the server's clocks, and wakes it with a signal so that it runs the timers that are due.
     async fn run_timers(&mut self) -> Result<(), Stop> {
         let now = self.boot.now();
         // First send any bytes of earlier calls that the kernel could not take yet.

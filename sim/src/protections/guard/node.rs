@@ -42,6 +42,7 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
         // the invariants tolerate the delays that they cause.
         config.bugs = config.bugs.with(Bug::OneFlushAtATime);
     }
+    // Ed25519 is the engine's default. Leaving it unset tests that default too.
     if peer.crypto() != Crypto::Ed25519 {
         config.crypto = peer.crypto();
     }
@@ -103,15 +104,15 @@ struct Node {
 }
 
 impl Node {
-    /// Numbers and signs a message, and sends the configured number of copies. Sends nothing if no sequence
-    /// is available.
+    /// Numbers and signs a message, and sends the configured number of copies. If no sequence is available,
+    /// it reports the message as withheld instead.
     async fn send(self: Arc<Self>, mut message: Message) {
         let Ok(sequence) = self.next_sequence().await else { return self.peer.withhold(&message) };
         let host = self.peer.host();
         // Spend the simulated CPU time of one signature.
         self.guard.charge_signature().await;
         let timestamp = host.wall_now();
-        // The guard ignores the kind and the payload, apart from their signature.
+        // Any message kind and payload will do, because the guard only verifies their signature.
         let kind = 1;
         let content = (kind, vec![0; message.bytes as usize].into());
         let signed = Envelope::sign(&self.keys, (sequence, timestamp), content, NETWORK, self.peer.crypto());

@@ -120,6 +120,7 @@ impl Judge for EachAttemptOnce {
         if let Event::Died { node, .. } = event {
             return self.nodes.entry(*node).or_default().record_crash();
         }
+        // The field `copy` numbers the attempts of a message, not the copies of an attempt.
         let Some(ReceiverStep { step, node, message, copy: attempt_number }) = receiver_step(event) else {
             return;
         };

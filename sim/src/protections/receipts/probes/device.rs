@@ -137,7 +137,7 @@ impl Device for ProbeDevice {
         }
     }
 
-    fn handle(&self, _: Did, message: Message) -> BoxFuture<'static, Handled> {
+    fn handle(&self, _from: Did, message: Message) -> BoxFuture<'static, Handled> {
         // The simulator appends a tag to each payload, to distinguish the received copies of a message.
         let copy = CopyTag::read_from(&message);
         let script = message.body.first().and_then(|index| SCRIPTS.get(usize::from(*index)));
@@ -163,6 +163,7 @@ impl Device for ProbeDevice {
         }
     }
 
+    /// Ignores a peer's claim that it has received this device's opening of an introduction.
     fn opening_arrived(&self, _: Did, _: MessageId) {}
 
     fn audit(&self, _: Attempt, _: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {

@@ -1,14 +1,13 @@
 //! `streams/mail`: held mail is taken at most once. Mail that is not taken is still stored, or was lost for
-//! one known cause.
+//! one known cause. A *take* is the application's call that removes a mail from custody.
 //!
 //! Mail that was admitted but not taken must be redelivered when it arrives from the inbox again, whatever
 //! the window's verdict would be, since a refusal would lose it. A holder's record must show that it admitted
 //! the mail. If a take was started but never answered, the mail may be gone.
 //!
 //! The monitor follows each mail at its carriers. What the destination has done with it comes from the shared
-//! model `now.custody`, which has one [`Delivery`] for each mail that has arrived from the inbox. Both
-//! identify a mail by a number; `now.transaction()` is that of the current event's mail. A *take* is the
-//! application's call that removes a mail from custody.
+//! model `now.custody`, which has one [`Delivery`] for each mail that has arrived from the inbox.
+//! `now.transaction()` is the number that identifies the current event's mail.
 
 use super::excuses;
 use super::prelude::*;
@@ -32,7 +31,7 @@ struct HeldMail {
     gone: Option<MailGone>,
     /// Whether a carrier still holds it at the end of the run.
     is_still_stored: bool,
-    /// Whether its destination has refused it or has reported that it was not taken.
+    /// Whether its destination refused it at admission, or reported that the application did not get it.
     was_refused: bool,
 }
 
@@ -155,6 +154,7 @@ fn check_admitted(
 fn check_verdict(destination: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'static str> {
     let delivery = now.custody.get(destination, now.transaction())?;
     let clock_at_arrival = delivery.wall;
+    // The stream's record is the node's only durable memory of this mail.
     let is_record_intact = delivery.memory == RecordState::Kept;
     match verdict {
         VerdictKind::Replay => {
@@ -195,7 +195,7 @@ impl HeldMail {
                     usize::from(self.asked_carriers) < MIN_CARRIERS.min(self.available_carriers);
                 asked_too_few.then_some("one carrier lost it, and no other had been asked to hold it")
             }
-            // These are known causes of loss, which the guarantee permits.
+            // The guarantee permits these losses: eviction by newer mail, expiry, and loss at every carrier.
             Some(MailGone::PushedOut | MailGone::Expired | MailGone::LostEverywhere) => None,
         }
     }

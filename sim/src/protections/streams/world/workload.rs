@@ -85,6 +85,7 @@ impl StreamsWorld<'_> {
                 Some(hostility) => self.run_hostile_action(action, ordinal, flood, *hostility),
                 None => self.send_flood_transaction(action, ordinal, flood),
             },
+            // `keys` identifies the attacker whose accounts sign the messages.
             Act::Signalling { keys, .. } => self.deliver_signalling(action, ordinal, *keys),
             // The first repetition closes the connection, and the second opens it again.
             Act::Reconnect { peer, after_us } if ordinal == 0 => {
@@ -149,6 +150,7 @@ impl StreamsWorld<'_> {
         let Some(nondeterminism) = nondeterminism else { return queue.pop(waker) };
         match pop_in_hash_order(&nondeterminism, &mut queue.waiting, ordered_pairs, plan) {
             Some(job) => Poll::Ready(job),
+            // Wait until another job is queued.
             None => queue.park(waker),
         }
     }
@@ -170,7 +172,7 @@ impl StreamsWorld<'_> {
         self.push_copy(message, 0);
     }
 
-    /// Records that a message has left its origin, and frees it if no copy follows.
+    /// Records that a message is *exposed*: it has left its origin. Frees it if no copy follows.
     pub(super) fn mark_exposed(&mut self, message: MessageId) {
         let Some(signed) = self.streams_mut().signed_messages.get_mut(&message) else { return };
         let was_exposed = std::mem::replace(&mut signed.exposed, true);

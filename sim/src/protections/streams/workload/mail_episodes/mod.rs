@@ -1,6 +1,6 @@
 //! Generates the *episodes* of the `[mail]` section. Each is a timeline of traffic and faults at one *hub*, a
-//! node with many neighbours. This file assigns episodes to hubs, and has the floods and the steps that the
-//! other kinds share.
+//! node with many neighbours. This file assigns episodes to hubs and generates the floods. The submodules
+//! generate the other kinds, using the shared steps defined here.
 //!
 //! Episodes fall into the *fault period*, the start of the run up to `draft.chaos_us`. `draft.roll` samples a
 //! scenario key, and `draft.adjusted` warns the user if another value had to be used instead.
@@ -20,7 +20,7 @@ use groundhog_engine::streams::key::Class;
 /// downtime of a brief crash.
 const OPEN_US: u64 = 30_000;
 
-/// The number of deliveries that fill custody.
+/// The number of mails that fill custody at its default limit.
 const CUSTODY_ENTRIES: u32 = 64;
 
 /// Makes the hub's application stop taking mail.
@@ -49,7 +49,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     if hubs_with_neighbours.is_empty() {
         return;
     }
-    // The two purposes name the random streams of the count and of each episode.
+    // A purpose is the name of a random stream. The number of episodes has one, and each episode another.
     for (kind, count_key, count_purpose, episode_purpose) in [
         (EpisodeKind::Absence, &MAIL.absences, "absences", "absence"),
         (EpisodeKind::CustodyStall, &MAIL.stalls, "stalls", "stall"),

@@ -35,7 +35,7 @@ use std::collections::VecDeque;
 /// of other floods.
 const FRAME_SEQUENCE: u64 = 1 << 49;
 
-/// The number of frames that [`Hostility::Batches`] queues at once.
+/// The number of frames in a *batch*, which [`Hostility::Batches`] queues on the sender's lanes at once.
 const BATCH_FRAMES: usize = 24;
 
 /// The weights of the lanes in a batch. Control is the most likely, so that it reaches the scheduler's limit
@@ -136,7 +136,7 @@ impl HostilePeer {
         self.batch.push(QueuedFrame { message: None, bytes, tag });
     }
 
-    /// Appends a zero byte to an encoding, or truncates it to at least `min_bytes`.
+    /// Appends a zero byte to an encoding, or truncates it and keeps at least `min_bytes`.
     fn truncate_or_pad(&mut self, encoded: &[u8], min_bytes: usize) -> Bytes {
         let truncated_length = self.dice.between(min_bytes as u64, encoded.len() as u64 - 1) as usize;
         let mut bytes = encoded.to_vec();
@@ -171,8 +171,8 @@ impl StreamsWorld<'_> {
         let peer = hostile_peers
             .entry(action.id)
             .or_insert_with(|| HostilePeer::new(plan, action.id, flood, victim));
-        // Some frames are built with the engine's encoder. `call` reports a panic there as a violation, and
-        // returns `None`.
+        // An auditor reports the violations of one engine component. Some frames are built with the engine's
+        // encoder; if that panics, `call` reports it and returns `None`.
         let framing = audit.auditor(Component::Framing, node);
         let frame = match hostility {
             Hostility::Frames | Hostility::Batches => framing.call(|| peer.frame_with_odd_encoding(now)),

@@ -1,7 +1,8 @@
 //! Applies the actions of a property test to the disk under test and to the reference model.
 //!
-//! A *choice* is an unflushed change that a crash keeps or loses as a unit. It is identified by the number of
-//! its operation, so both disks must number their operations alike.
+//! A *choice* is a change that a crash keeps or loses as a unit: an unflushed name, size or sector, or the
+//! effect of an interrupted operation. It is identified by the number of its operation, so both disks must
+//! number their operations alike.
 //!
 //! All paths are below the directory `d`, which always exists. `record(generation, length)` builds file
 //! content that is filled with the byte `generation`. Each `_GEN` constant is a generation that only one kind
@@ -93,6 +94,7 @@ impl DiskPair {
                 self.disk.flush_directory(directory);
                 self.reference.flush_directory(directory);
             }
+            // The action is impossible now, or only `apply_any` supports it.
             _ => {}
         }
     }
@@ -156,7 +158,8 @@ impl DiskPair {
         }
     }
 
-    /// Injects a fault into each of several requests that it can affect.
+    /// Makes each sample request that `fault` can affect, with that fault. The paths come from `NAMES` and
+    /// `DIRECTORIES` and may not exist, so results are ignored.
     fn inject_fault(&mut self, fault: OpFault, file: usize) {
         let Some((file, _)) = self.file(file) else { return };
         let requests = [
