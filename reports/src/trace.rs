@@ -5,8 +5,8 @@
 //! slices, and each delivered frame is a flow.
 //!
 //! The trace holds every event of the run. A flow must connect slices, so a frame's send and delivery last
-//! 1 ns. Perfetto nests simultaneous events and attaches a flow to the innermost, so events are spread at
-//! least [`SPACING_NS`] apart, in their order.
+//! 1 ns. Perfetto nests simultaneous events and attaches a flow to the innermost, so an event is delayed if
+//! necessary, until [`SPACING_NS`] after the previous one.
 
 use crate::format::count;
 use crate::plot::to_f64;
@@ -23,6 +23,9 @@ use std::collections::{BTreeMap, BTreeSet};
 const LIFECYCLE_THREAD: u64 = 1;
 const DISK_THREAD: u64 = 2;
 const FIRST_LANE_THREAD: u64 = 3;
+
+/// The thread number for events and metadata that belong to a whole process.
+const MAIN_THREAD: u64 = 0;
 
 /// The process id for events that belong to no node.
 const WORLD_PROCESS: u64 = 1;
@@ -54,7 +57,7 @@ struct Track {
 }
 
 impl Track {
-    const WORLD: Self = Self::new(WORLD_PROCESS, 0);
+    const WORLD: Self = Self::new(WORLD_PROCESS, MAIN_THREAD);
 
     const fn new(process: u64, thread_number: u64) -> Self {
         Self { process, thread: process + thread_number }
@@ -209,7 +212,7 @@ impl Trace {
         let nodes = self.nodes.iter().map(|node| (process_id(*node), node.to_string()));
         let processes: Vec<_> = nodes.chain([(WORLD_PROCESS, "world".to_owned())]).collect();
         for (process, name) in processes {
-            let track = Track::new(process, 0);
+            let track = Track::new(process, MAIN_THREAD);
             self.write_metadata(track, "process_name", json!({ "name": name }));
             self.write_metadata(track, "process_sort_index", json!({ "sort_index": process }));
         }
@@ -227,6 +230,7 @@ impl Trace {
         let (thread, name) = match (line.event, line.subjects.first()) {
             (Event::DiskAnswered { .. } | Event::Commit { .. }, _) => (DISK_THREAD, "disk"),
             (Event::Booted { .. } | Event::Died { .. }, _) => (LIFECYCLE_THREAD, "lifecycle"),
+            // A lane that has no name is shown as "traffic".
             (Event::FrameSent { lane, .. }, _) => (
                 FIRST_LANE_THREAD + u64::from(lane.0),
                 line.lanes.get(usize::from(lane.0)).copied().unwrap_or("traffic"),

@@ -6,6 +6,8 @@
 //! Each such call runs as one *transition*: an atomic operation on the [`Tables`], under the lock of group
 //! commit. The tables make the decision and *stage* their changes for the next batch. This file starts the
 //! transitions and reports their events to the host.
+//!
+//! Code that reads `bugs` implements injected bugs, which are all off in production.
 
 use super::error::{AdmitError, OpenError, Refusal, ReserveError};
 use super::events::{CustodyChange, CustodyStall, EngineEvent};
@@ -144,6 +146,7 @@ impl Streams {
             |error: &store::OpenError| host.observe(CommitEvent::LoadFailed { reason: error.id() });
         let (store, scan) = opened.inspect_err(report_failure)?;
         let mut tables = Tables::new(config, tuning);
+        // Separate the usable records from those that are missing or damaged.
         let (restored, bad) = tables.restore(scan);
         // `spells` is the table and stream in the bad record's storage key, if that is readable.
         for BadStream { record, why, spells } in &bad {
@@ -270,14 +273,15 @@ impl Streams {
     fn quota_clock(&self, verified: &Verified) -> MonotonicNs {
         const NS_PER_MS: u64 = 1_000_000;
         if self.config.bugs.has(Bug::QuotaClockBeforeLock) {
+            // The bug uses a wall clock reading from verification, before the lock was taken.
             let verified_at_ms = verified.at().0;
             return MonotonicNs(verified_at_ms.saturating_mul(NS_PER_MS));
         }
         self.host.monotonic_now()
     }
 
-    /// Removes dispatched mail from custody. The caller owns the mail once the future succeeds, which happens
-    /// at most once per mail and only after the removal is durable.
+    /// Removes dispatched mail from custody. The application may take the mail once the future succeeds,
+    /// which happens at most once per mail and only after the removal is durable.
     #[doc(hidden)]
     pub fn taken(&self, stream: &StreamKey, sequence: Sequence, digest: &Digest) -> Taking {
         self.transact(|tables, staging| {
@@ -291,10 +295,11 @@ impl Streams {
         })
     }
 
-    /// Called after a pass over the relay inbox, with the previously admitted mail that the pass read.
+    /// Called after a pass over the relay inbox, with the mail that it read and that was admitted earlier.
     ///
     /// A correct engine does nothing here. Mail that was not read must stay in custody, because the pass may
-    /// have asked a newly appointed carrier that does not have the mail yet. An injected bug drops it.
+    /// have asked a newly appointed carrier that does not have the mail yet. An injected bug empties
+    /// custody if `read` is empty.
     #[doc(hidden)]
     pub fn drained(&self, read: &[(StreamKey, Sequence, Digest)]) {
         if self.config.bugs.has(Bug::CustodyDroppedOnAbsentCarrier) && read.is_empty() {
@@ -377,7 +382,7 @@ impl Streams {
         }
     }
 
-    /// Assigns the least used free slot to a new connection to `peer`, until the lease is dropped.
+    /// Assigns the least used free slot to a new connection to `peer`, until the `SlotLease` is dropped.
     /// Transactions from the connection are admitted with that slot as their [`Introducer::Slot`].
     ///
     /// # Errors

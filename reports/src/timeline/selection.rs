@@ -1,9 +1,9 @@
 //! Decides which rows a diagram shows, and folds the others.
 //!
-//! Rows that a filter excludes or that have no column are hidden first. If the diagram has a height, rows
-//! that repeat the same pattern then collapse, and the least important rows are dropped until the rest fit. A
-//! *landmark* is a crash, a boot, a fault or a violation. The messages that the violation concerns are *in
-//! focus*, and their rows are kept before those of other messages.
+//! Internal steps, and rows that a filter excludes or that have no column, are hidden first. If the diagram
+//! has a height, rows that repeat the same pattern then collapse, and the least important rows are hidden
+//! until the rest fit. The most important are *landmarks*: crashes, boots, faults and violations. Next come
+//! the rows of the messages that the violation concerns, which are *in focus*.
 //!
 //! The result is a list of parts. Each is a shown row, or a *fold*: a stretch of hidden rows, which the
 //! diagram can summarise in one line.
@@ -62,8 +62,8 @@ pub struct Selection<'a> {
 }
 
 impl Selection<'_> {
-    /// Splits the rows into shown rows and folds. `messages` gives each message's index in
-    /// `Timeline::messages`.
+    /// Splits the rows into shown rows and folds. A part refers to a message by its index in
+    /// `Timeline::messages`, which `messages` supplies.
     pub fn parts(&self, rows: &[Row], messages: &BTreeMap<MessageId, usize>) -> Vec<Part> {
         let mut visibility: Vec<Visibility> = rows.iter().map(|row| self.initial_visibility(row)).collect();
         if let Some(height) = self.height {
@@ -207,7 +207,7 @@ impl OpenFold {
 /// Converts the rows to parts, with a fold, perhaps empty, before each shown row and at the end.
 fn to_parts(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, usize>) -> Vec<Part> {
     let hidden = visibility.iter().filter(|visibility| **visibility != Visibility::Shown).count();
-    // The oldest hidden rows are counted, but not kept.
+    // Beyond `MAX_HIDDEN`, the oldest hidden rows are counted in their fold, but get no entry.
     let mut to_drop = hidden.saturating_sub(MAX_HIDDEN);
     let mut parts = Vec::new();
     // The nodes that are down at the current row.

@@ -23,7 +23,7 @@ use groundhog_sim::run::RunError;
 use std::fmt;
 
 /// How often a shrunk plan is run to measure its failure rate. A plan whose first two runs fail identically
-/// is not run further.
+/// is taken to be deterministic, and is not run further.
 pub const SAMPLE_RUNS: u32 = 5;
 
 /// In the second attempt, a candidate must fail this often in a row.
@@ -34,8 +34,8 @@ const REQUIRED_FAILURES: usize = 3;
 pub struct Reproduction {
     runs: u32,
     pub failures: u32,
-    /// The files at which two runs first differed. `None` if all were identical, and empty if only answers
-    /// differed.
+    /// The files of the first operation at which two runs differed. `None` if all runs were identical, and
+    /// empty if they differed only in the program's answers.
     difference: Option<Vec<String>>,
 }
 
@@ -62,7 +62,8 @@ impl fmt::Display for Reproduction {
     }
 }
 
-/// Shrinks `plan`, starting from the `observed` run if there is one.
+/// Shrinks `plan`. `observed` is the result of the run that found the failure. Without it, the plan is first
+/// run until it fails.
 pub fn shrink(
     plan: &Plan,
     invariant: &str,
@@ -78,23 +79,25 @@ pub fn shrink(
         return Err(ShrinkError::Cut(cut));
     }
     let not_violated = || ShrinkError::NotBroken { invariant: invariant.to_owned() };
-    let mut first = shrink_observed(plan, invariant, runner, observed.clone()).ok_or_else(not_violated)?;
-    let reproduction = measure_reproduction(&mut first, run_settings)?;
+    let mut first_attempt =
+        shrink_observed(plan, invariant, runner, observed.clone()).ok_or_else(not_violated)?;
+    let first_reproduction = measure_reproduction(&mut first_attempt, run_settings)?;
     // A candidate can fail by luck, which leads the first attempt to plans that rarely fail. The second
     // attempt avoids that, but is futile without time left. `one_minimal` is true if an attempt ran until
     // nothing more could be removed.
-    let ran_out_of_time = !first.one_minimal;
-    if !reproduction.is_rare() || ran_out_of_time {
-        return Ok((first, reproduction));
+    let ran_out_of_time = !first_attempt.one_minimal;
+    if !first_reproduction.is_rare() || ran_out_of_time {
+        return Ok((first_attempt, first_reproduction));
     }
-    let mut second = shrink_observed(plan, invariant, &mut RetryingRunner { inner: runner }, observed)
-        .ok_or_else(not_violated)?;
-    second.runs += first.runs;
-    let second_reproduction = measure_reproduction(&mut second, run_settings)?;
-    Ok(if second_reproduction.failures > reproduction.failures {
-        (second, second_reproduction)
+    let mut second_attempt =
+        shrink_observed(plan, invariant, &mut RetryingRunner { inner: runner }, observed)
+            .ok_or_else(not_violated)?;
+    second_attempt.runs += first_attempt.runs;
+    let second_reproduction = measure_reproduction(&mut second_attempt, run_settings)?;
+    Ok(if second_reproduction.failures > first_reproduction.failures {
+        (second_attempt, second_reproduction)
     } else {
-        (first, reproduction)
+        (first_attempt, first_reproduction)
     })
 }
 

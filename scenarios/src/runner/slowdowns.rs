@@ -3,9 +3,6 @@
 //! A baseline ([`Measured`]) holds the approved metrics of a scenario's first seeds. [`baseline_seeds`]
 //! lists those seeds, [`measure`] runs them, and [`judge`] compares the results with the baselines. A
 //! *target* is a scenario with its settings; it is `pristine` if it is an unmodified catalogue scenario.
-//!
-//! `with_program` appends the external program under test, if any, to a suggested command. `passed_options`
-//! returns the named options as the user passed them.
 
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::Campaign;
@@ -38,8 +35,8 @@ pub struct Measurements {
     pub failures: Vec<Failure>,
 }
 
-/// Runs `work` in order, without swarm testing or injected bugs, until the stop flag of `run_settings` is
-/// set.
+/// Runs the seeds in `work` in order, without swarm testing or injected bugs, until the stop flag of
+/// `run_settings` is set.
 pub fn measure(
     targets: &[Target],
     work: &[FixedSeeds],
@@ -48,11 +45,13 @@ pub fn measure(
     monitor: &Monitor,
 ) -> Measurements {
     let by_target = run_seeds(targets, work, jobs, run_settings, monitor);
+    // `with_program` appends the external program under test, if any, to a suggested command.
     let repeat = |target: usize, seed: u64| {
         with_program(command(["run", &targets[target].argument, "--seed", &seed.to_string()]))
     };
     let mut measurements = Measurements { finished: Vec::new(), failures: Vec::new() };
-    for cause in causes::group_by_cause(&by_target, None) {
+    let preferred_invariant = None;
+    for cause in causes::group_by_cause(&by_target, preferred_invariant) {
         measurements
             .failures
             .push(failures::violation_failure(&cause.violation, repeat(cause.target, cause.seed)));
@@ -188,9 +187,9 @@ pub fn judge(baselines: &[Measured], current: &[Measured], targets: &[Target]) -
     if current.is_empty() {
         return (0, Vec::new());
     }
-    let (comparison, failures) = compare(baselines, current);
+    let (comparison, all_failures) = compare(baselines, current);
     let (slowdowns, mut failures): (Vec<_>, Vec<_>) =
-        failures.into_iter().partition(|failure| failure.exit == Exit::Slow);
+        all_failures.into_iter().partition(|failure| failure.exit == Exit::Slow);
     let is_slower = |target: &&Target| {
         comparison.scenarios.iter().any(|pair| pair.scenario == target.scenario_name() && pair.is_slower())
     };
@@ -205,6 +204,7 @@ pub fn judge(baselines: &[Measured], current: &[Measured], targets: &[Target]) -
             failure = failure.detail(label, format!("{subject} {change}"));
         }
         let names = targets_to_name(&slower).map(|target| target.argument.as_str());
+        // The command repeats the user's `--baselines` option, if there was one.
         let repeat =
             command(["baseline", "check"].into_iter().chain(names)) + &passed_options(&["baselines"]);
         failures
@@ -216,8 +216,8 @@ pub fn judge(baselines: &[Measured], current: &[Measured], targets: &[Target]) -
 /// The targets that a suggested command lists. If there are many and all are unmodified catalogue scenarios,
 /// it lists none. The command then applies to the whole catalogue.
 fn targets_to_name<'t>(targets: &'t [&'t Target]) -> impl Iterator<Item = &'t Target> {
-    let is_all = targets.len() > MAX_LISTED && targets.iter().all(|target| target.pristine);
-    let named = if is_all { &[] } else { targets };
+    let use_whole_catalogue = targets.len() > MAX_LISTED && targets.iter().all(|target| target.pristine);
+    let named = if use_whole_catalogue { &[] } else { targets };
     named.iter().copied()
 }
 

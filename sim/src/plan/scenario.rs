@@ -1,8 +1,8 @@
 //! Scenarios and their keys.
 //!
 //! A scenario describes a family of runs. Its *keys* are integer settings, which are grouped into *sections*.
-//! It gives each key a fixed value or a distribution, and a seed samples these to generate a plan. Each key
-//! is declared once, next to the code that samples it.
+//! The scenario gives each key a fixed value or a distribution (a `Draw`). To generate a plan, these are
+//! sampled with seeded random streams (`Dice`). Each key is declared once, next to the code that samples it.
 //!
 //! *Swarm testing* varies the faults from seed to seed, by setting each kind of fault to off, light or heavy.
 
@@ -92,8 +92,8 @@ pub struct Scenario {
     pub seeds_per_thousand: u32,
     /// How often each tolerated deviation may occur in one run.
     pub deviations: BTreeMap<String, u64>,
-    /// The latency increase, in percent and by percentile, that a comparison of two versions of the code
-    /// allows. It does not affect runs.
+    /// The percentage by which each metric, such as `p99` or `flushes`, may rise when two versions of the
+    /// code are compared. It does not affect runs.
     pub may_rise_percent: BTreeMap<String, u64>,
 }
 
@@ -154,10 +154,12 @@ pub(crate) const SIZE: RangeInclusive<i64> = 0..=i64::MAX;
 
 /// Declares a section of scenario keys, each with a one-line description, a default and a range.
 ///
-/// The three names are a static that holds the keys, its type, and the section's name in scenario files. A
-/// key that sets the amount of a fault can add `=> "kind" x 4` after its range: swarm testing then disables
-/// it or multiplies it by 4. A description of the kind may follow, and then `with KEY...` if the fault also
-/// needs one of these keys of the same section.
+/// In the example, `WINDOW` is a static that holds the keys, `WindowKeys` is its type, and `window` is the
+/// section's name in scenario files.
+///
+/// A key that sets the amount of a fault can add `=> "kind" x 4` after its range: swarm testing then
+/// disables it or multiplies it by 4. A description of the kind may follow, and then `with KEY...` if the
+/// fault also needs one of these keys of the same section.
 ///
 /// ```
 /// groundhog_sim::section! {

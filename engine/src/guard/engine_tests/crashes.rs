@@ -2,7 +2,8 @@
 //! messages are still accepted.
 //!
 //! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
-//! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
+//! or the id of the refusal. A repeated message is refused as "replay" in the boot that accepted it, and as
+//! "floor" afterwards. `node.restart()` crashes the process and reopens the guard on the same disk.
 //! `node.issue(count)` returns the first and the last of `count` new sequences for the node's own messages.
 
 use super::*;
@@ -16,14 +17,14 @@ async fn the_floor_after_a_restart_is_the_highest_accepted_sequence_exactly() {
     for _ in 0..5 {
         node.restart().await;
         let restored = node.take_reports().into_iter().find_map(|event| match event {
-            // `hold` is whether the peer is blocked.
+            // `Hold::None` means that the peer is not blocked.
             GuardEvent::Restored { peer, floor, hold, .. } => Some((peer, floor, hold)),
             _ => None,
         });
         assert_eq!(restored, Some((Some(ALICE), Sequence(10), Hold::None)), "idle restarts change nothing");
     }
     assert_eq!(node.receive(ALICE, 10).await, "floor");
-    assert_eq!(node.receive(ALICE, 8).await, "floor", "a late message is indistinguishable from a replay");
+    assert_eq!(node.receive(ALICE, 8).await, "floor", "8 is new, but the floor cannot tell it from a replay");
     assert_eq!(node.receive(ALICE, 11).await, "accept");
 }
 

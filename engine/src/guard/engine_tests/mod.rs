@@ -37,7 +37,7 @@ const MAX_PEER_AGE_MS: u64 = 3_600_000;
 /// How long an accepted message can stay fresh, if its timestamp is as far ahead as is allowed. A quarantine
 /// lasts 1 ms longer, so that all earlier messages are stale when it ends.
 const HORIZON_MS: u64 = MAX_AGE_MS + MAX_SKEW_MS;
-/// The record version (`GuardConfig::semantics`) of releases from before versions were introduced.
+/// The record version of the earliest releases. The engine calls a record version `semantics`.
 const LEGACY_VERSION: u32 = 0;
 /// A record version that this release does not know.
 const UNKNOWN_VERSION: u32 = 9_999;
@@ -58,7 +58,7 @@ struct Node {
     reports: Arc<Mutex<Vec<GuardEvent>>>,
     config: GuardConfig,
     now_ms: u64,
-    /// Whether connections declare their peer's kind of counter, in `Message::shown`.
+    /// Whether the node asks its peers if their counter is durable. `Message::shown` holds the answer.
     asks_for_counter: bool,
     guard: Guard,
 }
@@ -168,6 +168,7 @@ impl Node {
     fn put_record(&self, did: &str, value: Vec<u8>) {
         let record = Record { storage_key: spelled_key(did), value: value.into() };
         let name = record_name(&record.storage_key);
+        // Encode the record as if the store's first batch had written it.
         let written_by = BatchNumber(1);
         let last_durable = BatchNumber(0);
         let bytes = frame::encode(written_by, last_durable, &record);

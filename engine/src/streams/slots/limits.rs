@@ -5,7 +5,7 @@
 //!
 //! Each new stream is charged to its *introducer*: a slot, the relay inbox or the node itself. A slot is
 //! guaranteed a *floor* of streams. Above that it may use its *fair claim*, an even share of a common *pool*.
-//! This file only computes the limits. A refusal names the limit that was reached.
+//! This file only computes the limits. The tables enforce them, and name a `CapacityLimit` in each refusal.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -48,17 +48,18 @@ pub struct SlotLimits {
     pub floor: u32,
     /// Streams that all slots together may have above their floors.
     pub pool: u32,
-    /// Streams that mail out of the node's own relay inbox may have.
+    /// The limit on streams introduced by mail from the node's own relay inbox.
     pub inbox: u32,
-    /// Streams that out-of-band connection signalling of the node itself may have.
+    /// The limit on streams introduced by the node's own out-of-band connection signalling.
     pub self_share: u32,
 }
 
 impl SlotLimits {
     /// The production limits for a node with this many successors.
     ///
-    /// The protocol lets such a node admit at most 2 × (160 + `successors` + 1) connections, and each needs a
-    /// slot. With 15 successors, the floors, the pool and the two shares exactly fill the default table.
+    /// The protocol fixes these numbers, including its limit of 2 × (160 + `successors` + 1) connections,
+    /// each of which needs a slot. With 15 successors, the floors, the pool and the two shares exactly fill
+    /// the default table.
     pub const fn for_successors(successors: u8) -> Self {
         let slots = 2 * (RING_BITS + successors as u16 + 1);
         Self { slots, floor: 32, pool: 3_328, inbox: 768, self_share: 1_024 }

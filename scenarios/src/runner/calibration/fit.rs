@@ -44,6 +44,7 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     // per flush.
     let flush_ns = subtract_from_each(&samples.durable_write_ns, create_ns + write_ns);
     let flush_directory_ns = subtract_from_each(&samples.durable_rename_ns, rename_ns);
+    // The fits run with the median flush times. Percentiles replace those at the end.
     let mut profile = with_flush_queue(profile, median(&flush_ns), samples)?;
     profile.set_us("flush_directory_us", median(&flush_directory_ns));
 
@@ -100,12 +101,13 @@ fn flush_name_us(profile: &MachineProfile, samples: &DiskSamples) -> Result<u64>
 /// error over bursts and sustained writes is then chosen.
 fn with_flush_queue(
     mut profile: MachineProfile,
-    flush_ns: u64,
+    median_flush_ns: u64,
     samples: &DiskSamples,
 ) -> Result<MachineProfile> {
     let burst_ns = median(&samples.burst_ns);
+    // The durable writes of a batch keep the disk busy, so they give the sustained time.
     let sustained_ns = median_of_batches(samples, |batch| batch.durable_write_ns);
-    profile.set_us("flush_us", flush_ns);
+    profile.set_us("flush_us", median_flush_ns);
     profile.set("merge_flushes", 1);
     let mut candidates = Vec::new();
     for depth in FLUSH_DEPTHS {

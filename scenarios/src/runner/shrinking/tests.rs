@@ -19,7 +19,8 @@ fn passing_plan(action_count: usize) -> Plan {
     plan
 }
 
-/// Shrinks a plan of six actions whose injected bug violates [`INVARIANT`].
+/// Shrinks a plan of six actions whose injected bug violates [`INVARIANT`]. `fingerprint` is that of the run
+/// that found the failure, if there was one. The shrinker's own run of the plan must match it.
 fn shrink_buggy_plan(fingerprint: Option<[u8; 32]>, time: Duration) -> Result<ShrunkPlan, ShrinkError> {
     let mut plan = passing_plan(6);
     plan.bugs.push("early-release".to_owned());
@@ -30,22 +31,22 @@ fn shrink_buggy_plan(fingerprint: Option<[u8; 32]>, time: Duration) -> Result<Sh
 
 #[test]
 fn a_plan_shrinks_to_a_minimal_case_unless_time_has_run_out() {
+    // `to` is the plan's size after shrinking, and `from` is its original size.
     let minimal = shrink_buggy_plan(None, Duration::from_secs(600)).expect("it shrinks");
     // `one_minimal` means that no single element can be removed. A `defect` is an internal error in a run.
     assert!(minimal.shrunk.one_minimal && minimal.defect.is_none());
     // The bug returns a result before its batch is durable. One message between two nodes shows that.
     assert_eq!((minimal.shrunk.to.actions, minimal.shrunk.to.nodes), (1, 2), "{:?}", minimal.shrunk.plan);
-    // Without any time, the size after shrinking (`to`) is the original size (`from`).
     let unshrunk = shrink_buggy_plan(None, Duration::ZERO).expect("the plan violates the invariant");
     assert_eq!((unshrunk.shrunk.to, unshrunk.shrunk.one_minimal), (unshrunk.shrunk.from, false));
 }
 
 #[test]
 fn a_changed_fingerprint_is_reported_as_nondeterminism() {
-    // Claim that the first run had a fingerprint that no real run has.
+    // No real run has this fingerprint.
     let error = shrink_buggy_plan(Some([9; 32]), Duration::from_secs(600)).expect_err("no run has it");
     let ShrinkError::Flaky(flaky) = &error else { panic!("{error}") };
-    // The second run violates the invariant again, but its fingerprint is not the given one.
+    // The shrinker's run violates the invariant again, but its fingerprint is not the given one (`first`).
     assert!(flaky.broke_again && flaky.first == [9; 32], "{error}");
     assert!(error.to_string().starts_with("not deterministic"), "{error}");
 }
@@ -55,14 +56,14 @@ fn a_changed_fingerprint_is_reported_as_nondeterminism() {
 #[test]
 fn the_first_candidate_in_order_wins_on_any_number_of_cores_and_none_after_the_deadline() {
     // A short plan that passes, and the same plan with a bug that violates `commit/release`.
-    let sound = passing_plan(2);
-    let mut buggy = sound.clone();
+    let passing = passing_plan(2);
+    let mut buggy = passing.clone();
     buggy.bugs.push("early-release".to_owned());
-    let plans = [sound, buggy];
-    const SOUND: usize = 0;
+    let plans = [passing, buggy];
+    const PASSING: usize = 0;
     const BUGGY: usize = 1;
     // The plan and schedule seed of each candidate. The first buggy one has index 2.
-    let runs = [(SOUND, 1), (SOUND, 2), (BUGGY, 3), (SOUND, 4), (BUGGY, 5), (BUGGY, 6)];
+    let runs = [(PASSING, 1), (PASSING, 2), (BUGGY, 3), (PASSING, 4), (BUGGY, 5), (BUGGY, 6)];
     let plan = |(index, schedule_seed): (usize, u64)| Plan { schedule_seed, ..plans[index].clone() };
     let batch = || runs.into_iter().map(plan);
     for jobs in [1, 2, 5] {

@@ -1,15 +1,16 @@
 //! The search of a crash sweep, which looks for violations by rerunning a plan with added crashes.
 //!
-//! It crashes a node at each of a range of points in its first incarnation (boot), and then again at each
-//! point of the recovery that follows. *Depth* 0 has the first added crash, and each further depth adds one
-//! crash during the recovery from the previous one. The *survey* is the result of the plan without added
-//! crashes, and the *tally* collects the counts and findings of all runs.
+//! At *depth* 0, a node crashes at one point of its first incarnation (boot). Each further depth adds a crash
+//! during the recovery from the previous one. The search is breadth-first:
 //!
-//! The search is breadth-first. A run with a [`Probe`] lists crash points and the disk states (*images*) that
-//! a crash at each can leave. Each state becomes a `Branch`, whose own run probes the recovery for the
-//! branches of the next depth. The result for a point depends neither on the other points nor on threads.
+//! 1. A run with a [`Probe`] lists the crash points, and the disk states that a crash at each can leave.
+//! 2. Each state becomes a `Branch`: the crashes so far, plus one that leaves this state.
+//! 3. Each branch is run, with a probe on its recovery that supplies the points of the next depth.
 //!
-//! In the field names of the public types, `death` means a crash and `life` an incarnation.
+//! The result for a first crash point depends neither on the other points nor on threads.
+//!
+//! In the field names of the public types, `death` means a crash, `life` an incarnation, `image` a disk state
+//! and `broken` violated.
 
 use super::crash::{SweptCrash, first_free_id, struck};
 use super::survey::{Survey, probe_first_incarnation, require_complete};
@@ -62,6 +63,7 @@ struct Explorer<'a> {
     runner: &'a mut dyn Runner,
     /// The branches taken so far.
     visited: SortedSet<BranchKey>,
+    /// The counts and findings of all runs.
     tally: Tally,
 }
 
@@ -130,6 +132,7 @@ impl Explorer<'_> {
     fn job(&self, depth: usize, branch: &Branch) -> Job {
         let (node, Life(first_boot)) = branch.crashes[0].incarnation();
         let recovery = ProbedIncarnation {
+            // Each added crash starts one more incarnation.
             life: Life(first_boot + branch.crashes.len() as u32),
             // List crash points only until the node has recovered.
             opening: true,
@@ -143,7 +146,8 @@ impl Explorer<'_> {
         Job { plan: plan_with_crashes, probe }
     }
 
-    /// Adds a run's result to the tally. Returns the crash points of its recovery, or none if the run failed.
+    /// Adds a run's result to the tally. Returns the crash points of its recovery, or none if the run failed,
+    /// was stopped early or violated an invariant. Such a branch gets no further crashes.
     fn tally_run(
         &mut self,
         depth: usize,
@@ -177,7 +181,7 @@ impl Explorer<'_> {
     }
 
     /// Counts a run once for each invariant that it violated, and returns whether there was one. Invariants
-    /// that the plan violates without added crashes are ignored.
+    /// that the survey already violates are ignored, because the added crashes are not their cause.
     fn tally_violations(&mut self, branch: &Branch, violations: &[Violation]) -> bool {
         let mut counted = SortedSet::new();
         for violation in violations {
@@ -212,8 +216,8 @@ impl Explorer<'_> {
     /// a branch. A crash during a recovery is skipped if an earlier branch has the same key, because the node
     /// would only repeat that branch's recovery.
     fn add_branches(&mut self, depth: usize, parent: &Branch, point: Point, next: &mut Vec<Branch>) {
-        let level = self.tally.level_mut(depth);
-        level.points += 1;
+        let depth_counts = self.tally.level_mut(depth);
+        depth_counts.points += 1;
         let first_point = parent.first_point;
         // This is a digest of the externally visible events of the probed incarnation up to the point.
         let output_before_point = point.given_out;
@@ -223,12 +227,13 @@ impl Explorer<'_> {
             if depth == 0 { 0 } else { parent.output_digest.rotate_left(1) ^ output_before_point };
         for (kind, crash_images) in [(Death::Process, point.process), (Death::Power, point.power)] {
             let CrashImages { seen: image_count, images, more: exceeds_limit } = crash_images;
-            level.images += image_count;
+            depth_counts.images += image_count;
             // `beyond` counts the crashes that could leave more disk states than the limit.
-            level.beyond += u64::from(exceeds_limit);
+            depth_counts.beyond += u64::from(exceeds_limit);
             // `survivors` specifies which unflushed changes the crash must keep to leave `state`.
             for (state, survivors) in images {
                 let key = BranchKey { first_point, output_digest, last_crash_kind: kind, disk_state: state };
+                // Keys of depth 0 are stored too, so that a recovery crash that changes nothing is skipped.
                 let is_new = self.visited.insert(key);
                 if depth == 0 || is_new {
                     let mut crashes = parent.crashes.clone();

@@ -4,9 +4,6 @@
 //!
 //! The guard refuses a sequence that is in one of its sender's two filters, or at or below the sender's
 //! *floor*. When the newer filter is full, a *rotation* discards the older one and raises the floor over it.
-//!
-//! `numbered_id` builds a distinct id from each number. `shown: None` means that a sender does not declare
-//! its kind of counter.
 
 use crate::program::Peer;
 use crate::protections::guard::calls::{ObservedGuard, Provenance};
@@ -30,9 +27,13 @@ const OFFENDERS: u32 = 4_097;
 const FILTER_MESSAGES: u64 = 16_004;
 
 /// Sequences at which verdicts can change once the filters are filled. Only even sequences fill them, so each
-/// filter spans 16,000. In order, these are the first sequences, the floor (the end of the discarded filter),
-/// and the middle and the end of the older of the two remaining filters.
-const BOUNDARIES: [u64; 4] = [MARGIN, 16_000, 24_000, 32_000];
+/// filter spans 16,000.
+const BOUNDARIES: [u64; 4] = [
+    MARGIN, // The lowest sequences, from 0.
+    16_000, // The floor, which is the end of the discarded filter.
+    24_000, // The middle of the older remaining filter.
+    32_000, // The end of that filter.
+];
 
 /// How far on each side of a boundary the sequences are tried.
 const MARGIN: u64 = 8;
@@ -59,27 +60,29 @@ pub(super) async fn fill_peer_table(node: &Peer, guard: &ObservedGuard) {
     deliver(node, guard, messages).await;
 }
 
-/// Overflows the reputation table. Each offender sends one forgery, and the last displaces offender 0.
-/// Offenders 1 and 0 then send two more each. Three penalties quarantine a peer, so only offender 1 must be
-/// quarantined.
+/// Overflows the reputation table. Each offender is penalised for one forgery, and the last displaces
+/// offender 0, whose penalty is forgotten. Offenders 1 and 0 then send two more each. Three penalties lower a
+/// reputation enough to quarantine the peer, so only offender 1 must be quarantined.
 pub(super) async fn fill_reputations(node: &Peer, guard: &ObservedGuard) {
     let header = (Sequence(1), node.host().wall_now());
-    let kind_and_payload = (0, Bytes::new());
+    let any_kind = 0;
+    let kind_and_payload = (any_kind, Bytes::new());
     let mut forgery = Envelope::sign(&node.key_pair(), header, kind_and_payload, NETWORK, node.crypto());
     // Forge the envelope by changing its sender's name. A name that does not match the key is refused without
     // the cost of a real verification. The penalty goes to the peer of the connection that delivers it.
-    let signer = Did(numbered_id(OFFENDERS));
-    forgery.from = signer.to_string().into();
+    let claimed_signer = Did(numbered_id(OFFENDERS));
+    forgery.from = claimed_signer.to_string().into();
     let repeat_offenders = [1, 1, 0, 0];
     for offender in (0..OFFENDERS).chain(repeat_offenders) {
         let connection = Connection { peer: Did(numbered_id(offender)), shown: None };
+        let provenance = Provenance { message: None, signer: claimed_signer, is_forged: true };
         // The invariants check the verdict.
-        let _ =
-            guard.receive(&forgery, connection, Provenance { message: None, signer, is_forged: true }).await;
+        let _ = guard.receive(&forgery, connection, provenance).await;
     }
 }
 
-/// Passes messages, each a sender and a sequence, to the guard without signatures.
+/// Passes messages, each a sender and a sequence, to the guard without signatures. No sender declares its
+/// kind of counter (`shown`).
 async fn deliver(node: &Peer, guard: &ObservedGuard, messages: Vec<(Did, u64)>) {
     for chunk in messages.chunks(MESSAGES_PER_BATCH) {
         let stamped = node.host().wall_now();

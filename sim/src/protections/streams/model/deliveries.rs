@@ -1,19 +1,16 @@
 //! Determines whether each message of the workload was dispatched, is held as mail, or was lost, and why.
 //!
-//! No event reports the messages that a crashed node held, so this module follows each one through senders,
+//! No event lists the messages that a crashed node held, so this module follows each one through senders,
 //! relays and carriers. It reads only what the simulator observes, and none of the engine's reports. An
 //! *incarnation* is one boot of a node, and a `Life` is its number.
 //!
 //! The simulator labels each honest frame with the workload's message that it carries. An attacker's copy has
 //! no label, so the events that it causes have `message: None`.
 //!
-//! A long message is sent in chunks, and an attacker's copy of a chunk can overtake the original and complete
-//! the message. Its dispatch then has no label, and the status depends on the original chunk:
-//!
-//! - If reassembly rejects it because the message is complete, the message counts as lost to a verdict,
-//!   although the copy was dispatched. `note_chunk` records this.
-//! - If neither that nor any other loss applies, the message counts as dispatched. `follow_replayed_chunks`
-//!   identifies it by its digest.
+//! That complicates long messages, which are sent in chunks. An attacker's copy of a chunk can overtake the
+//! original and complete the message, whose dispatch then has no label. `follow_replayed_chunks` recognises
+//! such a dispatch, but it counts only if no loss of the message is known. In particular, the message counts
+//! as lost if the original chunk still arrives and is rejected (`note_chunk`).
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::deliveries::*;
@@ -46,7 +43,7 @@ enum Stage {
 #[derive(Clone, Copy, Debug, Default)]
 struct MessageState {
     stage: Stage,
-    /// Whether `holder` still has it in memory, so that a crash would lose it.
+    /// Whether `node` still has it in memory, so that a crash would lose it.
     is_in_memory: bool,
     /// Whether a carrier stores it as mail.
     is_stored_as_mail: bool,
@@ -54,13 +51,13 @@ struct MessageState {
     completed_by_replay: bool,
     /// Whether one of its own chunks completed it.
     reassembled: bool,
-    /// The dispatches and losses that events have reported.
-    reported: DeliveryStatus,
+    /// The dispatches and losses that events have shown. A loss in a crash has no event.
+    observed: DeliveryStatus,
     /// The node that holds it at the stages `Sender` and `Receiver`, or that first dispatched it at
     /// `Dispatched`.
-    holder: NodeId,
-    /// The incarnation of `holder` at that time.
-    holder_life: Life,
+    node: NodeId,
+    /// The incarnation of `node` at that time.
+    node_life: Life,
 }
 
 /// The delivery state of every message of one plan.
@@ -136,7 +133,7 @@ impl Deliveries {
             Event::Seen(Observed::Dispatched { message, node, life, .. }) => {
                 self.advance(message, Stage::Dispatched, node, Some(life));
                 // `dispatch` records the dispatch, and returns whether it is the first.
-                return self.state_mut(message).is_some_and(|state| state.reported.dispatch());
+                return self.state_mut(message).is_some_and(|state| state.observed.dispatch());
             }
             _ => {}
         }
@@ -144,8 +141,8 @@ impl Deliveries {
     }
 
     /// Notices the dispatch of a message that a replayed chunk completed. The event names no message, so the
-    /// message is looked up by its transaction's digest. `Exposed` supplies that digest when the transaction
-    /// leaves its sender.
+    /// message is looked up by its transaction's digest. `Exposed`, the event of a transaction first leaving
+    /// its sender, supplies that digest.
     #[inline]
     fn follow_replayed_chunks(&mut self, event: &Event<'_>) {
         let Some(message_by_digest) = &mut self.message_by_digest else { return };
@@ -166,7 +163,7 @@ impl Deliveries {
     /// The node and incarnation that first dispatched the message, if any.
     pub fn dispatched_by(&self, message: MessageId) -> Option<(NodeId, Life)> {
         let state = self.messages.get(message)?;
-        (state.stage == Stage::Dispatched).then_some((state.holder, state.holder_life))
+        (state.stage == Stage::Dispatched).then_some((state.node, state.node_life))
     }
 
     /// The node's current incarnation, or `None` while it is down.
@@ -191,24 +188,23 @@ impl Deliveries {
         tally(self.endings().map(|(_, status)| status))
     }
 
-    /// Derives the status from the stage, from crashes of the holder, and from the reported losses.
+    /// Derives the status from the stage, from crashes of the message's node, and from the observed losses.
     fn status_of(&self, state: &MessageState) -> DeliveryStatus {
-        let holder_crashed = || state.is_in_memory && self.life(state.holder) != Some(state.holder_life);
+        let node_crashed = || state.is_in_memory && self.life(state.node) != Some(state.node_life);
         let mut status = match state.stage {
             Stage::Unknown => return DeliveryStatus::NotIntended,
             Stage::Dispatched => return DeliveryStatus::Dispatched,
             _ if state.is_stored_as_mail => return DeliveryStatus::Held,
-            Stage::Sender if holder_crashed() => DeliveryStatus::Lost(LossCause::SENDER_CRASH),
-            Stage::Receiver if holder_crashed() => DeliveryStatus::Lost(LossCause::RECEIVER_CRASH),
+            Stage::Sender if node_crashed() => DeliveryStatus::Lost(LossCause::SENDER_CRASH),
+            Stage::Receiver if node_crashed() => DeliveryStatus::Lost(LossCause::RECEIVER_CRASH),
             Stage::Sender | Stage::Receiver | Stage::Network => DeliveryStatus::Unexplained,
         };
-        if let DeliveryStatus::Lost(cause) = state.reported {
-            // A crash and a reported loss may both apply. `lose` keeps the cause that `LossCause::strength`
+        if let DeliveryStatus::Lost(cause) = state.observed {
+            // A crash and an observed loss may both apply. `lose` keeps the cause that `LossCause::strength`
             // ranks higher, or the crash if they rank equally.
             status.lose(cause);
         }
-        // If a replayed chunk completed the message, its dispatch did not advance the stage. It counts as
-        // dispatched only if no loss explains it. A loss that `note_chunk` has recorded takes precedence.
+        // A dispatch after a replayed chunk has no label, so it did not advance the stage.
         if status == DeliveryStatus::Unexplained && state.completed_by_replay {
             DeliveryStatus::Dispatched
         } else {
@@ -232,8 +228,8 @@ impl Deliveries {
             *state = MessageState {
                 stage,
                 is_in_memory: true,
-                holder: node,
-                holder_life: life.unwrap_or_default(),
+                node,
+                node_life: life.unwrap_or_default(),
                 ..*state
             };
         }
@@ -244,7 +240,7 @@ impl Deliveries {
     fn note_relayed(&mut self, message: Option<MessageId>, relay: NodeId) {
         if let Some(state) = self.state_mut(message)
             && state.stage == Stage::Receiver
-            && state.holder == relay
+            && state.node == relay
         {
             state.stage = Stage::Network;
         }
@@ -265,8 +261,8 @@ impl Deliveries {
     }
 
     /// Records the outcome of one of the message's own chunks. If an attacker's copy of a chunk completes the
-    /// message first, reassembly rejects the original as a replay. The message then counts as lost to a
-    /// verdict, unless its own chunks had already completed it.
+    /// message first, reassembly rejects the original. The loss gets the same cause as a `replay` verdict. A
+    /// rejection after the message's own chunks have completed it is not a loss.
     fn note_chunk(&mut self, message: Option<MessageId>, outcome: &str) {
         let Some(state) = self.state_mut(message) else { return };
         state.reassembled |= outcome == CHUNK_COMPLETES;
@@ -299,7 +295,7 @@ impl Deliveries {
         }
     }
 
-    /// Records that the holder has discarded its copy.
+    /// Records that the message's node has discarded its copy.
     fn discard(&mut self, message: Option<MessageId>, cause: LossCause) {
         if let Some(state) = self.state_mut(message) {
             state.is_in_memory = false;
@@ -309,7 +305,7 @@ impl Deliveries {
 
     fn note_loss(&mut self, message: Option<MessageId>, cause: LossCause) {
         if let Some(state) = self.state_mut(message) {
-            state.reported.lose(cause);
+            state.observed.lose(cause);
         }
     }
 }

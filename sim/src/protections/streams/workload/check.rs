@@ -1,5 +1,5 @@
-//! Validates the streams-specific parts of a plan: its limits, ring, links, actions and faults. Plans can be
-//! written by hand, so each error names the entry that is wrong and the reason.
+//! Validates the streams-specific parts of a plan: its limits, ring (the routing overlay), links, actions and
+//! faults. Plans can be written by hand, so each error names the entry that is wrong and the reason.
 
 use super::acts::ActionContext;
 use super::rewrites::Rewrite;
@@ -21,10 +21,10 @@ const MIN_BUDGET_BYTES: u64 = 1 << 10;
 /// The largest budget of a store: 1 TiB.
 const MAX_BUDGET_BYTES: u64 = 1 << 40;
 
-/// The maximum size of a delegation reference table.
+/// The maximum size of a table that caches delegations, so that later frames can refer to them.
 const MAX_REFERENCES: u32 = 65_536;
 
-/// The space that a chunk's frame needs for its envelope.
+/// The space that a chunk's frame needs in addition to the chunk's data.
 const CHUNK_OVERHEAD_BYTES: usize = 2_048;
 
 /// The limit on both `ring.maintenance_ms` and `ring.hand_off_ms`: a day.
@@ -114,7 +114,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Checks each action, and the limit on the total number of messages.
+    /// Checks each action, and the limit on the total number of messages. Each copy of a message counts.
     fn check_actions(&self) -> Result<(), PlanError> {
         let links = self.links.iter().map(|link| (link.a, link.b)).collect();
         let mut messages = MessageTotal::default();
@@ -125,26 +125,26 @@ impl Plan {
         Ok(())
     }
 
-    /// Checks the options of each fault, and that the nodes and records that it names are possible.
+    /// Checks the options of each fault. A fault that is specific to streams (`OwnFault`) must also name
+    /// existing nodes, and only records that are in its own node's store.
     fn check_faults(&self) -> Result<(), PlanError> {
         for fault in &self.faults {
             // Parse the fault's `rewrite` option, if it has one, only to validate it.
             Rewrite::read(&fault.kind)
                 .map_err(|problem| PlanError::wrong(format!("fault {}", fault.id.0), problem))?;
         }
-        // These are the faults that are specific to streams.
         for (id, fault) in &self.own_faults {
-            let place = format_args!("fault {}", id.0);
+            let entry = format_args!("fault {}", id.0);
             let (node, records) = match fault {
                 OwnFault::StallHandler { node, .. } => (*node, Vec::new()),
                 OwnFault::Store { node, act, .. } => (*node, act.records()),
             };
-            self.node_exists(node, place)?;
+            self.node_exists(node, entry)?;
             for record in records {
-                self.node_exists(record.origin, place)?;
-                self.node_exists(record.destination, place)?;
+                self.node_exists(record.origin, entry)?;
+                self.node_exists(record.destination, entry)?;
                 let problem = format_args!("{node} does not hold that record, {} does", record.holder());
-                ensure(record.holder() == node, place, problem)?;
+                ensure(record.holder() == node, entry, problem)?;
             }
         }
         Ok(())
@@ -202,7 +202,7 @@ mod tests {
     /// A message size that needs chunks.
     const LONG_BYTES: u32 = 100_000;
 
-    /// The number of envelopes of a burst that does not use the namespace.
+    /// The value of `Burst::envelopes` in a burst that does not use the namespace.
     const NO_ENVELOPES: u32 = 0;
 
     /// The validation error, if any, of a plan with these link features, whose bursts have this class and

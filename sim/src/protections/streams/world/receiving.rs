@@ -3,9 +3,9 @@
 //! A task of the node takes each frame from its lane. When the engine has finished with the frame, its
 //! flow-control credit returns to the sender.
 //!
-//! A node has one *mailbox* per class, each with the full capacity. It counts the messages that were
-//! dispatched to the application and are not handled yet. A message that does not fit is dropped and counted.
-//! Its admission is not undone.
+//! A dispatched message occupies the application's *mailbox* for its class until it is handled. This is
+//! unrelated to mail for offline nodes. A message that does not fit is dropped and counted, and its admission
+//! is not undone.
 //!
 //! `self.volatile(node)` is the state that the node loses when it crashes.
 
@@ -22,8 +22,8 @@ pub struct Inbound {
     pub(super) message: Option<MessageId>,
     /// The workload's copy number, from 0, or [`REPLAYED`] for an adversary's frame.
     pub(super) copy: u32,
-    /// Whether it returns no credit and its loss is not recorded. This is true for a copy that the network
-    /// has made, and for a frame that is delivered without a connection.
+    /// Whether it is outside the accounting: it returns no credit, and its loss is not recorded. This is true
+    /// for a copy that the network has made, and also for out-of-band signalling.
     pub(super) duplicate: bool,
     pub(super) payload: Bytes,
     pub(super) class: Class,
@@ -81,8 +81,8 @@ impl StreamsWorld<'_> {
         lane.push(inbound);
     }
 
-    /// Polls for the next frame of the lane `(peer, class)`. Skips frames that refer to a delegation that the
-    /// node no longer has cached.
+    /// Polls for the next frame of the lane `(peer, class)`. A frame's references to cached delegations are
+    /// normally resolved on arrival. If an injected bug postpones that, frames that fail here are skipped.
     pub(super) fn take_inbound(
         &mut self,
         node: NodeId,
@@ -117,7 +117,8 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Reserves space in the application's mailbox for `class`. Returns `false` if that mailbox is full.
+    /// Reserves space in the application's mailbox for `class`. Returns `false` if that mailbox is full. The
+    /// capacity applies to each class separately.
     pub(super) fn reserve_mailbox_space(&mut self, node: NodeId, class: Class) -> bool {
         let capacity = self.streams().plan.config.links.mailbox_messages;
         let is_unlimited = capacity == 0;

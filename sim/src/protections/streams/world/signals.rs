@@ -1,4 +1,5 @@
-//! Flow control: the *signals* that a receiver sends back, and their effect on the sender's lanes.
+//! Flow control: the *signals* that a receiver sends back, and their effect on the sender's lanes. They are
+//! unrelated to the out-of-band signalling that sets up connections.
 //!
 //! A lane limits both its *transfers* (messages) in flight and its unhandled frames. Each frame uses one
 //! *credit*, which returns when the receiver has handled the frame. A lost frame causes no signal, so the
@@ -25,7 +26,8 @@ pub(super) enum Notice {
     Answered(Answers),
 }
 
-/// One answer for each delegation that a frame carried in full, rather than as a reference.
+/// One answer for each delegation that a frame carried in full. Once the receiver has cached a delegation,
+/// later frames can carry only a reference to it.
 pub(super) type Answers = SmallVec<[ReferenceAnswer; 2]>;
 
 /// What a sender's lane gets back for one frame.
@@ -49,7 +51,7 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Delivers a signal to the sender, or schedules a retry.
+    /// Delivers a signal to the sender, or schedules a retry if a partition or a delay holds it up.
     pub(super) fn signal_arrives(&mut self, signal: Signal, notice: Notice) {
         let ReturnPath { origin_end, receiving_end, generation, .. } = signal.path;
         let direction = Direction { from: origin_end, to: receiving_end };

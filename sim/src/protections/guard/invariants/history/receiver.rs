@@ -1,11 +1,13 @@
-//! Tracks what has arrived at one node, and turns each of its verdicts into a [`Decision`].
+//! Tracks what has arrived at one node, and turns each of its verdicts into a [`Decision`]: the verdict
+//! together with the facts that the invariants need to check it.
 //!
 //! A *copy* is one arrival of a message. It is *replayed* if an attacker has sent it.
 //!
 //! A sender has one durable counter, and a separate in-memory counter for each boot in which it runs the
 //! *legacy* release. A node *checks counters* if it asks each peer to declare whether its counter is durable.
-//! A sender's first such declaration *migrates* it. A migration, or the receiver's own upgrade from the
-//! legacy release, starts an *upgrade quarantine*.
+//!
+//! There are two kinds of *upgrade quarantine*. A *boot quarantine* starts when the receiver finds a record
+//! that its own legacy release wrote. A *migration* starts when a sender first declares a durable counter.
 
 use super::decision::{Acceptance, Decision, Signed};
 use super::quarantines::{BootQuarantineEnd, UpgradeQuarantines};
@@ -50,6 +52,7 @@ type CounterId = (NodeId, Option<Life>);
 /// The history of one node as a receiver.
 #[derive(Debug, Default)]
 pub(super) struct Receiver {
+    /// When the boot `life` became ready. It is the latest boot that did.
     ready_at: SimTime,
     life: Life,
     /// When one core would finish all work that has arrived so far.
@@ -61,7 +64,7 @@ pub(super) struct Receiver {
     /// The sequences received from each counter of each sender.
     counters: SortedMap<CounterId, Sequences>,
     quarantines: UpgradeQuarantines,
-    /// See [`Decision::damaged_at`].
+    /// For each peer, the `ready_at` of the latest boot that found its record damaged by a fault.
     damaged_at: SortedMap<NodeId, SimTime>,
     messages: FxHashMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
@@ -175,6 +178,7 @@ impl Receiver {
         self.messages.get(&verdict.message).map_or(verdict.at, |copies| copies.arrived_at)
     }
 
+    /// Records the copy's declaration of a durable counter, if that can have started a migration.
     fn record_possible_migration(&mut self, verdict: &Verdict, config: &Config, view: &dyn View) {
         let sender = verdict.signed.sender;
         let is_declared = config.checks_counters(verdict.node, self.life) && verdict.declares_durable();
@@ -248,9 +252,9 @@ impl Receiver {
     /// Whether the guard keeps this copy's sequence apart from those of the sender's other kind of counter
     /// (in-memory or durable).
     ///
-    /// A guard that checks counters does so by discarding the in-memory sequences when the sender migrates. A
-    /// replay declares no durable counter, so it can still meet the old sequences until the quarantine ends,
-    /// or if the sender was evicted.
+    /// Only a guard that checks counters separates them: it discards the in-memory sequences when the sender
+    /// migrates. A replay declares no durable counter, so the guard can still compare it with the old
+    /// sequences until the quarantine ends, or if the sender was evicted.
     fn separates_counter_kinds(&self, verdict: &Verdict, config: &Config) -> bool {
         let may_meet_old_sequences = verdict.is_replayed
             && (self.may_be_in_upgrade_quarantine(verdict, config)
@@ -258,8 +262,9 @@ impl Receiver {
         config.checks_counters(verdict.node, self.life) && !may_meet_old_sequences
     }
 
-    /// Whether another counter of the sender has reached this sequence. Only arrivals under the release that
-    /// the receiver runs now count, because an upgrade discards the others.
+    /// Whether another counter of the sender has reached this sequence, so that the guard can mistake a new
+    /// message for a replay. Only arrivals under the release that the receiver runs now count, because an
+    /// upgrade discards the others.
     fn overlaps_other_counter(&self, verdict: &Verdict, config: &Config) -> bool {
         let signed = verdict.signed;
         let is_legacy = config.is_legacy(verdict.node, self.life);

@@ -41,7 +41,7 @@ pub enum Marker {
     Missing,
 }
 
-/// The contents of a record file.
+/// A test's description of a record file. `encode` turns it into the `RecordImage` that invariants read.
 #[derive(Clone, Debug)]
 pub enum Image {
     /// No file.
@@ -160,24 +160,23 @@ impl FakeView {
         self.set_visible(node, record, image, Marker::Present);
     }
 
-    /// Applies a fault at time `at` in boot `life`, and records its effect. If `file` is a record, `left`
-    /// durably replaces it. If it is the store's directory, only the effect is recorded, and no record
-    /// changes.
+    /// Applies a fault at time `at` in boot `life`, and records its effect. If `file` is a record,
+    /// `replacement` becomes its durable version. If it is the store's directory, no record changes.
     pub(super) fn apply_fault(
         &mut self,
         node: u16,
         (at, life): (SimTime, Life),
         file: FileId<'_>,
         cause: EffectCause,
-        left: Image,
+        replacement: Image,
     ) {
         // An effect has the version that the fault destroyed (`lost`) and the one that replaced it (`left`).
         let mut lost = FileVersion::Directory;
         if let FileId::Record(record) = file {
             lost = file_version(self.visible_image(NodeId(node), record));
-            self.set_durable(node, record, left.clone());
+            self.set_durable(node, record, replacement.clone());
         }
-        let left = file_version(left.encode());
+        let left = file_version(replacement.encode());
         let kind = if left == FileVersion::Absent { EffectKind::Removed } else { EffectKind::Replaced };
         let number = self.effects.len() as u64 + 1;
         let path = path_of(file).expect("a record or the store");
@@ -188,11 +187,12 @@ impl FakeView {
 
     /// Simulates a boot: saves the node's visible records as those that it has loaded.
     pub(super) fn open(&mut self, node: NodeId) {
+        let since_first_boot = Life(0);
         let mut loaded = load_visible_records(self, node);
         for record in &mut loaded {
             // A record's `damage` lists only the effects that even a correct engine cannot avoid. That
             // excludes power failures and failed writes or flushes.
-            record.damage = self.effects_on(node, FileId::Record(record.name), Life(0));
+            record.damage = self.effects_on(node, FileId::Record(record.name), since_first_boot);
             record.damage.retain(|effect| effect.cause.is_unavoidable());
         }
         self.loaded.insert(node, loaded);

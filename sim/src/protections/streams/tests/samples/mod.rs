@@ -1,8 +1,8 @@
 //! Sample events, a sample plan and a ledger for tests.
 //!
 //! The events cover every kind, and for every field two of them differ only in that field. An encoding that
-//! omits a field therefore makes two samples equal, which the ledger's tests detect. A test also fixes their
-//! fingerprint, so their values and order matter.
+//! omits a field therefore makes two samples equal, which the ledger's tests detect. Another test compares
+//! their fingerprint with a constant, so changing or reordering a sample fails it.
 
 mod engine;
 mod links;
@@ -47,7 +47,7 @@ use machine::{node_events, ring_events};
 use messages::{admission_events, sending_events};
 use std::sync::Arc;
 
-/// Converts a typed event to a ledger event, and passes it to `use_event`.
+/// Converts a streams event to the form that all protections share, and passes it to `use_event`.
 pub fn with_ledger_event<T>(event: &Event<'_>, use_event: impl FnOnce(&LedgerEvent<'_>) -> T) -> T {
     match event {
         Event::World(world_event) => use_event(world_event),
@@ -71,10 +71,14 @@ pub struct TestLedger {
 impl TestLedger {
     pub fn new(plan: &Plan, invariants: Vec<(About, Box<dyn Monitor>)>, options: LedgerOptions) -> Self {
         let streams_plan = &Arc::new(parse_plan(plan.clone()));
-        // The invariants get an empty map from accounts to nodes.
-        let accounts = invariants::Names::default();
+        let nodes_by_account = invariants::Names::default();
         let readers = Readers {
-            monitor: Box::new(StreamsMonitor::new(streams_plan, &accounts, invariants, &options.invariants)),
+            monitor: Box::new(StreamsMonitor::new(
+                streams_plan,
+                &nodes_by_account,
+                invariants,
+                &options.invariants,
+            )),
             // Timelines take the first byte of an account as its node's id.
             names: TimelineNames::new(Box::new(|did| Some(NodeId(u16::from(did.0[0])))), LANES, streams_plan),
             subjects: Box::new(Subjects::new(streams_plan)),
@@ -102,6 +106,9 @@ impl TestLedger {
 pub fn parse_plan(plan: Plan) -> streams::Plan {
     streams::Plan::of(&plan.into()).expect("a plan of streams")
 }
+
+/// The arbitrary id of the only action of `plan`.
+const ACTION: ActionId = ActionId(3);
 
 /// A 24 s plan with these faults, in which node 0 sends `messages` messages to node 1. The other values are
 /// arbitrary.
@@ -154,7 +161,7 @@ pub fn plan(nodes: u16, messages: u32, faults: Vec<FaultKind>) -> Plan {
             .map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default() })
             .collect(),
         links: Vec::<LinkPlan>::new(),
-        actions: vec![Action { id: ActionId(3), at_us: 0, node: NodeId(0), act: Act::Send(burst).into() }],
+        actions: vec![Action { id: ACTION, at_us: 0, node: NodeId(0), act: Act::Send(burst).into() }],
         faults: (0..).zip(faults).map(fault).collect(),
         quiesce_us: 12_000_000,
         end_us: 24_000_000,
@@ -166,7 +173,7 @@ pub fn plan(nodes: u16, messages: u32, faults: Vec<FaultKind>) -> Plan {
 
 /// The id of the message with this index in the only action of [`plan`].
 pub const fn message(ordinal: u32) -> MessageId {
-    MessageId { action: ActionId(3), ordinal }
+    MessageId { action: ACTION, ordinal }
 }
 
 /// A fake store in which every file is intact and has the same generation (the batch that wrote it).
@@ -231,7 +238,8 @@ const MESSAGE: Option<MessageId> = Some(message(4));
 const MAX_MESSAGE: Option<MessageId> = Some(MessageId { action: ActionId(u32::MAX), ordinal: u32::MAX });
 const ZERO_MESSAGE: Option<MessageId> = Some(MessageId { action: ActionId(0), ordinal: 0 });
 
-// A `Passage` describes how a frame reached admission.
+// A `Passage` describes how a frame reached admission. It is `honest` if it is the original copy, sent in
+// order and directly from its origin.
 const HONEST: Passage = Passage { honest: true, copy: 0, link: None };
 const DISHONEST: Passage = Passage { honest: false, copy: 0, link: None };
 const LAST_COPY: Passage = Passage { honest: true, copy: u32::MAX, link: None };

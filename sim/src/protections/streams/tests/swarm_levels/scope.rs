@@ -3,8 +3,8 @@
 //! Swarm testing sets each kind to a *level*: off, light or heavy. The `independence` tests generate one seed
 //! at different levels of a kind, and require that the plans differ only within that kind's `Scope`.
 //!
-//! A node or link is *busy* if it carries traffic, and the generator aims faults and attacks at busy ones. A
-//! *second runtime* is another node that runs with the same account.
+//! The generator aims faults and replays at the nodes and links that carry traffic. A kind that adds traffic
+//! can therefore move the faults of other kinds.
 
 use super::Kind;
 
@@ -17,26 +17,28 @@ pub(super) enum Scope {
     Replays,
     /// The properties of links.
     Links,
-    /// The copies and cancellations of bursts, and therefore which copy is replayed.
+    /// How often a burst sends each message and which calls it cancels, and therefore which copy is replayed.
     Messages,
-    /// All crashes, because one of this kind can affect the timing of later ones. Crashes at fixed times do
-    /// not, so they belong to `Faults`.
+    /// All crashes. A crash that a node's own progress triggers can affect the timing of later ones. Crashes
+    /// at fixed times do not, so they belong to `Faults`.
     Crashes,
-    /// Clock faults, which share each node's tolerance.
+    /// All clock faults, because they share each node's clock tolerance. Also crashes, because a restart from
+    /// a snapshot is a crash that sets the clock back.
     Clocks,
-    /// Traffic, and with it which nodes and links are busy.
+    /// Honest traffic, and the faults and replays aimed at it. The kind `floods` is long honest bursts.
     Traffic,
-    /// What floods send.
+    /// The floods that attackers send.
     Floods,
-    /// Actions of adversaries that are not traffic, such as reconnections.
+    /// Reconnections, an attacker's out-of-band signals, and restores of a disk from a backup.
     Acts,
     /// Joins and departures, and the first contacts of new members.
     Members,
-    /// Mail, the messages and replays that exercise it, and all faults except those of links.
+    /// Mail, the messages and replays that exercise it, and the faults that those can move: all except link
+    /// faults.
     Mail,
-    /// Changes to stored files, the later traffic of their streams, and all faults except those of links.
+    /// Changes to stored files, the later traffic of their streams, and the same faults as for `Mail`.
     Stores,
-    /// More nodes, and their traffic.
+    /// Further nodes that run with the account of an existing one, and their traffic.
     SecondRuntimes,
 }
 
