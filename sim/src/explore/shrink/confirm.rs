@@ -102,8 +102,11 @@ pub struct Flaky {
 
 impl std::fmt::Display for Flaky {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let has_passed_twice = !self.broke_first && !self.broke_again;
         let plan = match self.stage {
             Stage::Original => "the plan",
+            // The two runs may then agree, so the evidence is the earlier run that failed.
+            Stage::Shrunk if has_passed_twice => "the shrunk plan failed during shrinking, but later",
             Stage::Shrunk => "the shrunk plan",
         };
         let first = self.describe_run(self.first, self.broke_first);
@@ -117,5 +120,23 @@ impl Flaky {
     fn describe_run(&self, fingerprint: [u8; 32], violated: bool) -> String {
         let hex: String = fingerprint.iter().map(|byte| format!("{byte:02x}")).collect();
         format!("{hex} and {} {}", if violated { "violated" } else { "did not violate" }, self.invariant)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_equal_passing_runs_are_reported_with_the_earlier_failure() {
+        let flaky = Flaky {
+            invariant: "program/acted-once".to_owned(),
+            stage: Stage::Shrunk,
+            first: [0; 32],
+            again: [0; 32],
+            broke_first: false,
+            broke_again: false,
+        };
+        assert!(flaky.to_string().contains("failed during shrinking"), "{flaky}");
     }
 }
