@@ -100,6 +100,7 @@ fn the_number_of_unflushed_changes_is_bounded() {
         }
         assert!(disk.inode_count() < PENDING_NAMES_MAX);
         let file = disk.create("d/b");
+        let choices_before_writes = disk.pending_choices().len();
         // More writes than one file may have pending (1,024), each with a size and a sector.
         for round in 0..1_500 {
             disk.must_succeed(DiskRequest::Write {
@@ -108,9 +109,8 @@ fn the_number_of_unflushed_changes_is_bounded() {
                 bytes: record(FIRST_GEN, SECTOR_BYTES),
             });
         }
-        // A choice is one thing that a power failure can keep or lose. 1,024 pending writes have 2,048 of
-        // them, and the bound allows three times as many.
-        let allowance_for_writes = 3 * 2_048;
-        assert!(disk.pending_choices().len() < PENDING_NAMES_MAX + allowance_for_writes);
+        // A choice is one thing that a power failure can keep or lose. Without the limit, these writes
+        // would add 3,000 of them.
+        assert!(disk.pending_choices().len() <= choices_before_writes + 2 * 1_024, "{profile:?}");
     }
 }
