@@ -28,7 +28,7 @@ impl fmt::Display for WallMs {
     }
 }
 
-/// Nanoseconds since this node's boot, by its own oscillator (which may drift).
+/// Nanoseconds since this node's machine started, by its own oscillator (which may drift).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct MonotonicNs(pub u64);

@@ -33,8 +33,8 @@ impl World {
         &self.disks[node.index()]
     }
 
-    /// The node's disk, to modify it as an operator would. Changes take no simulated time and record no
-    /// events.
+    /// The node's disk, for changes that take no simulated time and record no events. A fault should use
+    /// `tamper_with_disk` instead, which records its effects for the invariants.
     pub fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
         // The caller may change the disk, so the cached states that a crash could leave become invalid.
         self.invalidate_probe_cache();

@@ -1,4 +1,8 @@
 //! The events that a server records about each submission, for the invariants and the timeline.
+//!
+//! Each event is declared with a number, which identifies its kind in the fingerprint, and with the word that
+//! the timeline shows. A server has up to two registries: one releases the ids of rejected messages, and the
+//! other keeps them.
 
 use crate::ledger::event::{MessageSuffix, Observation};
 use crate::units::{self, Life, NodeId};
@@ -13,8 +17,8 @@ groundhog_engine::events! {
     /// The kind of an [`Observed`] event.
     ObservedKind;
 
-    /// A node is about to handle or refuse a submission. `releases` identifies the registry by whether it
-    /// releases rejected ids. `authentic` is true if the author signed the message.
+    /// A node is about to handle or refuse a submission. `releases` is true for the registry that releases
+    /// rejected ids. `authentic` is true if the author signed the message.
     Checked = 44 "check" {
         node: NodeId,
         life: Life,
@@ -54,6 +58,7 @@ impl Reported for Observed {
                 }
             }
             Self::Answered { message, answer, .. } => {
+                // The suffix begins with a space.
                 write!(out, "{answer} to{}", MessageSuffix(Some(message)))
             }
         }

@@ -24,8 +24,9 @@ struct Dispatch<'a> {
 impl Dispatch<'_> {
     /// Whether this may legally repeat a dispatch from boot `earlier_life`.
     ///
-    /// With link-local windows, a message may be dispatched once per connection. Repeats after a restart,
-    /// from custody or of a spent transaction are left to `streams/at-most-once`, which judges them.
+    /// With link-local windows, a message may be dispatched once per connection. This check does not follow
+    /// connections, so it skips every repeat in a plan that has such windows. Repeats after a restart, from
+    /// custody or of a spent transaction are left to `streams/at-most-once`, which judges them.
     fn may_repeat(&self, earlier_life: Life, now: &Now<'_>) -> bool {
         let has_link_local_windows = now.plan.config.links.namespace.is_some();
         has_link_local_windows

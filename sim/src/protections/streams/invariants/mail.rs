@@ -14,8 +14,8 @@ use super::prelude::*;
 use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::model::reference_custody::{Delivery, RecordState};
 
-/// The fewest carriers that must be asked to hold a mail: the holder, and a successor if there is one. More
-/// are asked if more are up.
+/// The fewest carriers that must be asked to hold a mail: its holder and one other node. More are asked if
+/// more are up.
 const MIN_CARRIERS: usize = 2;
 
 /// One mail for one node.
@@ -57,6 +57,7 @@ impl Mail {
                 self.note_held(destination, transaction, asked, now);
             }
             MailStep::Gone { why } => self.update_if_held(now, |held| held.gone = Some(why)),
+            // This step is reported only at the end of the run, for mail that a carrier still has.
             MailStep::Stored => self.update_if_held(now, |held| held.is_still_stored = true),
             MailStep::NotTaken { .. } => self.update_if_held(now, |held| held.was_refused = true),
             MailStep::Taken => check_take(destination, transaction, now, findings),

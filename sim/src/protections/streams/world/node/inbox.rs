@@ -8,7 +8,8 @@
 //! - `streams/mail-drain` requires, after the pass, a reason for each mail that was left or deleted.
 //!
 //! Each check reports differences through its *auditor*. Both need the node's clock, because a mail must wait
-//! while its hold time is ahead of that clock. The engine's exact readings are unknown, so they use bounds.
+//! while its *hold time*, the timestamp at which its holder accepted it, is ahead of that clock. The engine's
+//! exact readings are unknown, so the checks use bounds.
 
 use super::Process;
 use crate::protections::streams::conformance::drain::{DrainedMail, check_pass};
@@ -18,7 +19,8 @@ use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::{Digest, VerdictKind};
 use groundhog_engine::units::WallMs;
 
-/// The caller's tag, and what the checks need to know about the mail.
+/// The caller's tag, and what the checks need to know about the mail. The engine's tag is a mutable borrow of
+/// this, so that it can still be read after the pass.
 struct TrackedMail<Tag> {
     tag: Tag,
     /// What the engine has done with the mail so far.
@@ -66,8 +68,8 @@ impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> f
         };
         if let Some(verdict) = verdict {
             // A mail whose hold time is ahead of even the latest possible reading must not be admitted. The
-            // engine read its clock before it spent time on verification. For the first mail that was at the
-            // start of the pass. For a later one, the current time is an upper bound.
+            // engine read its clock before it spent time on verification. For the first mail, that reading is
+            // the one at the start of the pass. For a later mail, the current time is an upper bound.
             let latest_clock =
                 if mail.is_first { Some(self.started_at) } else { self.now_if_clock_unadjusted() };
             self.process.oracle().check_mail(

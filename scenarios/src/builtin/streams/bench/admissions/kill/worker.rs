@@ -1,7 +1,7 @@
 //! The child process that `groundhog bench admissions --kill` kills: a sender and a receiver on one store.
 //!
 //! It reads payloads to resubmit from standard input, one JSON array of bytes per line. It reports each
-//! action as a [`Line`] on standard output before performing it.
+//! action before performing it, and each result afterwards, as a [`Line`] on standard output.
 
 use super::checker::{Digest, Line};
 use crate::builtin::streams::bench::admissions::node::{NODE, Node, sign_payload, signer, verify};
