@@ -26,8 +26,8 @@ use std::time::Instant;
 /// The maximum number of runs in a nightly run without `--random-runs`.
 const DEFAULT_NIGHTLY_RUNS: u64 = 10_000;
 
-/// The memory that the command may use: 4 GiB.
-const MAX_MEMORY_BYTES: u64 = 4 << 30;
+/// The default memory limit, and no time limit.
+const LIMITS: Limits = Limits { memory_bytes: None, ..Limits::NONE };
 
 #[derive(Args)]
 pub struct Arguments {
@@ -57,7 +57,7 @@ pub struct Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     check_seed_range(arguments.from, arguments.runs)?;
     let targets = select_targets(arguments)?;
-    let monitor = Monitor::listen(Limits { memory_bytes: MAX_MEMORY_BYTES, ..Limits::NONE })?;
+    let monitor = Monitor::listen(LIMITS)?;
     let tally = Mutex::new(RandomTally::default());
     let lock_tally = || tally.lock().expect("counting does not panic");
     // Every run counts as not run until its result is recorded.

@@ -86,8 +86,13 @@ pub fn exit_on_interrupt<T>(repeat: &str, work: impl FnOnce() -> T) -> Result<T>
     exit_on_interrupt_within(Limits::NONE.memory_bytes, repeat, work)
 }
 
-/// Like [`exit_on_interrupt`], and also exits if the process exceeds a memory limit.
-pub fn exit_on_interrupt_within<T>(memory_bytes: u64, repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
+/// Like [`exit_on_interrupt`], and also exits if the process exceeds a memory limit. `None` selects the
+/// default limit.
+pub fn exit_on_interrupt_within<T>(
+    memory_bytes: Option<u64>,
+    repeat: &str,
+    work: impl FnOnce() -> T,
+) -> Result<T> {
     let monitor = Monitor::listen(Limits { memory_bytes, ..Limits::NONE })?;
     let on_forced_exit = || {
         let failure = match monitor.reason() {

@@ -13,7 +13,7 @@ mod printer;
 pub use filter::plan_node;
 
 use crate::cli::run::failures_of_run;
-use crate::runner::campaign::monitor::{DEFAULT_MEMORY_MIB, mebibytes_parser};
+use crate::runner::campaign::monitor::mebibytes_parser;
 use crate::runner::diagnosis;
 use crate::runner::exit::{exit_on_interrupt_within, print_failures};
 use crate::runner::explanation::Explanation;
@@ -79,9 +79,9 @@ pub struct Arguments {
     pub json: bool,
     #[command(flatten)]
     pub polls: Polls,
-    /// Memory limit of the process, in MiB.
-    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB, value_parser = mebibytes_parser())]
-    pub memory_bytes: u64,
+    /// Memory limit of the process, in MiB [default: 4096, and at most a quarter of `ulimit -v`]
+    #[arg(long = "max-memory", value_name = "MIB", value_parser = mebibytes_parser())]
+    pub memory_bytes: Option<u64>,
 }
 
 fn parse_event_count(text: &str) -> Result<usize, String> {

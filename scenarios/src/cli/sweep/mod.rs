@@ -36,8 +36,8 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-/// The real-time limit of one run, and the memory limit of the process.
-const LIMITS: Limits = Limits { run_time: Duration::from_secs(300), memory_bytes: 4 << 30 };
+/// The real-time limit of one run, and the default memory limit of the process.
+const LIMITS: Limits = Limits { run_time: Duration::from_secs(300), memory_bytes: None };
 
 #[derive(Args)]
 #[command(arg = crate::runner::options::shrink_for())]

@@ -10,7 +10,7 @@ use std::time::Duration;
 const MIB: u64 = 1 << 20;
 
 /// The default of `--max-memory`.
-pub const DEFAULT_MEMORY_MIB: u64 = 4_096;
+const DEFAULT_MEMORY_BYTES: u64 = 4_096 * MIB;
 
 /// The default memory limit is at most the address-space limit (`ulimit -v`) divided by this. The margin is
 /// needed because a growing vector holds its old and its doubled buffer at once, and a failed allocation
@@ -20,10 +20,11 @@ const ADDRESS_SPACE_FACTOR: u64 = 4;
 /// The limits that a monitor watches.
 #[derive(Args, Clone, Copy, Debug)]
 pub struct Limits {
-    // The user gives this limit in MiB, and the parser converts it and its default to bytes.
-    /// Memory limit of the process, in MiB.
-    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB, value_parser = mebibytes_parser())]
-    pub memory_bytes: u64,
+    // The user gives this limit in MiB, and the parser converts it to bytes. `None` selects the default. That
+    // must differ from a choice of the same number, because only the default adapts to the system.
+    /// Memory limit of the process, in MiB [default: 4096, and at most a quarter of `ulimit -v`]
+    #[arg(long = "max-memory", value_name = "MIB", value_parser = mebibytes_parser())]
+    pub memory_bytes: Option<u64>,
     /// Real-time limit for one run, excluding plan generation.
     #[arg(long = "watchdog", value_name = "TIME", default_value = "5m", value_parser = parse_real_time)]
     pub run_time: Duration,
@@ -35,18 +36,27 @@ pub fn mebibytes_parser() -> impl TypedValueParser<Value = u64> {
 }
 
 impl Limits {
-    pub const NONE: Self = Self { run_time: Duration::MAX, memory_bytes: u64::MAX };
+    pub const NONE: Self = Self { run_time: Duration::MAX, memory_bytes: Some(u64::MAX) };
 
-    /// Whether the user chose the memory limit. A choice that equals the default is not recognised.
+    /// The memory limit in bytes.
+    pub(super) fn max_memory_bytes(self) -> u64 {
+        self.memory_bytes.unwrap_or(DEFAULT_MEMORY_BYTES)
+    }
+
     fn is_memory_set_by_user(self) -> bool {
-        self.memory_bytes != Self::NONE.memory_bytes && self.memory_bytes != DEFAULT_MEMORY_MIB * MIB
+        self.memory_bytes.is_some() && self.memory_bytes != Self::NONE.memory_bytes
     }
 
     /// Lowers a memory limit that the user did not choose, so that it is reached before `ulimit -v`.
     pub(super) fn within_address_space(self) -> Self {
-        match getrlimit(Resource::As).current {
+        self.within(getrlimit(Resource::As).current)
+    }
+
+    fn within(self, address_space_bytes: Option<u64>) -> Self {
+        match address_space_bytes {
             Some(bytes) if !self.is_memory_set_by_user() => {
-                Self { memory_bytes: self.memory_bytes.min(bytes / ADDRESS_SPACE_FACTOR), ..self }
+                let lowered = self.max_memory_bytes().min(bytes / ADDRESS_SPACE_FACTOR);
+                Self { memory_bytes: Some(lowered), ..self }
             }
             _ => self,
         }
@@ -70,15 +80,35 @@ impl Limits {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use clap::Parser;
+
+    fn parse(options: &[&str]) -> Limits {
+        #[derive(Parser)]
+        struct Command {
+            #[command(flatten)]
+            limits: Limits,
+        }
+        Command::parse_from([&["groundhog"], options].concat()).limits
+    }
+
+    #[test]
+    fn only_the_default_memory_limit_is_lowered_to_fit_the_address_space() {
+        let limit_mib = |options| parse(options).within(Some(2_048 * MIB)).max_memory_bytes() / MIB;
+        assert_eq!(limit_mib(&[]), 512);
+        assert_eq!(limit_mib(&["--max-memory", "4095"]), 4_095);
+        assert_eq!(limit_mib(&["--max-memory", "4096"]), 4_096);
+    }
 
     #[test]
     fn a_chosen_memory_limit_is_rejected_if_memory_cannot_be_measured() {
         const MEASURABLE: bool = true;
         const UNMEASURABLE: bool = false;
-        let limit = |mib: u64| Limits { memory_bytes: mib * MIB, ..Limits::NONE };
-        assert!(limit(100).check_enforceable(MEASURABLE).is_ok());
-        assert!(limit(100).check_enforceable(UNMEASURABLE).is_err());
-        assert!(limit(DEFAULT_MEMORY_MIB).check_enforceable(UNMEASURABLE).is_ok());
+        for mib in ["100", "4096"] {
+            let limits = parse(&["--max-memory", mib]);
+            assert!(limits.check_enforceable(MEASURABLE).is_ok());
+            assert!(limits.check_enforceable(UNMEASURABLE).is_err(), "{mib}");
+        }
+        assert!(parse(&[]).check_enforceable(UNMEASURABLE).is_ok());
         assert!(Limits::NONE.check_enforceable(UNMEASURABLE).is_ok());
     }
 }

@@ -7,7 +7,7 @@
 mod limits;
 mod watcher;
 
-pub use limits::{DEFAULT_MEMORY_MIB, Limits, mebibytes_parser};
+pub use limits::{Limits, mebibytes_parser};
 pub(super) use watcher::POLL_INTERVAL;
 pub use watcher::{OnForcedExit, run_with_watcher};
 
@@ -151,7 +151,8 @@ impl Monitor {
         if is_interrupted {
             return Some(Reason::Interrupted);
         }
-        let Limits { run_time: limit, memory_bytes: limit_bytes } = self.limits;
+        let limit = self.limits.run_time;
+        let limit_bytes = self.limits.max_memory_bytes();
         let runs = self.runs.lock().expect("watching does not panic");
         if let Some(run) = runs.values().find(|run| run.started.elapsed() >= limit) {
             return Some(Reason::RunTime { target: run.target, seed: run.seed, limit });
@@ -193,7 +194,7 @@ mod tests {
 
     #[test]
     fn excess_memory_and_interrupts_are_reasons_to_stop() {
-        let monitor = Monitor::new(Limits { memory_bytes: 1, ..Limits::NONE });
+        let monitor = Monitor::new(Limits { memory_bytes: Some(1), ..Limits::NONE });
         const INTERRUPTED: bool = true;
         assert!(matches!(monitor.stop_reason(!INTERRUPTED), Some(Reason::Memory { limit_bytes: 1, .. })));
         assert_eq!(monitor.stop_reason(INTERRUPTED), Some(Reason::Interrupted));
