@@ -188,17 +188,14 @@ fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
 struct ActionSize {
     count: u64,
     copies: u64,
-    /// In a streams flood, this is the attacker's number. It is multiplied in like the amounts, so a number
-    /// above 1 overstates the work.
-    keys: u64,
     bytes: u64,
 }
 
 /// Estimates the work of a plan, in small messages.
 fn estimate_work(plan: &Plan) -> u64 {
     let actions = plan.actions.iter().map(|action| {
-        let ActionSize { count, copies, keys, bytes } = action.act.read().unwrap_or_default();
-        let factors = [count, copies, keys, bytes / BYTES_PER_MESSAGE];
+        let ActionSize { count, copies, bytes } = action.act.read().unwrap_or_default();
+        let factors = [count, copies, bytes / BYTES_PER_MESSAGE];
         factors.into_iter().fold(1_u64, |work, factor| work.saturating_mul(factor.max(1)))
     });
     // Each node boots once at the start. To keep the estimate simple, every fault counts as one more boot.
@@ -210,7 +207,9 @@ fn estimate_work(plan: &Plan) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use groundhog_sim::plan::Crypto;
     use groundhog_sim::protection;
+    use groundhog_sim::streams::{Act, benchmark_plans};
 
     #[test]
     fn every_key_is_chosen() {
@@ -234,5 +233,16 @@ mod tests {
             assert_eq!(tried.iter().min(), Some(key.range.start()), "{}", key.path);
             assert_eq!(tried.iter().max(), Some(key.range.end()), "{}", key.path);
         }
+    }
+
+    #[test]
+    fn the_work_of_an_action_depends_on_its_count_and_not_on_the_attackers_number() {
+        let work = |keys, count| {
+            let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
+            plan.actions[0].act = Act::Signalling { keys, count, every_us: 0 }.into();
+            estimate_work(&plan)
+        };
+        assert_eq!(work(1, 30), work(1, 10) + 20);
+        assert_eq!(work(7, 10), work(1, 10));
     }
 }
