@@ -9,8 +9,15 @@ use crate::protections::streams::ChunksPlan;
 pub struct Chunks {
     /// The digest with which each message was first sent.
     sent_digests: FxHashMap<MessageId, DigestKey>,
-    /// The boot and time of the latest dispatch of each message at each node.
-    dispatched: FxHashMap<(MessageId, NodeId), (Life, SimTime)>,
+    /// The latest dispatch of each message at each node.
+    dispatched: FxHashMap<(MessageId, NodeId), EarlierDispatch>,
+}
+
+struct EarlierDispatch {
+    life: Life,
+    time: SimTime,
+    /// The connection whose link-local window admitted the message, or `None` for the durable window.
+    link: Option<u32>,
 }
 
 struct Dispatch<'a> {
@@ -22,15 +29,14 @@ struct Dispatch<'a> {
 }
 
 impl Dispatch<'_> {
-    /// Whether this may legally repeat a dispatch from boot `earlier_life`.
+    /// Whether this may legally repeat the `earlier` dispatch.
     ///
-    /// With link-local windows, a message may be dispatched once per connection. This check does not follow
-    /// connections, so it skips every repeat in a plan that has such windows. Repeats after a restart, from
-    /// custody or of a spent transaction are left to `streams/at-most-once`, which judges them.
-    fn may_repeat(&self, earlier_life: Life, now: &Now<'_>) -> bool {
-        let has_link_local_windows = now.plan.config.links.namespace.is_some();
-        has_link_local_windows
-            || earlier_life != self.life
+    /// Each connection's link-local window and the durable window are independent, so each may admit the
+    /// message once. Repeats after a restart, from custody or of a spent transaction are left to
+    /// `streams/at-most-once`, which judges them.
+    fn may_repeat(&self, earlier: &EarlierDispatch, now: &Now<'_>) -> bool {
+        earlier.link != now.link
+            || earlier.life != self.life
             || self.verdict == VerdictKind::Redelivered
             || now.lifespans.is_past(self.node, spent(self.transaction))
     }
@@ -42,13 +48,14 @@ impl Chunks {
         let Dispatch { message, node, life, transaction, .. } = *dispatch;
         let time = now.at;
         findings.checked();
-        if let Some((earlier_life, earlier_time)) = self.dispatched.insert((message, node), (life, time)) {
-            let is_violation = !dispatch.may_repeat(earlier_life, now);
+        let latest = EarlierDispatch { life, time, link: now.link };
+        if let Some(earlier) = self.dispatched.insert((message, node), latest) {
+            let is_violation = !dispatch.may_repeat(&earlier, now);
             // A repeat is a case of its own. One that may be legal is not judged here, and counts as skipped.
             findings.checked_if(is_violation);
             if is_violation {
                 let description =
-                    format!("{node} dispatched message {message} twice (t={earlier_time}, t={time})");
+                    format!("{node} dispatched message {message} twice (t={}, t={time})", earlier.time);
                 return findings.violation(node, description);
             }
         }
@@ -123,10 +130,11 @@ impl Monitor for Chunks {
 mod tests {
     use super::*;
     use crate::plan::LinkPlan;
-    use crate::protections::streams::Config;
+    use crate::protections::streams::event::transaction::Passage;
     use crate::protections::streams::invariants::fake::{
-        Ledger, OTHER_SENDER, RECEIVER, SENDER, message, transaction,
+        HONEST, Ledger, OTHER_SENDER, RECEIVER, SENDER, message, sample_transaction, transaction,
     };
+    use crate::protections::streams::{Config, NamespacePlan};
     use crate::units::Life;
 
     const MAX_COST_BYTES: u64 = 5_000;
@@ -154,6 +162,10 @@ mod tests {
     }
 
     fn ledger() -> Ledger {
+        ledger_with(None)
+    }
+
+    fn ledger_with(namespace: Option<NamespacePlan>) -> Ledger {
         let mut plan = Ledger::plan();
         let chunks = Some(ChunksPlan {
             chunk_bytes: 1_024,
@@ -162,7 +174,10 @@ mod tests {
             peer_cost_bytes: MAX_COST_BYTES,
             tombstones: 1,
         });
-        plan.config.change(|config: &mut Config| config.links.chunks = chunks);
+        plan.config.change(|config: &mut Config| {
+            config.links.chunks = chunks;
+            config.links.namespace = namespace;
+        });
         plan.links = [SENDER, OTHER_SENDER].map(link).into();
         Ledger::checking(Chunks::ID, plan)
     }
@@ -189,6 +204,27 @@ mod tests {
         assert_eq!(violations_after_dispatches(&[SENT_DIGEST_TAG]), 0);
         assert_eq!(violations_after_dispatches(&[SENT_DIGEST_TAG, SENT_DIGEST_TAG]), 1);
         assert_eq!(violations_after_dispatches(&[OTHER_DIGEST_TAG]), 1);
+    }
+
+    #[test]
+    fn with_a_namespace_only_another_window_may_dispatch_a_message_again() {
+        // A number is the connection whose link-local window admits the message.
+        let durable = None;
+        for (links, expected_violations) in [
+            ([durable, durable], 1),
+            ([Some(1), Some(1)], 1),
+            ([Some(1), Some(2)], 0),
+            ([Some(1), durable], 0),
+            ([durable, Some(1)], 0),
+        ] {
+            let mut ledger = ledger_with(Some(NamespacePlan { delegates_message_limit: false }));
+            let sent = sample_transaction();
+            for link in links {
+                ledger.arrived_and_judged(RECEIVER, &sent, Passage { link, ..HONEST }, VerdictKind::First);
+                ledger.message_dispatched(message(0), &sent);
+            }
+            assert_eq!(ledger.finish().len(), expected_violations, "{links:?}");
+        }
     }
 
     #[test]
