@@ -15,8 +15,8 @@ pub struct Dependencies {
     /// The records by transition number. An entry stays until its result is released, abandoned or rolled
     /// back.
     required: FxHashMap<u64, SmallVec<[RecordName; 1]>>,
-    /// The latest transition that retired a stream.
-    last_retiring_transition: u64,
+    /// The latest transition that retired each record. It matters only to results that were pending then.
+    retired_by: FxHashMap<RecordName, u64>,
 }
 
 impl Dependencies {
@@ -25,8 +25,13 @@ impl Dependencies {
         self.required.entry(transition).or_default().push(record);
     }
 
-    pub const fn note_retirement(&mut self, transition: u64) {
-        self.last_retiring_transition = transition;
+    pub fn note_retirement(&mut self, transition: u64, record: RecordName) {
+        if self.required.is_empty() {
+            // No result is pending, so no retirement so far can excuse an omission.
+            self.retired_by.clear();
+        } else {
+            self.retired_by.insert(record, transition);
+        }
     }
 
     /// Drops a transition whose result will never be released.
@@ -41,12 +46,11 @@ impl Dependencies {
         reported: &[(RecordName, BatchNumber)],
     ) -> Result<(), String> {
         let required = self.required.remove(&transition).unwrap_or_default();
-        // The engine omits a record if a later transition of the same batch has removed it. Any later
-        // retirement may have done that, so the list cannot be checked.
-        if self.last_retiring_transition > transition {
-            return Ok(());
-        }
-        match required.iter().find(|record| reported.iter().all(|(name, _)| name != *record)) {
+        // The engine omits a record if a later transition of the same batch has removed it. The model does
+        // not track which batch a transition joins, so any later retirement of that record excuses it.
+        let is_retired = |record: &RecordName| self.retired_by.get(record).is_some_and(|by| *by > transition);
+        let is_reported = |record: &RecordName| reported.iter().any(|(name, _)| name == record);
+        match required.iter().find(|record| !is_reported(record) && !is_retired(record)) {
             Some(record) => {
                 Err(format!("released transition {transition} without its dependency on record {record}"))
             }

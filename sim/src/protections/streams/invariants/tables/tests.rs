@@ -213,6 +213,46 @@ fn a_result_names_the_record_that_it_was_computed_from() {
 }
 
 #[test]
+fn a_retirement_excuses_the_omission_of_its_own_record_only() {
+    let retired = short_lived(SENDER, RECEIVER, 1);
+    // This transition reads either the receiver record that is later retired, or an unrelated sender record.
+    let transition = 1;
+    for (reads_retired_record, expected_violations) in [(true, 0), (false, 1)] {
+        let mut ledger = with_one_stream(SHARE_OF_TWO, CORRECT_USAGE);
+        if reads_retired_record {
+            arrive(&mut ledger, &retired, 0);
+            let Transaction { stream, sequence, digest, .. } = retired;
+            let replay = EngineEvent::Transition {
+                transition: TransitionNumber(transition),
+                stream,
+                table: Table::Receiver,
+                record: record_of(&retired),
+                staged: None,
+                decision: Decision::Verdict { verdict: VerdictKind::Replay, sequence, digest },
+            };
+            ledger.engine_reported(RECEIVER, Report::Own(replay));
+        } else {
+            let reservation = Reservation {
+                transition,
+                sequence: 0,
+                lease_end: FIRST_LEASE_END,
+                written_in_batch: Some(1),
+            };
+            ledger.engine_reported(RECEIVER, reservation.report());
+        }
+        let other_digest_tag = 2;
+        let other = transaction(OTHER_SENDER, RECEIVER, 0, other_digest_tag);
+        arrive(&mut ledger, &other, SHORT_LIVED_SPENT_MS + 1);
+        ledger.stream_retired(RECEIVER, &retired, BatchNumber(1));
+        decide(&mut ledger, &other, NewStream::Admitted);
+        ledger.result_released(RECEIVER, transition, &[]);
+        let violations = ledger.finish();
+        assert_eq!(violations.len(), expected_violations, "{violations:?}");
+        assert!(violations.iter().all(|text| text.contains("without its dependency")), "{violations:?}");
+    }
+}
+
+#[test]
 fn an_open_must_restore_exactly_what_it_has_read() {
     let record = sender_record(RECEIVER, SENDER);
     let intact = || Image::Lease { generation: 1, ends: (RECEIVER, SENDER), lease_end: FIRST_LEASE_END };

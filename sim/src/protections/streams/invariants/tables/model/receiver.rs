@@ -38,7 +38,7 @@ impl Model {
             return Err(format!("retired a stream at {wall} that is needed until {}", stream.spent));
         }
         self.write(Write::Receiver(record, None));
-        self.dependencies.note_retirement(self.transition);
+        self.dependencies.note_retirement(self.transition, record);
         Ok(())
     }
 
