@@ -100,7 +100,7 @@ section! {
         /// Maximum memory for all incomplete chunked messages, in bytes.
         reassembly_bytes = 240_000_000, 1..=1_000_000_000;
         /// Maximum memory for one peer's incomplete chunked messages, in bytes.
-        peer_reassembly_bytes = 67_500_128, 1..=1_000_000_000;
+        peer_reassembly_bytes = 67_500_032, 1..=1_000_000_000;
         /// Messages of one peer that are remembered as complete.
         tombstones = 1_024, 0..=65_536;
         /// Bursts of messages that are sent in chunks.
@@ -202,5 +202,20 @@ pub(crate) fn generate_dropped_connections(draft: &mut Draft<'_>) {
         let span = draft.sample_span(&PEERS.dropped_ms, &mut dice);
         let one_way = false;
         draft.link_fault(ends, one_way, span, LinkFault::DropConnection);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::model::specified::REASSEMBLY;
+
+    /// Reports take the default of each of these keys to be its production value.
+    #[test]
+    fn the_reassembly_keys_default_to_the_production_limits() {
+        assert_eq!(PEERS.pending_messages.default, REASSEMBLY.pending_messages as i64);
+        assert_eq!(PEERS.reassembly_bytes.default, REASSEMBLY.cost_bytes as i64);
+        assert_eq!(PEERS.peer_reassembly_bytes.default, REASSEMBLY.peer_cost_bytes as i64);
+        assert_eq!(PEERS.tombstones.default, REASSEMBLY.tombstones as i64);
     }
 }
