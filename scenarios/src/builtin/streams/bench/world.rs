@@ -147,8 +147,7 @@ impl Arguments {
     fn time_network(&self, nodes: u16, every_us: u64) -> Result<(u64, Duration), Box<Failure>> {
         let plan = benchmark_plans::messages(nodes, self.messages / u32::from(nodes), every_us);
         let (outcome, time) = self.fastest_run(&plan, run_transport_alone)?;
-        // Each message has two events: it is sent, and it is delivered.
-        Ok((outcome.events / 2, time))
+        Ok((outcome.dispatched, time))
     }
 
     fn fastest_run(&self, plan: &Plan, run: RunFunction) -> Result<(Outcome, Duration), Box<Failure>> {
@@ -183,4 +182,19 @@ pub(super) fn timed_run(plan: &Plan, run: RunFunction) -> Result<(Outcome, Durat
         Err(error) => Failure::new(Exit::Incomplete, "groundhog itself", error.to_string()),
     };
     Err(Box::new(failure.detail("measured", &plan.scenario)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_of_the_network_alone_fails_if_a_message_is_lost() {
+        let mut plan = benchmark_plans::messages(NETWORK_NODES[0], 40, SPARSE_EVERY_US);
+        assert!(timed_run(&plan, run_transport_alone).is_ok());
+        plan.links[0].ordered = false;
+        plan.links[0].loss_per_mille = 500;
+        let failure = timed_run(&plan, run_transport_alone).map(|_| ()).expect_err("messages are lost");
+        assert!(format!("{failure:?}").contains("of 400 messages arrived"), "{failure:?}");
+    }
 }

@@ -185,8 +185,7 @@ mod tests {
         // faults.
         let frames = u64::from(NODES) * u64::from(MESSAGES_PER_NODE);
         assert_eq!(outcome.events, 2 * u64::from(NODES) + 2 * frames + 1);
-        // The network alone carries only frames, so no message counts as requested or dispatched.
-        assert_eq!((outcome.intended, outcome.dispatched), (0, 0));
+        assert_eq!((outcome.intended, outcome.dispatched), (frames, frames));
     }
 
     #[test]

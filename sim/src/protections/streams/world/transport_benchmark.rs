@@ -11,20 +11,41 @@ use crate::protections::streams::{Act, Streams};
 use crate::run::{RunError, RunOptions, run};
 use crate::world::Node;
 use futures_util::future::BoxFuture;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The content of every message. Longer messages are truncated to this length.
 const ZEROS: &[u8] = &[0; 65_536];
 
 /// Runs a streams plan without engines. Messages go straight to the network and are discarded on delivery.
 ///
+/// The outcome's `intended` counts the messages of the plan's bursts, and `dispatched` those that arrived.
+///
 /// # Errors
 /// Returns the same errors as [`run`].
 pub fn run_transport_alone(plan: &plan::Plan, options: RunOptions) -> Result<Outcome, RunError> {
-    run(&plan::Plan { protection: TransportAlone.into(), ..plan.clone() }, options)
+    let delivered = Arc::new(AtomicU64::new(0));
+    let protection = TransportAlone { delivered: Arc::clone(&delivered) }.into();
+    let mut outcome = run(&plan::Plan { protection, ..plan.clone() }, options)?;
+    // The ledger counts only messages that an engine handles. More events would distort the measurement.
+    outcome.intended = planned_messages(plan);
+    outcome.dispatched = delivered.load(Ordering::Relaxed);
+    Ok(outcome)
+}
+
+/// The number of messages in the plan's bursts.
+fn planned_messages(plan: &plan::Plan) -> u64 {
+    let counts = plan.actions.iter().map(|action| match action.act.read() {
+        Ok(Act::Send(burst)) => u64::from(burst.count),
+        _ => 0,
+    });
+    counts.sum()
 }
 
 /// A protection that accepts streams plans and runs nothing on its nodes.
-struct TransportAlone;
+struct TransportAlone {
+    /// The number of frames that have arrived, without the network's duplicates.
+    delivered: Arc<AtomicU64>,
+}
 
 impl Protection for TransportAlone {
     fn id(&self) -> &str {
@@ -72,6 +93,10 @@ impl Protection for TransportAlone {
         ));
     }
 
-    /// Discards a delivered frame.
-    fn received(&self, _: &mut World, _: Frame, _: bool) {}
+    /// Counts a delivered frame, and discards it.
+    fn received(&self, _: &mut World, _: Frame, duplicate: bool) {
+        if !duplicate {
+            self.delivered.fetch_add(1, Ordering::Relaxed);
+        }
+    }
 }
