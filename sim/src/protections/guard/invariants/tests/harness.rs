@@ -87,6 +87,104 @@ pub(super) struct Findings {
 
 pub(super) const NO_FAULT: Option<Effect> = None;
 
+/// Passes the events of a history to `emit`, and returns the time at which the history ends.
+fn emit_history(steps: &[Step], mut emit: impl FnMut(SimTime, &Event<'_>)) -> SimTime {
+    let mut now = SimTime(0);
+    let mut incarnation = 0;
+    emit(now, &Event::Ready { node: RECEIVER, life: Life(0) });
+    for step in steps {
+        // Steps are 1 ms apart.
+        now = now.plus_ns(1_000_000);
+        let life = Life(incarnation);
+        // Only the receiver restarts.
+        let life_of = |node| if node == RECEIVER { life } else { Life(0) };
+        // Every arrival is labelled as the original packet (copy 0), even if the history repeats it.
+        let copy = 0;
+        let id = |ordinal| MessageId { action: ActionId(0), ordinal };
+        let mut observe = |event: &dyn Observation| emit(now, &Event::Seen { event });
+        let wall_clock_at = |age_s: u64| WallMs(SIGNED_AT_MS + age_s * 1_000);
+        let arrived = |message, node, age_s| Observed::Arrived {
+            message: id(message),
+            node,
+            life: life_of(node),
+            copy,
+            now: wall_clock_at(age_s),
+        };
+        let acted = |message, node| NodeEvent::Acted {
+            message: id(message),
+            node,
+            life: life_of(node),
+            copy,
+            intended_ns: 0,
+            sent_ns: 0,
+        };
+        match *step {
+            Signs { message, sequence } => {
+                observe(&Observed::Signed {
+                    message: id(message),
+                    node: SENDER,
+                    life: life_of(SENDER),
+                    sequence: Sequence(sequence),
+                    stamped: wall_clock_at(0),
+                });
+            }
+            Accepts(message) => {
+                observe(&arrived(message, RECEIVER, 0));
+                observe(&acted(message, RECEIVER));
+            }
+            Refuses { message, age_s, reason: why } => {
+                observe(&arrived(message, RECEIVER, age_s));
+                let message = id(message);
+                observe(&NodeEvent::Refused {
+                    message,
+                    node: RECEIVER,
+                    life,
+                    copy,
+                    // `true` would claim that the packet is new and that no later one has arrived.
+                    in_order: false,
+                    why,
+                });
+            }
+            ActsOnOwn(message) => {
+                observe(&arrived(message, SENDER, 0));
+                observe(&acted(message, SENDER));
+            }
+            Blames(message) => {
+                observe(&NodeEvent::Blamed {
+                    message: id(message),
+                    node: RECEIVER,
+                    life,
+                    copy,
+                    what: "replay",
+                });
+            }
+            Restarts => {
+                let death = Death::Process;
+                emit(
+                    now,
+                    &Event::Died { node: RECEIVER, life, death, gathering: false, fault: None, during: None },
+                );
+                incarnation += 1;
+                emit(now, &Event::Ready { node: RECEIVER, life: Life(incarnation) });
+            }
+            DiskFails => emit(
+                now,
+                &Event::DiskAnswered {
+                    node: RECEIVER,
+                    life,
+                    number: 0,
+                    operation: crate::plan::DiskOperation::Flush,
+                    bytes: 0,
+                    error: Some(DiskErrorKind::Io),
+                    injected: true,
+                },
+            ),
+            SecondsPass(seconds) => now = now.plus_ns(seconds * 1_000_000_000),
+        }
+    }
+    now
+}
+
 /// Runs all invariants over a history, on disks whose records have suffered `effect`.
 pub(super) fn check_history(effect: Option<Effect>, steps: &[Step]) -> Findings {
     let view = FakeDisks { effect };
@@ -95,105 +193,7 @@ pub(super) fn check_history(effect: Option<Effect>, steps: &[Step]) -> Findings 
     let mut tolerated = BTreeMap::new();
     for mut invariant in all() {
         invariant.begin(&plan);
-        let mut now = SimTime(0);
-        let mut incarnation = 0;
-        let mut emit = |now: SimTime, event: &Event<'_>| invariant.event(now, event, &view, &mut violations);
-        emit(now, &Event::Ready { node: RECEIVER, life: Life(0) });
-        for step in steps {
-            // Steps are 1 ms apart.
-            now = now.plus_ns(1_000_000);
-            let life = Life(incarnation);
-            // Every arrival is labelled as the original packet (copy 0), even if the history repeats it.
-            let copy = 0;
-            let id = |ordinal| MessageId { action: ActionId(0), ordinal };
-            let mut observe = |event: &dyn Observation| emit(now, &Event::Seen { event });
-            let wall_clock_at = |age_s: u64| WallMs(SIGNED_AT_MS + age_s * 1_000);
-            let arrived = |message, node, age_s| Observed::Arrived {
-                message: id(message),
-                node,
-                life,
-                copy,
-                now: wall_clock_at(age_s),
-            };
-            let acted = |message, node| NodeEvent::Acted {
-                message: id(message),
-                node,
-                life,
-                copy,
-                intended_ns: 0,
-                sent_ns: 0,
-            };
-            match *step {
-                Signs { message, sequence } => {
-                    observe(&Observed::Signed {
-                        message: id(message),
-                        node: SENDER,
-                        life: Life(0),
-                        sequence: Sequence(sequence),
-                        stamped: wall_clock_at(0),
-                    });
-                }
-                Accepts(message) => {
-                    observe(&arrived(message, RECEIVER, 0));
-                    observe(&acted(message, RECEIVER));
-                }
-                Refuses { message, age_s, reason: why } => {
-                    observe(&arrived(message, RECEIVER, age_s));
-                    let message = id(message);
-                    observe(&NodeEvent::Refused {
-                        message,
-                        node: RECEIVER,
-                        life,
-                        copy,
-                        // `true` would claim that the packet is new and that no later one has arrived.
-                        in_order: false,
-                        why,
-                    });
-                }
-                ActsOnOwn(message) => {
-                    observe(&arrived(message, SENDER, 0));
-                    observe(&acted(message, SENDER));
-                }
-                Blames(message) => {
-                    observe(&NodeEvent::Blamed {
-                        message: id(message),
-                        node: RECEIVER,
-                        life,
-                        copy,
-                        what: "replay",
-                    });
-                }
-                Restarts => {
-                    let death = Death::Process;
-                    emit(
-                        now,
-                        &Event::Died {
-                            node: RECEIVER,
-                            life,
-                            death,
-                            gathering: false,
-                            fault: None,
-                            during: None,
-                        },
-                    );
-                    incarnation += 1;
-                    emit(now, &Event::Ready { node: RECEIVER, life: Life(incarnation) });
-                }
-                DiskFails => emit(
-                    now,
-                    &Event::DiskAnswered {
-                        node: RECEIVER,
-                        life,
-                        number: 0,
-                        operation: crate::plan::DiskOperation::Flush,
-                        bytes: 0,
-                        error: Some(DiskErrorKind::Io),
-                        injected: true,
-                    },
-                ),
-                SecondsPass(seconds) => now = now.plus_ns(seconds * 1_000_000_000),
-            }
-        }
+        let now = emit_history(steps, |now, event| invariant.event(now, event, &view, &mut violations));
         invariant.end(now, &view, &mut violations);
         invariant.deviations(&mut tolerated);
     }
@@ -211,4 +211,18 @@ pub(super) fn assert_violates(invariant: &'static str, steps: &[Step]) {
 #[track_caller]
 pub(super) fn assert_satisfies(invariant: &'static str, steps: &[Step]) {
     assert!(!check_history(NO_FAULT, steps).violated.contains(&invariant), "{invariant} is violated");
+}
+
+#[test]
+fn a_restart_of_the_receiver_leaves_the_sender_in_its_first_boot() {
+    let mut boots = Vec::new();
+    emit_history(&[signs(10), Restarts, Accepts(10), ActsOnOwn(10)], |_, event| {
+        if let Some(Observed::Arrived { node, life, .. }) = event.seen() {
+            boots.push((node, life));
+        }
+        if let Some(NodeEvent::Acted { node, life, .. }) = event.seen() {
+            boots.push((node, life));
+        }
+    });
+    assert_eq!(boots, [(RECEIVER, Life(1)), (RECEIVER, Life(1)), (SENDER, Life(0)), (SENDER, Life(0))]);
 }
