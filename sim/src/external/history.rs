@@ -175,7 +175,8 @@ impl History {
         }
         let apart = time(round_down_to_ms(acceptance.since_previous_us));
         let advice = format!(
-            "the two times are {apart} apart, so look for expiry, eviction or a call that removes the record"
+            "the two times are {apart} apart, so look for expiry, eviction, a call that removes the record, \
+             or calls that use different keys"
         );
         if self.has_repeated_without_crash() {
             return diagnosis_with(vec![format!("the server did not crash in between; {advice}")]);

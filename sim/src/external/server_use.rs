@@ -154,8 +154,10 @@ fn causes_without_crash(first: &AcceptingRequest, second: &AcceptingRequest) -> 
     }
     let requests_overlap = second.request.first_call_at.is_some_and(|called_at| called_at <= first.at);
     if causes.is_empty() && requests_overlap {
+        // The calls are opaque bytes, so an overlap does not prove that they touched the same record.
         causes.push(format!(
-            "a race: the server had run calls of both {} and {} before either accepted the message",
+            "the server had run calls of both {} and {} before either accepted the message, so look for a \
+             race, or for calls that use different keys",
             first.replica, second.replica
         ));
     }

@@ -6,6 +6,7 @@ greeted           Reads a greeting from the server after connecting.
 per-call          Opens a connection for each call.
 retries           Repeats a failed call until it gets a reply, instead of refusing the packet.
 never-reconnects  Keeps a broken connection, so all later packets are refused.
+own-keys          Adds its node's number to the packet's id, so that no other replica finds the record.
 starts-server     Starts the server itself, and passes it the later modes. It must be the first mode.
 """
 
@@ -64,8 +65,12 @@ if "starts-server" in modes:
     while not ask("probe"):
         time.sleep(0.01)
 
+key_suffix = ""
 for request in map(json.loads, sys.stdin):
     if request["do"] == "open":
+        if "own-keys" in modes:
+            key_suffix = f"-{request['node']}"
         print(json.dumps({"ready": True}), flush=True)
     else:
-        print(json.dumps({"verdict": "accept" if is_new(request["id"]) else "refuse"}), flush=True)
+        verdict = "accept" if is_new(request["id"] + key_suffix) else "refuse"
+        print(json.dumps({"verdict": verdict}), flush=True)

@@ -72,6 +72,20 @@ fn a_server_that_does_not_work_is_incomplete_and_leaves_no_process() {
 
 #[test]
 #[ignore = "needs strace and python3"]
+fn the_cause_mentions_different_keys_whether_or_not_the_requests_overlap() {
+    let project = project();
+    let command = with_server(NO_MODE, "own-keys");
+    // The two requests overlap in seed 1, but not in seed 0.
+    for (seed, cause) in [
+        (1, "look for a race, or for calls that use different keys"),
+        (0, "a call that removes the record, or calls that use different keys"),
+    ] {
+        project.assert_run(&format!("exec --seed {seed} --no-shrink {command}"), exit::FAILED, cause);
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
 fn clients_may_connect_for_each_call_and_may_retry() {
     let project = project();
     for (server, client) in [("greets", "greeted per-call"), (NO_MODE, "retries")] {
