@@ -199,7 +199,7 @@ fn a_summary_counts_retries_and_timeouts_and_reports_when_there_are_no_verdicts(
     let output = judge(&["guard"], "");
     assert_eq!(
         (output.status.code(), &*stderr(&output)),
-        (Some(exit::ERROR), "error: the log contains no JSON records\n")
+        (Some(exit::ERROR), "error: the log contains no JSON records, and no CSV, TSV or logfmt\n")
     );
 }
 

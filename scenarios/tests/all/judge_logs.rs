@@ -320,3 +320,40 @@ fn a_missing_field_or_a_damaged_row_is_explained() {
         assert_reports_once(&judge(&["guard"], &log), exit::ERROR, cause);
     }
 }
+
+#[test]
+fn an_error_about_the_whole_log_names_no_line() {
+    for (options, log, expected) in [
+        (&[][..], CSV.replace("at_ms,do", "when,what"), "error: missing fields `do` and `at_ms`"),
+        (&[], CSV.lines().next().unwrap().to_owned(), "error: the table has a header but no rows"),
+        (&["--field", "observed=result"], LOG.to_owned(), "error: no record has the path"),
+    ] {
+        let output = judge(&[&["guard"], options].concat(), &log);
+        assert_reports_once(&output, exit::ERROR, expected);
+        assert!(!stderr(&output).contains("line"), "{output:?}");
+    }
+}
+
+#[test]
+fn an_unclosed_quote_is_named_and_no_mapping_is_blamed() {
+    let log = CSV.replace("sequence", "counter").replace("true", "\"true").replace("FALSE", "\"a,b\"");
+    let output = judge(&["guard", "--field", "sequence=counter"], &log);
+    assert_reports_once(&output, exit::ERROR, "check its closing quote");
+    assert!(!stderr(&output).contains("no record has"), "{output:?}");
+}
+
+#[test]
+fn an_empty_cell_is_named_as_the_log_names_it() {
+    let log = CSV.replace("sequence", "counter").replace(",42,", ",,");
+    let output = judge(&["guard", "--field", "sequence=counter"], &log);
+    assert_reports_once(&output, exit::ERROR, "the record has no value for `counter`");
+}
+
+#[test]
+fn verdicts_that_follow_a_malformed_record_get_a_warning() {
+    let warning = "its later verdicts may be wrong";
+    // Without the first sequence, the engine accepts the replay that the node has correctly refused.
+    assert_reports_once(&judge(&["guard"], &CSV.replacen(",41,", ",,", 1)), exit::FAILED, warning);
+    let last_is_malformed = judge(&["guard"], &CSV.replace(",42,", ",,"));
+    assert!(!stderr(&last_is_malformed).contains(warning), "{last_is_malformed:?}");
+}

@@ -37,6 +37,8 @@ pub struct Diagnostics {
     /// What positions count: `line` or `record`.
     pub position_noun: &'static str,
     pub records: u64,
+    /// The number of records that could be split into fields.
+    pub readable_records: u64,
     /// The number of lines of other text that were skipped before the first record.
     pub title_lines: u64,
     /// Records that cannot be judged, with the error.
@@ -45,6 +47,8 @@ pub struct Diagnostics {
     pub backward_steps: Occurrences<u64>,
     /// Where and why reading stopped early.
     pub fatal: Option<(u64, String)>,
+    /// An error about the whole log, which shows only at its end and so has no position.
+    pub final_error: Option<String>,
     /// The paths of `--field` that no record has had yet.
     pub unmatched_paths: BTreeSet<String>,
     /// Whether a record without `at_ms` has taken the timestamp that the logger put before or around it.
@@ -66,6 +70,8 @@ pub struct Diagnostics {
     compared: u64,
     /// The number of observed verdicts for which the engine gave no answer.
     not_compared: u64,
+    /// Whether a compared verdict comes after a malformed record, which the engine has not seen.
+    has_compared_after_gap: bool,
     disagreements: u64,
     /// The position and description of the first disagreements.
     listed_disagreements: Vec<(u64, String)>,
@@ -112,6 +118,7 @@ impl Diagnostics {
             return None;
         }
         self.compared += 1;
+        self.has_compared_after_gap |= self.malformed.first.as_ref().is_some_and(|(gap, _)| *gap < position);
         if answer.agrees_with(observed) {
             return Some(true);
         }
@@ -148,7 +155,8 @@ impl Diagnostics {
 
     fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
-        if self.title_lines > 0 {
+        // Text is a title only if records follow it.
+        if self.title_lines > 0 && self.records > 0 {
             notes.push(format!("skipped {}", counted(self.title_lines, "title line")));
         }
         if !self.extra_fields.is_empty() {
@@ -190,7 +198,12 @@ impl Diagnostics {
                 "{noun} {position}: `{field}` looks like Unix time in {unit}, but is read as {expected}"
             ));
         }
-        if self.records > 0 {
+        if self.has_compared_after_gap {
+            warnings.push(format!(
+                "the engine skips a malformed {noun}, so its later verdicts may be wrong. Fix those {noun}s first."
+            ));
+        }
+        if self.readable_records > 0 {
             for path in &self.unmatched_paths {
                 warnings.push(format!("--field: no record has {}", quoted(path)));
             }
@@ -214,10 +227,10 @@ impl Diagnostics {
         }
         if let Some((position, cause)) = &self.fatal {
             errors.push(format!("stopped at {noun} {position}: {cause}"));
-        } else if self.records == 0 && self.title_lines > 0 {
-            errors.push("the log contains no JSON records, and no CSV, TSV or logfmt".to_owned());
+        } else if let Some(error) = &self.final_error {
+            errors.push(error.clone());
         } else if self.records == 0 {
-            errors.push("the log contains no JSON records".to_owned());
+            errors.push("the log contains no JSON records, and no CSV, TSV or logfmt".to_owned());
         }
         if self.disagreements > 0 {
             let compared = counted(self.compared, "observed verdict");
@@ -238,6 +251,15 @@ pub fn missing_field_hint(present_fields: &[String]) -> String {
     let names =
         if present_fields.is_empty() { "no fields".to_owned() } else { list_names(present_fields.iter()) };
     format!("; found {names} (--field NAME=PATH renames a field)")
+}
+
+/// Extends [`missing_field_hint`] with the paths of `--field` that a record lacks, if there are any. The
+/// error itself uses the protection's name for the field, which the log may not contain.
+pub fn absent_paths_hint(paths: &[&String]) -> String {
+    if paths.is_empty() {
+        return String::new();
+    }
+    format!("; the record has no value for {}", list_names(paths.iter().copied()))
 }
 
 /// Quotes the first `MAX_LISTED` names, and mentions if there are others.

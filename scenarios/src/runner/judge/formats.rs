@@ -280,6 +280,10 @@ fn parse_row(table: &mut Table, line: &[u8]) -> Item {
         return Item::Blank;
     }
     let pairs = match cells {
+        // An unclosed quote swallows the following lines up to the next quote, which changes the cell count.
+        Some(cells) if line.contains(&b'\n') => table.pairs(cells).map_err(|cause| {
+            format!("{cause}; a quoted cell spans several lines, so check its closing quote")
+        }),
         Some(cells) => table.pairs(cells),
         None => Err("a quoted cell has no end".to_owned()),
     };

@@ -8,7 +8,7 @@
 //! `observed` is the verdict that the real node logged, with which the engine's answer is compared.
 //! `Diagnostics` collects what is reported about the log itself.
 
-use super::diagnostics::{Diagnostics, missing_field_hint};
+use super::diagnostics::{Diagnostics, absent_paths_hint, missing_field_hint};
 use super::fields::Fields;
 use super::formats::{Item, NOT_UTF_8, Record};
 use super::keywords;
@@ -37,8 +37,11 @@ pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn F
     // Every path starts as unmatched, and is removed once a record has it.
     session.diagnostics.unmatched_paths =
         options.mappings.iter().map(|mapping| mapping.path.clone()).collect();
-    if let Err(cause) = session.judge_all(&mut reader).and_then(|()| session.check_observed_path()) {
-        session.diagnostics.fatal = Some((reader.position(), cause));
+    match session.judge_all(&mut reader) {
+        Ok(()) => {
+            session.diagnostics.final_error = reader.why_empty().or_else(|| session.observed_path_error())
+        }
+        Err(cause) => session.diagnostics.fatal = Some((reader.position(), cause)),
     }
     // Copy what the reader has learned about the log's format: the word for a position in it, and whether its
     // lines had terminal colour codes or `tracing` spans.
@@ -83,18 +86,17 @@ impl<J: Judge> Session<'_, J> {
         Ok(())
     }
 
-    /// Fails if `--field observed=PATH` matched no record. A mistyped path would otherwise let a log pass
+    /// An error if `--field observed=PATH` matched no record. A mistyped path would otherwise let a log pass
     /// without any comparison.
-    fn check_observed_path(&self) -> Result<(), String> {
-        let Diagnostics { records, unmatched_paths, .. } = &self.diagnostics;
+    fn observed_path_error(&self) -> Option<String> {
+        let Diagnostics { readable_records, unmatched_paths, .. } = &self.diagnostics;
         let is_unmatched = |mapping: &Mapping| {
             keywords::is_same(&mapping.name, "observed") && unmatched_paths.contains(&mapping.path)
         };
-        if *records > 0 && self.mappings.iter().any(is_unmatched) {
-            return Err("no record has the path that --field gives for `observed`, so nothing was compared"
-                .to_owned());
-        }
-        Ok(())
+        let is_error = *readable_records > 0 && self.mappings.iter().any(is_unmatched);
+        is_error.then(|| {
+            "no record has the path that --field gives for `observed`, so nothing was compared".to_owned()
+        })
     }
 
     /// Queues the answer to a record. Fails if judging must stop.
@@ -148,7 +150,9 @@ impl<J: Judge> Session<'_, J> {
 
     /// Parses a record, applies it to the node and queues the answer. Fails if the record is malformed.
     fn apply(&mut self, line: u64, fields: &mut Fields<'_>, logged_at: Option<String>) -> Result<(), String> {
-        for mapping in fields.apply_mappings(self.mappings) {
+        self.diagnostics.readable_records += 1;
+        let applied = fields.apply_mappings(self.mappings);
+        for mapping in &applied {
             self.diagnostics.unmatched_paths.remove(&mapping.path);
         }
         if let Some(time) = logged_at {
@@ -158,9 +162,13 @@ impl<J: Judge> Session<'_, J> {
         // A wrong unit may be the reason why parsing failed.
         self.diagnostics.check_timestamps(line, fields);
         let Line { at_ms, origin, observed, action } = parsed.map_err(|error| {
-            let hint =
-                if fields.lacks_required.get() { missing_field_hint(&fields.paths()) } else { String::new() };
-            format!("{error}{hint}")
+            if !fields.lacks_required.get() {
+                return error.to_string();
+            }
+            let paths = self.mappings.iter().map(|mapping| &mapping.path);
+            let absent: Vec<_> =
+                paths.filter(|path| applied.iter().all(|mapping| mapping.path != **path)).collect();
+            format!("{error}{}{}", missing_field_hint(&fields.paths()), absent_paths_hint(&absent))
         })?;
         if self.is_strict {
             fields.reject_extra().map_err(|error| error.to_string())?;

@@ -90,6 +90,15 @@ impl<'a, R: Read> RecordReader<'a, R> {
         self.formats.has_spans
     }
 
+    /// Explains why a log that has ended had no records, if its lines show a reason, such as a table without
+    /// rows.
+    pub fn why_empty(&self) -> Option<String> {
+        match self.layout {
+            Layout::Unknown | Layout::Lines => self.formats.why_empty(),
+            Layout::Array | Layout::Objects => None,
+        }
+    }
+
     /// Reads the next item, or returns `None` at the end of the log.
     pub fn next_item(&mut self) -> io::Result<Option<Item>> {
         self.position += 1 + std::mem::take(&mut self.continuation_lines);
@@ -134,11 +143,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
         let ending = self.read_line_keeping_cr_in_object(&mut line)?;
         let is_end_of_log = line.is_empty() && ending.is_none();
         if is_end_of_log {
-            // A log without records is an error if its content shows why, such as a table with no rows.
-            return match self.formats.why_empty() {
-                Some(cause) => Err(io::Error::other(cause)),
-                None => Ok(None),
-            };
+            return Ok(None);
         }
         if line.starts_with(BYTE_ORDER_MARK) {
             line.drain(..BYTE_ORDER_MARK.len());
