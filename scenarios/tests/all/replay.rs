@@ -323,6 +323,16 @@ fn the_repeat_command_reproduces_the_verdict() {
 }
 
 #[test]
+fn a_diagram_states_that_nothing_was_violated_only_after_a_complete_passing_run() {
+    let states_pass = |plan: PlanFile, options: &[&str]| {
+        stdout(&plan.replay(&[&["--columns"], options].concat())).contains("No invariant was violated.")
+    };
+    assert!(states_pass(PlanFile::passing(), &[]));
+    assert!(!states_pass(PlanFile::passing(), &["--max-polls", "50"]));
+    assert!(!states_pass(PlanFile::failing(), &[]));
+}
+
+#[test]
 fn columns_show_the_nodes_that_take_part_and_end_with_the_invariant() {
     let plan = PlanFile::failing();
     let output = plan.replay(&["--columns", "--invariant", "streams/lease"]);

@@ -233,11 +233,11 @@ fn print_diagram(plan: &Plan, run_settings: &RunSettings, filter: Filter, until:
     // `story` lays out the collected events, and `picture` renders the result as text.
     let finished_diagram = diagram.story(&outcome_in_window, width);
     let diagram_text = picture(&finished_diagram, width);
-    let hint = wrapped(
-        "Use --list for one line per event, or --columns --all for a diagram of the whole run.",
-        width,
-        0,
-    );
+    // A run that was cut short has no verdict.
+    let has_passed = outcome.violations.is_empty() && outcome.cut.is_none();
+    let verdict = if has_passed { "No invariant was violated. " } else { "" };
+    let advice = "Use --list for one line per event, or --columns --all for a diagram of the whole run.";
+    let hint = wrapped(&format!("{verdict}{advice}"), width, 0);
     text::out(&format!("{diagram_text}{hint}\n\n{}", footer(&outcome)));
     Ok(outcome)
 }
