@@ -1,7 +1,7 @@
 //! Input files of earlier releases still work: plans, scenarios, sizing questions, machine profiles,
 //! regression and minimal cases, and `exec` programs.
 
-use super::{Fixtures, LATER_RELEASES, SECOND_RELEASE, THIRD_RELEASE, assert_keeps};
+use super::{Fixtures, LATER_RELEASES, RELEASES_WITH_CASES, SECOND_RELEASE, THIRD_RELEASE, assert_keeps};
 use crate::common::{exit, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
 
@@ -35,12 +35,13 @@ fn a_regression_case_and_a_minimal_case_still_show_their_bugs() {
 
 #[test]
 fn minimal_cases_of_every_protection_still_show_their_bugs() {
-    let fixtures = Fixtures::copy_of(THIRD_RELEASE);
-    for file in fixtures.files("cases") {
-        let result = stdout_json(&fixtures.run(&format!("run {file} --no-shrink --json"), exit::FAILED));
-        // `shows` is the invariant that a minimal case violates.
-        let invariant = fixtures.json(&file)["shows"].to_string();
-        assert!(result["invariants_broken"].to_string().contains(&invariant), "{file}: {result}");
+    for fixtures in RELEASES_WITH_CASES.map(Fixtures::copy_of) {
+        for file in fixtures.files("cases") {
+            let result = stdout_json(&fixtures.run(&format!("run {file} --no-shrink --json"), exit::FAILED));
+            // `shows` is the invariant that a minimal case violates.
+            let invariant = fixtures.json(&file)["shows"].to_string();
+            assert!(result["invariants_broken"].to_string().contains(&invariant), "{file}: {result}");
+        }
     }
 }
 
@@ -68,10 +69,11 @@ fn a_sizing_question_is_answered() {
 #[test]
 #[ignore = "needs strace and python3"]
 fn a_client_of_exec_protocol_1_passes_and_its_minimal_case_still_fails() {
-    let fixtures = Fixtures::copy_of(THIRD_RELEASE);
     let client = "--answer-timeout 2m -- python3 -S exec/client.py";
-    fixtures.run(&format!("exec --scenario scenarios/exec.toml --seeds 2 {client} fsync"), exit::SUCCESS);
-    let replay =
-        stdout(&fixtures.run(&format!("replay exec/acted-once.json {client} no-fsync"), exit::FAILED));
-    assert!(replay.contains("program/acted-once"), "{replay}");
+    for fixtures in RELEASES_WITH_CASES.map(Fixtures::copy_of) {
+        fixtures.run(&format!("exec --scenario scenarios/exec.toml --seeds 2 {client} fsync"), exit::SUCCESS);
+        let replay =
+            stdout(&fixtures.run(&format!("replay exec/acted-once.json {client} no-fsync"), exit::FAILED));
+        assert!(replay.contains("program/acted-once"), "{replay}");
+    }
 }

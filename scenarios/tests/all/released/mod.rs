@@ -18,9 +18,13 @@ use tempfile::TempDir;
 const FIRST_RELEASE: &str = "84f2efc";
 const SECOND_RELEASE: &str = "90409bd";
 const THIRD_RELEASE: &str = "7f357194";
+const FOURTH_RELEASE: &str = "9721988e";
 
 /// The releases that wrote baselines, histories, shard folders and guard stores.
-const LATER_RELEASES: [&str; 2] = [SECOND_RELEASE, THIRD_RELEASE];
+const LATER_RELEASES: [&str; 3] = [SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE];
+
+/// The releases that wrote minimal cases of every protection and of an `exec` program.
+const RELEASES_WITH_CASES: [&str; 2] = [THIRD_RELEASE, FOURTH_RELEASE];
 
 /// A writable copy of one release's files.
 struct Fixtures(TempDir);

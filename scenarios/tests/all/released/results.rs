@@ -4,7 +4,7 @@
 //! Among each release's files, `run/` is the output of one run, `shard-1/` and `shard-2/` are the shards of a
 //! nightly run, `merged/` is their merge, and `baselines/` was made from that.
 
-use super::{Fixtures, LATER_RELEASES, assert_keeps};
+use super::{FOURTH_RELEASE, Fixtures, LATER_RELEASES, assert_keeps};
 use crate::common::{exit, stdout, stdout_json};
 use groundhog_reports::measured;
 use serde_json::{Value, json};
@@ -51,6 +51,15 @@ fn shards_merge_to_the_totals_that_the_release_computed() {
         totals.retain(|field, _| field != "point_rates" && field != "coverage_not_judged");
         assert_keeps(&current["scenarios"], &released["scenarios"], "scenarios");
     }
+}
+
+#[test]
+fn a_shard_keeps_the_settings_that_its_runs_did_not_apply() {
+    let fixtures = Fixtures::copy_of(FOURTH_RELEASE);
+    let merged = stdout_json(&fixtures.run("merge adjusted-shard --json", exit::SUCCESS));
+    let released = fixtures.json("adjusted-shard/summary.json");
+    assert_eq!(merged["scenarios"][0]["adjusted"][0]["key"], "network.delay_us");
+    assert_keeps(&merged["scenarios"][0]["adjusted"], &released["scenarios"][0]["adjusted"], "adjusted");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! The streams store has one sender lease, and sequences 39 and 41 of three incoming streams. The guard store
 //! has the node's own lease and the highest sequences of two peers.
 
-use super::{FIRST_RELEASE, Fixtures, LATER_RELEASES, SECOND_RELEASE, assert_keeps};
+use super::{FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, SECOND_RELEASE, assert_keeps};
 use crate::common::{exit, stdout_json};
 use crate::store::{CRYPTO, NETWORK, signer};
 use futures_util::FutureExt;
@@ -14,6 +14,7 @@ use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::key::Class;
+use groundhog_engine::streams::link_local::next_incarnation;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::payload::Payload;
 use groundhog_engine::streams::record::Introducer;
@@ -111,6 +112,13 @@ fn assert_streams_are_restored(release: &str) {
 fn streams_keep_their_windows_custody_and_leases() {
     assert_streams_are_restored(FIRST_RELEASE);
     LATER_RELEASES.into_iter().for_each(assert_streams_are_restored);
+}
+
+#[test]
+fn a_boot_counter_with_a_checksum_resumes() {
+    with_store(&Fixtures::copy_of(FOURTH_RELEASE), "node/namespace", |host, root| async move {
+        assert_eq!(next_incarnation(&host, &root, Bugs::NONE).await, Ok(4));
+    });
 }
 
 #[test]
