@@ -8,7 +8,6 @@ use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
-/// The significant decimal digits of a histogram.
 const SIGNIFICANT_DIGITS: u8 = 3;
 
 /// How many bytes of a histogram's SHA-256 digest are serialized.

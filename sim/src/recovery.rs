@@ -25,7 +25,6 @@ pub(crate) const RESOURCES: About = About {
     states: "An idle node has no file open except its directory locks, and its engine has no more tasks than when it became ready, apart from those in a handler that hangs.",
 };
 
-/// The recovery of one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct NodeRecovery {
     /// When the node last became ready. `None` while it is not ready.
@@ -56,7 +55,6 @@ pub(crate) fn stored_state_subject(view: &dyn View, node: NodeId) -> ViolationSu
     subject.with_paths(&view.effects(node, since_first_boot)).with_crash(since_start_of_run)
 }
 
-/// The recovery of all nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Recovery {
     nodes: Vec<NodeRecovery>,

@@ -72,7 +72,6 @@ pub fn run_explained(plan: &Plan, options: RunOptions) -> Result<(Outcome, Vec<E
 struct FinishedRun {
     outcome: Outcome,
     explanations: Vec<Explanation>,
-    /// The crash points that a probe collected.
     probed: Probed,
 }
 
@@ -101,8 +100,8 @@ fn run_with(
 ) -> Result<FinishedRun, RunError> {
     plan.check()?;
     let plan = Arc::new(plan.clone());
-    // `plant` is the nondeterminism to inject, to test the determinism check. Some kinds imitate state that
-    // was created before the run, so they are set up on the calling thread.
+    // Some kinds of injected nondeterminism imitate state that was created before the run, so they are set up
+    // on the calling thread.
     let nondeterminism = options.plant.map(InjectedNondeterminism::before_the_run);
     let thread = std::thread::Builder::new().name(THREAD_NAME.to_owned());
     // The panic hook stores the panics of threads with this name, for `last_panic`.

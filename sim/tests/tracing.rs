@@ -17,7 +17,6 @@ use support::{burst, fault_during, idle_plan};
 
 static TRACED_BYTES: AtomicUsize = AtomicUsize::new(0);
 
-/// A writer that counts the traced bytes.
 struct ByteCounter;
 
 impl Write for ByteCounter {

@@ -1,5 +1,4 @@
-//! Released methods that update two reference models of streams when a *store act* happens. A store act is a
-//! fault that edits a node's store, for example by removing a record.
+//! Released methods that update two reference models of streams when a *store act* happens.
 //!
 //! The simulator no longer calls these methods, because its models reload what a node really read when it
 //! opened its store. They remain for code written against a release.
@@ -17,8 +16,7 @@ impl ReferenceCustody {
         self.observe(event, interner);
         let Event::World(World::FaultBegan { fault }) = event else { return };
         let Some(change) = store_acts.get(fault) else { return };
-        // The model tracks which deliveries the node's receiver records hold in custody. `delivery.memory` is
-        // whether the record still holds this one.
+        // The model tracks which deliveries the node's receiver records hold in custody.
         for (_, delivery) in self.deliveries_mut(change.node) {
             let stream = interner.key(delivery.stream);
             // The act either removes the record of the delivery's stream, or only edits it.
@@ -26,8 +24,7 @@ impl ReferenceCustody {
             let is_damaged = change.changes_records() && change.targets_record(stream, Table::Receiver);
             if is_forgotten && !change.while_it_runs {
                 // The node is stopped, so it restarts without the record.
-                let is_in_custody = false;
-                delivery.restore(is_in_custody);
+                delivery.restore(false);
             } else if is_forgotten || (is_damaged && delivery.memory == RecordState::Kept) {
                 // A running node may write the record again, and a damaged record may still hold the
                 // delivery.

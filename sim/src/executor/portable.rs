@@ -27,7 +27,6 @@ const POLL_TIME_RANGE_NS: Range<u64> = 50..100;
 
 type RunQueue = Mutex<Vec<ReadyTask>>;
 
-/// A task that is ready to be polled.
 struct ReadyTask {
     runnable: Runnable,
     /// The boot that owns the task.

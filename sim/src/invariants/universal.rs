@@ -7,8 +7,7 @@ use crate::ledger::mask::{EventMask, event_kinds};
 use crate::outcome::Violation;
 use crate::units::SimTime;
 
-/// Wraps [`NoPanic`] or [`NoThread`] to count its *cases*: the occasions on which it was checked, which
-/// reports list for each invariant. Each boot is one case.
+/// Wraps [`NoPanic`] or [`NoThread`] to count its cases. Each boot is one case.
 #[derive(Default)]
 pub(crate) struct PerBoot<I> {
     invariant: I,
@@ -32,8 +31,7 @@ impl<I: Invariant> Invariant for PerBoot<I> {
     }
 
     fn cases(&self) -> Option<CaseCounts> {
-        let skipped = 0;
-        Some(CaseCounts::new(self.boots, skipped))
+        Some(CaseCounts::new(self.boots, 0))
     }
 }
 

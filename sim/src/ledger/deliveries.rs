@@ -1,8 +1,7 @@
 //! Delivery accounting for all protections: each message of the workload has exactly one [`DeliveryStatus`].
 //!
-//! A message can have several copies, such as retries and duplicates. It is dispatched (handed to the
-//! receiver's handler) if any copy was. Otherwise its cause of loss is the one with the highest
-//! [`LossCause::strength`] among its copies.
+//! A message can have several copies, such as retries and duplicates. It is dispatched if any copy was.
+//! Otherwise its cause of loss is the one with the highest [`LossCause::strength`] among its copies.
 
 use super::loss::LossCause;
 use crate::units::{ActionId, MessageId};

@@ -1,8 +1,7 @@
 //! The events of a run.
 //!
-//! The ledger passes every event once, in order, to the fingerprint (the hash of the run) and to the
-//! protection's `Monitor`, which runs the checkers. With each event, the checkers get a `View`: read access
-//! to the nodes' stores, clocks and faults.
+//! The ledger passes every event once, in order, to the fingerprint and to the protection's `Monitor`, which
+//! runs the checkers. With each event, the checkers get a `View`.
 //!
 //! A run whose timeline is wanted also has a *sink*: a callback that receives each event as a `Line`, with
 //! its text and the violations that it caused.
@@ -105,7 +104,6 @@ pub struct Ledger {
     is_hashed: bool,
     readers: Readers,
     sink: Option<Sink>,
-    /// Formats the lines for the sink.
     narrator: Narrator,
     shows_aliases: bool,
     violations: Vec<Violation>,

@@ -43,7 +43,6 @@ impl Names {
     /// The line of one event.
     pub fn line(&self, at: SimTime, event: &Event<'_>) -> String {
         let mut line = line_head(at, event);
-        // `say` appends the event's description.
         event.say(&mut line, self).expect("writing to a string cannot fail");
         line.truncate(line.trim_end().len());
         line

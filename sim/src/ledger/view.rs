@@ -1,13 +1,9 @@
 //! The state that invariants can inspect in addition to events.
 //!
-//! Most of it concerns a node's store, which keeps each record in a file of its own. A marker file beside the
-//! record shows that it should exist. Invariants can compare two states of these files:
+//! Most of it concerns a node's store. Invariants can compare two states of its files:
 //!
 //! - *Visible* is what a read returns now, including unflushed changes.
 //! - *Surviving* is what a power failure now could leave.
-//!
-//! An incarnation ([`Life`]) lasts from one boot of a node to its next crash. An [`Effect`] is one change
-//! that a fault made to one file.
 
 use super::effects::{ClockSpan, Effect, Explanation, FileId, LoadedRecord};
 use crate::outcome::Violation;

@@ -25,7 +25,6 @@ impl Gauge {
     }
 }
 
-/// The readings of one gauge.
 pub(super) struct Readings {
     gauge: Gauge,
     limit: u64,
@@ -83,7 +82,6 @@ pub(super) fn add_figures(gauges: ByName<Readings>, figures: &mut ByName<Figure>
         figures.insert(id, Figure::new(gauge.title, gauge.unit, Shape::Limit { used, over_time }));
     }
     if !samples.is_empty() {
-        // `Shape::Longest` holds named time series of the highest value in each slice.
         figures.insert(GAUGE_SAMPLES, Figure::new("Gauge samples", "", Shape::Longest(samples)));
     }
 }

@@ -1,8 +1,6 @@
 //! Measures the two costs of a lease length: disk writes, and sequence numbers skipped by restarts.
 //!
-//! A sender durably records a lease, a block of sequence numbers, and then reserves numbers from it in
-//! memory. After a restart it skips the rest of the block. So longer leases need fewer writes, but leave
-//! larger gaps.
+//! A restart skips the rest of a lease, so longer leases need fewer writes, but leave larger gaps.
 
 use super::{Gauge, Metrics};
 use crate::figures::{ByName, Figure, Shape};

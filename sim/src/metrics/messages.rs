@@ -4,8 +4,6 @@
 //! A message joins the backlog when the workload offers it. It *settles*, and leaves the backlog, at its
 //! first delivery, refusal or loss. A refused or lost message is still followed, because a retry may deliver
 //! it.
-//!
-//! The window is the measured time of steady traffic, after its warm-up.
 
 use super::series::{MessageSeries, UndeliveredCause};
 use super::slices::Slices;

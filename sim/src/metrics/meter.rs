@@ -60,7 +60,6 @@ impl Meter {
     /// Adds the metrics to an outcome. `footprint` measures the stores, given the bytes of memory per record.
     pub fn finish(mut self, outcome: &mut Outcome, footprint: impl FnOnce(u64) -> Figure) {
         let Metrics { slices, messages, gauges, settings, memory_per_record, .. } = self.metrics;
-        // `outcome.covered` is the simulated time at which the run ended.
         let mut common = ByName::from_iter(messages.figures(outcome.covered));
         // Do not overwrite a third-party protection's metric with the same id.
         common.retain(|id, _| !outcome.figures.contains_key(id));
@@ -85,7 +84,6 @@ impl Meter {
 /// Records what an event means for the metrics of any protection.
 fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
     match *event {
-        // `Intended` means that the workload offers a message.
         Event::Intended { message, .. } => metrics.messages.offer(now, message),
         Event::FrameSent { message: Some(message), .. } => metrics.messages.send(now, message),
         Event::NotSent { message, cause, .. } | Event::FrameLost { message: Some(message), cause, .. } => {
@@ -109,7 +107,6 @@ fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
 /// Removes the common time series. An outcome has one slice width, so they cannot be kept if a protection
 /// sets another.
 fn remove_time_series(figures: &mut ByName<Figure>) {
-    // `Rates` and `Longest` are the shapes of time series. A gauge keeps its peak and loses its series.
     figures.retain(|_, figure| !matches!(figure.shape, Shape::Rates(_) | Shape::Longest(_)));
     for figure in figures.values_mut() {
         if let Shape::Limit { over_time, .. } = &mut figure.shape {

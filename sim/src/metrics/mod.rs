@@ -5,8 +5,7 @@
 //! fingerprints.
 //!
 //! The measurement window is the time after the warm-up of steady traffic. Without steady traffic, it lasts
-//! from the first message to the last. A time series has one value for each *slice*, a fixed interval of
-//! simulated time. A *gauge* follows each node's use of a limit, and reports the peak.
+//! from the first message to the last.
 
 mod capacity;
 mod gauge;

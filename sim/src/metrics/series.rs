@@ -1,8 +1,7 @@
 //! Builds the time series of throughput and latency, which reports draw as charts.
 //!
-//! Each series is a vector with one value for each of the run's [`Slices`] of simulated time. A message is
-//! *offered*, or *intended*, when the workload asks a node to send it. A protection can divide its messages
-//! into classes, which then get series of their own.
+//! A message is *offered*, or *intended*, when the workload asks a node to send it. A protection can divide
+//! its messages into classes, which then get series of their own.
 
 use super::slices::Slices;
 use super::{LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};

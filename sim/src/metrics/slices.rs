@@ -23,7 +23,6 @@ const MIN_WIDTH_NS: u64 = 1_000;
 /// How many powers of ten the round widths span. The widest is about 16 years.
 const WIDTH_DECADES: u32 = 15;
 
-/// Maps times to slices.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Slices {
     width_ns: u64,

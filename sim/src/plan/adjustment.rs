@@ -63,8 +63,7 @@ impl Plan {
         // The generator's adjustments are stored with the protection's fields in `own`, because the released
         // `Plan` cannot gain a field.
         let mut adjustments = self.own.adjustments.to_vec();
-        // The shrinker ends a minimal case early on purpose, so its actions are not checked. Only a minimal
-        // case has `shows`, the invariant that it violates.
+        // The shrinker ends a minimal case early on purpose, so its actions are not checked.
         let is_minimal_case = self.shows.is_some();
         if is_minimal_case {
             return adjustments;

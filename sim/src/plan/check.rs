@@ -56,7 +56,6 @@ pub(crate) fn ensure(is_valid: bool, location: impl Display, problem: impl Displ
     if is_valid { Ok(()) } else { Err(PlanError::wrong(location, problem)) }
 }
 
-/// Checks that `value` is in `min..=max`.
 pub(crate) fn ensure_in_range(
     location: impl Display,
     value: u64,
@@ -76,7 +75,6 @@ impl Plan {
         let format = self.format;
         ensure(format == FORMAT, "plan", format_args!("this build does not read format {format}"))?;
         self.check_node_count()?;
-        // `quiesce_us` is the time by which all faults must have ended.
         ensure(self.quiesce_us <= self.end_us, "plan", "quiesce_us comes after end_us")?;
         ensure(self.actions.len() <= MAX_ACTIONS, "plan", format_args!("more than {MAX_ACTIONS} actions"))?;
         ensure(self.faults.len() <= MAX_FAULTS, "plan", format_args!("more than {MAX_FAULTS} faults"))?;
@@ -108,20 +106,18 @@ impl Plan {
         Ok(())
     }
 
-    /// Checks that the protection's *vocabulary*, the ids that it declares, has every bug, kind of fault,
-    /// invariant and deviation that the plan names.
+    /// Checks that the protection's vocabulary has every bug, kind of fault, invariant and deviation that the
+    /// plan names.
     fn check_ids(&self) -> Result<(), PlanError> {
         let protection = self.protection.id();
         let vocabulary = self.protection.vocabulary();
         // Looking up the bugs fails on an unknown id.
         vocabulary.bugs(&self.bugs).map_err(|problem| PlanError::wrong("plan", problem))?;
-        // `swarm` records the level that swarm testing chose for each kind of fault.
         for kind in self.swarm.keys() {
             let mut declared_kinds = vocabulary.keys().filter_map(|key| key.kind.as_ref());
             let problem = format_args!("unknown variant `{kind}`, which is not a kind of fault");
             ensure(declared_kinds.any(|declared| declared.id == kind), "swarm", problem)?;
         }
-        // A minimal case names the invariant that it violates in `shows`.
         if let Some(violated_id) = &self.shows {
             let is_known = vocabulary.all_invariants().iter().any(|invariant| invariant.id == violated_id);
             ensure(is_known, "shows", format_args!("`{violated_id}` is not an invariant of {protection}"))?;
@@ -198,7 +194,6 @@ impl Plan {
         Ok(())
     }
 
-    /// Checks that there is a node of this id.
     pub(crate) fn node_exists(&self, node: NodeId, location: impl Display) -> Result<(), PlanError> {
         ensure(node.index() < self.nodes.len(), location, format_args!("there is no {node}"))
     }

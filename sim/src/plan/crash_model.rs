@@ -11,7 +11,6 @@ use groundhog_engine::host::observe::Step;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The limit of [`CrashModel::recent_replays`].
 pub(crate) const MAX_RECENT_REPLAYS: u32 = 1_000;
 
 /// The crash rules. Each is off by default.

@@ -165,7 +165,6 @@ impl Percentiles {
 }
 
 impl Plan {
-    /// The disk model, if the plan has one.
     pub(crate) fn disk_model(&self) -> Option<&DiskModel> {
         self.own.disk_model.as_deref()
     }

@@ -1,8 +1,5 @@
 //! `Entry` holds a part of a plan whose type only the protection knows, such as its configuration or the
 //! content of an action. The entry stores JSON text, and the protection reads and edits it as its own type.
-//!
-//! An entry may have a field `options`, with settings that were added after that type was released. The
-//! module `options` has the methods that handle this field.
 
 use super::Adjustment;
 use super::crash_model::CrashModel;

@@ -72,13 +72,7 @@ mod tests {
     /// A valid plan with both seeds set to `seed`.
     fn plan(seed: u64) -> Plan {
         // The fewest nodes that this benchmark plan allows.
-        let nodes = 9;
-        let messages_per_stream = 1;
-        Plan {
-            seed,
-            schedule_seed: seed,
-            ..benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash)
-        }
+        Plan { seed, schedule_seed: seed, ..benchmark_plans::admissions(9, 1, Crypto::KeyedHash) }
     }
 
     #[test]

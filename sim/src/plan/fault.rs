@@ -1,6 +1,4 @@
 //! The faults of a plan. Each has a start ([`When`]), an effect ([`FaultKind`]), and possibly an end.
-//!
-//! An *incarnation* is one boot of a node, numbered by [`Life`].
 
 mod clock;
 mod description;

@@ -1,7 +1,7 @@
 //! The JSON text of an [`Entry`](super::Entry), with a cache of its deserialized value.
 //!
-//! An entry is a protection-specific object in a plan, such as an action. The shrinker clones, validates and
-//! runs a plan many times, and the cache saves parsing the same entries each time.
+//! The shrinker clones, validates and runs a plan many times, and the cache saves parsing the same entries
+//! each time.
 
 use std::any::Any;
 use std::ops::Deref;

@@ -14,7 +14,6 @@ const MAX_MESSAGES: u64 = 100_000_000;
 /// The largest message, unless its protection has a lower limit.
 const MAX_MESSAGE_BYTES: u32 = 60_000_000;
 
-/// The running total of a plan's messages.
 #[derive(Default)]
 pub(crate) struct MessageTotal(u64);
 

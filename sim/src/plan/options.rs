@@ -1,4 +1,4 @@
-//! Reads and writes the `options` field of an [`Entry`], which is a JSON object in a plan, such as an action.
+//! Reads and writes the `options` field of an [`Entry`].
 //!
 //! The released Rust type of an entry cannot gain fields, so later settings go into a nested object instead.
 //! For example, a send action keeps its traffic schedule there: `{"do": "send", ..., "options": {...}}`. A

@@ -3,8 +3,6 @@
 //! A scenario describes a family of runs. Its *keys* are integer settings, which are grouped into *sections*.
 //! The scenario gives each key a fixed value or a distribution (a `Draw`). To generate a plan, these are
 //! sampled with seeded random streams (`Dice`). Each key is declared once, next to the code that samples it.
-//!
-//! *Swarm testing* varies the faults from seed to seed, by setting each kind of fault to off, light or heavy.
 
 use super::check::MAX_WAIT_US;
 use super::dice::{Dice, Draw};

@@ -156,9 +156,8 @@ impl Intensity {
     }
 }
 
-/// Scales the *ceiling* of a tolerated deviation, which limits how often a run may have it. Heavy faults may
-/// cause it more often, so the ceiling grows by the largest factor among the heavy kinds. A ceiling of 0
-/// stays 0.
+/// Scales the ceiling of a tolerated deviation. Heavy faults may cause it more often, so the ceiling grows by
+/// the largest factor among the heavy kinds. A ceiling of 0 stays 0.
 pub(super) fn scale_ceiling(scenario: &Scenario, levels: &Levels, ceiling: u64) -> u64 {
     let kinds = scenario.protection.vocabulary().keys().filter_map(|key| key.kind.as_ref());
     let heavy_kinds = kinds.filter(|kind| levels.get(kind.id) == Some(&Level::Heavy));

@@ -1,8 +1,7 @@
 //! Tests of swarm levels and of the keys that declare kinds of fault.
 //!
-//! Under swarm testing, each seed sets each *kind* of fault to off, light (the scenario's amount) or heavy (a
-//! multiple of it). A key of a fault section either declares a kind, or is a *detail* that swarm leaves
-//! alone, such as a duration. A protection's *vocabulary* lists its keys.
+//! A key of a fault section either declares a kind, or is a *detail* that swarm leaves alone, such as a
+//! duration.
 
 use super::*;
 use crate::plan::series::keys::SeriesKeys;

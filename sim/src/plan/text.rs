@@ -55,8 +55,7 @@ mod tests {
     #[test]
     fn a_plan_has_one_line_per_item_and_round_trips() {
         let nodes = 9;
-        let messages_per_stream = 1;
-        let plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
+        let plan = benchmark_plans::admissions(nodes, 1, Crypto::KeyedHash);
         let text = plan.to_json();
         assert_eq!(Plan::from_json(&text).expect("the output parses"), plan);
         let lines_with = |word: &str| text.lines().filter(|line| line.contains(word)).count();

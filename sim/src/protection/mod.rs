@@ -6,9 +6,6 @@
 //! The trait's methods come in three groups. The first describes the protection, and generates and validates
 //! its plans. The second prepares a run. The rest are callbacks from the world, which simulates the network,
 //! disks and clocks.
-//!
-//! A `Draft` is a plan that is being generated. An `Entry` is a JSON object in a plan whose fields the
-//! protection defines, such as an action. An *instrument* measures the throughput and latency of a run.
 
 mod vocabulary;
 

@@ -1,6 +1,4 @@
 //! Applies the same random operations to these collections and to the standard ones, and compares the results.
-//!
-//! A `SortedMap` stores its entries in sorted *chunks* of at most `MAX_CHUNK_ENTRIES` each.
 
 use super::map::MAX_CHUNK_ENTRIES;
 use super::{SortedMap, SortedSet};

@@ -1,6 +1,4 @@
 //! Access to nodes, disks and the network, for protections that define their own actions and faults.
-//!
-//! An incarnation (`Life`) is the time from one boot of a node to its next crash.
 
 use super::World;
 use super::clock::Clock;
@@ -59,7 +57,6 @@ impl World {
     /// # Panics
     /// If the node is down.
     pub fn crash_for_fault(&mut self, fault_index: usize, node: NodeId, crash_kind: Death, down_us: u64) {
-        // `survival` decides which of the node's unflushed changes survive this crash.
         self.end_incarnation(crash_kind, down_us, self.survival(fault_index, node));
     }
 

@@ -129,7 +129,6 @@ mod tests {
         const STALE_VALUE: u8 = 9;
         const VALUE: u8 = 7;
         let mut slots: Slots<u8, u8> = Slots::default();
-        // The argument of `open` is the slot's metadata, which does not matter here.
         let stale_key = slots.open(1);
         slots.free(stale_key);
         // The new slot takes the index that was just freed.

@@ -27,7 +27,6 @@ pub(super) struct CrashAtOperation {
     pub(super) phase: Phase,
 }
 
-/// A crash that waits for its trigger.
 #[derive(Debug)]
 struct ArmedCrash {
     /// Its index in the plan.
@@ -50,7 +49,6 @@ impl ArmedCrash {
     }
 }
 
-/// The progress of the plan's crashes.
 #[derive(Debug, Default)]
 pub(super) struct WaitingCrashes {
     armed: SortedMap<NodeId, Vec<ArmedCrash>>,

@@ -9,7 +9,7 @@
 //! an operation: `Before` it has any effect, when it has `Partly` taken effect, or `After` it has taken
 //! effect but before it returns.
 //!
-//! A stuck disk *holds* operations: they hang until that fault ends. All faults end at *quiescence*.
+//! A stuck disk *holds* operations: they hang until that fault ends.
 
 use super::World;
 use super::completions::SlotKey;
@@ -66,7 +66,6 @@ impl DiskCallMeta {
 
     /// The error with which the operation fails if a stuck disk gives up on it.
     fn error_after_hang(&self) -> DiskFault {
-        // `queue_class` is the kind of operation, except that an `O_DSYNC` write counts as a flush.
         match self.queue_class() {
             DiskOperation::Flush => DiskFault::FailedFlush,
             DiskOperation::FlushDirectory => DiskFault::FailedDirectoryFlush { read_only: false },
@@ -258,9 +257,7 @@ mod tests {
     #[test]
     fn a_file_takes_as_long_to_read_as_to_write() {
         // Any plan will do: only its disk profile is used.
-        let nodes = 9;
-        let messages_per_stream = 1;
-        let mut plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
+        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.profile.disk_latency.jitter_per_mille = 0;
         let path = DiskPath::new(DATA_DIRECTORY).join("file");
         let mut disk = new_disk(&plan, &path);
@@ -276,8 +273,7 @@ mod tests {
         let write = DiskRequest::Write { file: writer, offset: 0, bytes: vec![1; file_bytes].into() };
         disk.apply(&write, None).expect("there is room");
         for request in [write, DiskRequest::Read { file: reader }] {
-            let dsync = false;
-            let call = DiskCallMeta::new(NodeId(0), Life(0), 0, Request::Basic(request), dsync);
+            let call = DiskCallMeta::new(NodeId(0), Life(0), 0, Request::Basic(request), false);
             assert_eq!(call.latency_ns(&plan, &disk), transfer_units * plan.profile.disk_latency.transfer_ns);
         }
     }

@@ -22,7 +22,6 @@ pub struct DiskEffect {
     pub held_by_fault: Option<usize>,
 }
 
-/// An active disk fault.
 #[derive(Debug)]
 pub(super) struct ActiveDiskFault {
     /// The fault's index in the plan.

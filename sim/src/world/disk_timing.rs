@@ -1,8 +1,5 @@
 //! When a disk operation completes: its service time, and the queue in front of the disk.
 //!
-//! The plan's machine *profile* has the basic latencies. Its optional *disk model* refines them, and sets up
-//! the queues.
-//!
 //! A *call* is an operation in flight, identified by the key of its slot in `World::disk_calls`. Its *class*
 //! is its kind of operation, except that an `O_DSYNC` write counts as a flush. Each node has two FIFO queues,
 //! one for flushes and one for all other calls. A queue's *depth* limits how many calls it serves at once. A
@@ -30,7 +27,6 @@ const TRANSFER_UNIT_BYTES: u64 = 4096;
 /// because a long boot in which time never advances would count as a livelock.
 const INSTANT_LATENCY_NS: u64 = 1;
 
-/// The queues of one node's disk.
 #[derive(Debug, Default)]
 pub(super) struct DiskQueues {
     flushes: Queue,

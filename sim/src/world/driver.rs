@@ -1,4 +1,4 @@
-//! The main loop of a run.
+//! The *driver*: the main loop of a run.
 //!
 //! It alternates between two phases: the world handles the entries of its event queue that are due at the
 //! next instant, and then the executor polls the tasks that they woke until none is ready. After each
@@ -103,7 +103,6 @@ impl World {
         processed
     }
 
-    /// Handles one entry of the queue.
     fn process_entry(&mut self, entry: QueueEntry) {
         // The actor is shown as the cause of each event. It is kept only if the run tracks its tasks.
         if self.ready_tasks.tracks_task {

@@ -1,8 +1,7 @@
 //! Starts the faults that wait for a point in a node's execution instead of a time.
 //!
-//! Such a fault names a node, one of its incarnations (one boot, `Life`) and a [`TriggerPoint`]. The world
-//! calls a `begin_faults_at_*` method when a node reaches a point. Faults are identified by their index in
-//! the plan.
+//! Such a fault names a node, one of its incarnations and a [`TriggerPoint`]. The world calls a
+//! `begin_faults_at_*` method when a node reaches a point. Faults are identified by their index in the plan.
 //!
 //! A timed crash can also wait for such a point, but it counts from its start time instead of from a boot.
 //! `crash_triggers` counts the operations and steps for these crashes, and `wait_for_polls` the polls.
@@ -26,7 +25,6 @@ enum TriggerPoint {
     Poll(u64),
 }
 
-/// A fault that waits for a [`TriggerPoint`].
 #[derive(Debug)]
 struct WaitingFault {
     index: usize,
@@ -36,7 +34,6 @@ struct WaitingFault {
     remaining: u32,
 }
 
-/// All faults that wait for a trigger point.
 #[derive(Debug, Default)]
 pub(super) struct WaitingFaults {
     /// Indexed by point, so that reaching a point costs nothing for faults that wait elsewhere.

@@ -2,9 +2,6 @@
 //!
 //! The event queue starts a fault that has a start time. `fault_triggers` starts one that waits for a point
 //! in a node's execution, and `crash_triggers` handles crashes that combine the two.
-//!
-//! At the plan's `quiesce_us` the run *quiesces*: `quiescence` ends all faults at once, and none begins
-//! later, so that the nodes can recover.
 
 use super::World;
 use super::clock::{Clock, ClockChange};
@@ -23,7 +20,6 @@ use std::sync::Arc;
 pub struct ActiveFaults {
     /// The faults that begin at a certain disk operation, step or poll of a node.
     pub(super) waiting: WaitingFaults,
-    /// The active disk faults of each node.
     pub(super) disks: Vec<Vec<ActiveDiskFault>>,
     /// Whether each fault is active, by index in the plan.
     pub(super) is_active: Vec<bool>,

@@ -1,13 +1,7 @@
 //! Boots and crashes of nodes, and the state that the world keeps for each node.
 //!
-//! An *incarnation* lasts from one boot of a node to its next crash, and `Life` is its number. At each boot,
-//! the node's *engine*, which is the production code under test, *opens* by loading its state from disk.
-//!
-//! A crash (`Death`) is of one of two kinds. A process crash keeps the wall clock and the page cache. A power
-//! failure keeps durable data and an arbitrary part of the rest.
-//!
-//! Each node has a *fault record* of what faults did to it, from which invariants decide whether a violation
-//! is excused. `with_effects` changes the node's disk and adds any resulting loss of data to that record.
+//! At each boot, the node's *engine*, which is the production code under test, *opens* by loading its state
+//! from disk.
 
 use super::clock::Clock;
 use super::disk::{Disk, EffectOrigin};

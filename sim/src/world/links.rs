@@ -140,7 +140,6 @@ impl World {
         }
     }
 
-    /// Handles a frame whose delivery is due.
     pub(super) fn deliver(&mut self, handle: FrameHandle) {
         match self.network.deliver(self.timeline.now(), handle) {
             Delivery::Delivered { frame, duplicate, again: second_delivery } => {

@@ -2,9 +2,9 @@
 //!
 //! Log lines go only to the ledger's sink, which prints or collects the timeline. They are not counted,
 //! hashed or checked, so adding one never changes a fingerprint. Each line is attributed to the current
-//! *actor*: the task, or the part of the world, that is running.
+//! actor.
 //!
-//! Node code may log a message under a name of its own. Such an *alias* is shown in the timeline too.
+//! Node code may log a message under a name of its own. Such an alias is shown in the timeline too.
 
 use super::{Shared, World};
 use crate::ledger::alias::Alias;
@@ -44,7 +44,6 @@ pub(crate) fn capture<T>(shared: Shared, run: impl FnOnce() -> T) -> T {
         .with_ansi(false)
         .with_writer(writer)
         .with_filter(filter_fn(|metadata| crate_of(metadata) != ENGINE_CRATE));
-    // `madsim` is the executor that runs the nodes' tasks.
     let exclude_executor = filter_fn(|metadata| crate_of(metadata) != "madsim");
     tracing::subscriber::with_default(
         tracing_subscriber::registry().with(engine_layer).with(other_crates_layer).with(exclude_executor),

@@ -1,10 +1,10 @@
 //! Implements the engine's [`Machine`] trait (clocks, tasks, disk and processor) on the simulated world.
 //!
-//! An *incarnation* (`Life`) is one boot of a node. Each has its own machine. Once the incarnation has
-//! crashed, calls to its machine have no effect and their futures never complete.
+//! Each incarnation has its own machine. Once the incarnation has crashed, calls to its machine have no
+//! effect and their futures never complete.
 //!
-//! An operation that takes simulated time opens a *slot* in the world and returns a [`Wait`] future. The
-//! world fills the slot with the result when the operation completes, which wakes the task.
+//! An operation that takes simulated time opens a slot in the world and returns a [`Wait`] future. The world
+//! fills the slot with the result when the operation completes, which wakes the task.
 
 use super::completions::SlotKey;
 use super::disk::Request;

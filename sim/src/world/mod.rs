@@ -6,8 +6,7 @@
 //! event passes through [`World::record`] to the ledger, which hashes it and checks the invariants. The
 //! submodules add the other methods of [`World`].
 //!
-//! An *incarnation* (`Life`) is the time from one boot of a node to its next crash. *Quiescence* is the
-//! moment at which all faults end. *True time* is the simulation's own time, which no clock fault affects.
+//! *True time* is the simulation's own time, which no clock fault affects.
 
 mod access;
 pub mod clock;
@@ -103,7 +102,6 @@ pub const DATA_DIRECTORY: &str = "data";
 /// Everything that exists in one run.
 pub struct World {
     pub(crate) plan: Arc<Plan>,
-    /// The protection's own state for this run.
     protection_state: Box<dyn Any + Send>,
     /// The world's reference to itself, from which it creates [`Shared`] handles.
     shared: Weak<Mutex<Option<Box<World>>>>,
@@ -134,7 +132,6 @@ pub struct World {
     timers: Slots<Timer, ()>,
     /// Connections that one end has closed without the other end noticing yet.
     unnoticed_closes: Slots<UnnoticedClose, ()>,
-    /// Whether all faults have ended.
     quiesced: bool,
     /// Tracks each node's restarts and failures to start.
     recovery: Recovery,
@@ -188,7 +185,6 @@ impl World {
         self.timeline.schedule(at, QueueEntry::Own { node, number });
     }
 
-    /// The protection of the plan.
     pub(crate) fn protection(&self) -> Protected {
         self.plan.protection
     }

@@ -1,8 +1,7 @@
 //! The [`Node`] handle, which a protection's main task receives at each boot of a node.
 //!
-//! A handle belongs to one incarnation (`Life`), which lasts from that boot to the next crash. The task uses
-//! it to *open* the engine, the production code under test, which then loads its state from disk. The task
-//! reports the result with [`Node::ready`] or [`Node::open_failed`].
+//! A handle belongs to one incarnation. The task uses it to open the engine, and reports the result with
+//! [`Node::ready`] or [`Node::open_failed`].
 
 use super::disk::{Disk, Request};
 use super::lifecycle::{REOPEN_AFTER_US, StateProvider, Status};

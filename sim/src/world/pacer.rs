@@ -1,12 +1,10 @@
 //! Schedules the messages of steady traffic during a run, one at a time.
 //!
-//! An action of the plan that generates steady traffic has a *schedule*, which specifies its arrivals,
-//! warm-up and length. Each such action is one [`Flow`], whose messages go into `Timeline`, the world's event
+//! Each action of the plan that generates steady traffic is one [`Flow`], whose messages go into the event
 //! queue.
 //!
 //! In an *open loop*, messages are sent at generated times, whatever happens to earlier ones. In a *closed
-//! loop*, a fixed number of messages is in flight, and each is replaced when it *settles*, which means that
-//! it is delivered or lost.
+//! loop*, a fixed number of messages is in flight, and each is replaced when it is delivered or lost.
 
 use crate::metrics::Settled;
 use crate::plan::Plan;
@@ -23,13 +21,11 @@ const BACKOFF_NS: u64 = 10_000_000;
 /// How long it waits after a delivery, so that time advances even if links and processors take none.
 const TURNAROUND_NS: u64 = 1_000;
 
-/// The state of one scheduled action.
 struct Flow {
     start: SimTime,
     end: SimTime,
     /// The number of messages: in total for an open loop, and in flight at once for a closed loop.
     count: u32,
-    /// The number of messages scheduled so far.
     scheduled: u32,
     /// The remaining send times, in nanoseconds after `start`. `None` in a closed loop.
     send_times: Option<SendTimes>,

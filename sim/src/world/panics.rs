@@ -8,7 +8,6 @@ thread_local! {
     static LAST_PANIC: std::cell::RefCell<Panic> = const { std::cell::RefCell::new(Panic::Other(String::new())) };
 }
 
-/// A panic that was caught.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Panic {
     /// The standard library panicked because the simulation refused to start a thread.
@@ -22,7 +21,6 @@ pub(crate) enum Panic {
 /// The name of the threads that execute runs.
 pub(crate) const THREAD_NAME: &str = "groundhog-run";
 
-/// The last panic on this thread.
 pub(crate) fn last_panic() -> Panic {
     LAST_PANIC.with_borrow(Panic::clone)
 }

@@ -2,17 +2,14 @@
 //! states that each can leave. Crash sweeps are built on probes. They are unrelated to the probes that call a
 //! protection's engine with edge-case input.
 //!
-//! An incarnation (`Life`) is the time from one boot of a node to its next crash. Its crash points are the
-//! phases of its disk operations, and the steps that the engine reports while it commits or opens its store.
-//! An *image* is a disk state that a crash could leave, with the *survivors* that produce it: the unflushed
-//! changes that the crash keeps.
+//! The crash points of an incarnation are the phases of its disk operations, and the steps that the engine
+//! reports while it commits or opens its store.
 //!
 //! Each point also has a digest of the node's *externally visible* events so far, such as passing a message
 //! to the application. Two crashes that leave the same image are not equivalent if these events differ: after
 //! only one of them, acting on that message would be a repeat.
 //!
-//! *Quiescence* is the time at which all faults end. Probing changes no event, and a plan can reproduce every
-//! listed point and state.
+//! Probing changes no event, and a plan can reproduce every listed point and state.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::probe::*;

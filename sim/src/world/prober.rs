@@ -1,13 +1,4 @@
-//! Carries out a [`Probe`], from which a crash sweep learns where a node can crash. It records each crash
-//! point of one incarnation (one boot of a node, `Life`), with the disk states that a crash there could
-//! leave. The module `probe` defines the results.
-//!
-//! A crash's *survivors* are the unflushed changes that it keeps. An *image* is a disk state together with
-//! the survivors that produce it, so that a plan can list them to reproduce that state.
-//!
-//! Each point also has a digest of the *externally visible* events before it. A sweep skips a run as a repeat
-//! only if both the state and this digest are equal. If a message was acted on before only one of two
-//! crashes, the same state can be safe after one and unsafe after the other.
+//! Carries out a [`Probe`]. The module `probe` defines the results.
 //!
 //! The world calls a `probe_*` method at each phase of a disk operation, at each step of the engine and after
 //! each crash. These calls do nothing in a run without a probe.
@@ -31,7 +22,6 @@ use sha2::{Digest, Sha256};
 /// The numbers of the operations that a crash would interrupt, starting with the one that it strikes.
 type InterruptedOperations = Vec<u64>;
 
-/// The probe of one run.
 #[derive(Debug, Default)]
 pub(super) struct Prober {
     /// The incarnation whose crash points are listed, if any.
@@ -39,7 +29,6 @@ pub(super) struct Prober {
     /// The kinds of event that others can observe, such as passing a message to the application.
     visible_events: EventMask,
     results: Probed,
-    /// Whether the incarnation is running.
     is_running: bool,
     /// A hash chain over the incarnation's externally visible events so far.
     visible_events_digest: u128,
@@ -67,9 +56,9 @@ impl Prober {
         match event {
             Event::Booted { .. } if concerns_target => {
                 self.is_running = true;
-                // `late` tells the sweep that the probed startup was still running at quiescence, the end of
-                // all faults. No crash may follow that, so some of its points are missing. The flag is set
-                // now, and cleared if the node becomes ready or crashes first.
+                // `late` tells the sweep that the probed startup was still running at quiescence. No crash
+                // may follow that, so some of its points are missing. The flag is set now, and cleared if the
+                // node becomes ready or crashes first.
                 self.results.late = is_startup_only;
             }
             Event::Ready { .. } if concerns_target => self.results.late = false,

@@ -2,7 +2,7 @@
 //!
 //! Work starts on the first core to become free, never before it is submitted, and each core does one thing
 //! at a time. It takes its cost multiplied by the slowdowns that were active at submission. At quiescence,
-//! when all faults end, the remaining work returns to normal speed.
+//! the remaining work returns to normal speed.
 
 use super::completions::SlotKey;
 use crate::plan::Costs;
@@ -24,7 +24,6 @@ pub fn cost_ns(work: &Work, costs: &Costs) -> u64 {
 /// The cores of one node.
 #[derive(Clone, Debug)]
 pub struct Processor {
-    /// When each core finishes its queued work.
     busy_until: SmallVec<[SimTime; 8]>,
     slowdowns: SmallVec<[Slowdown; 1]>,
     /// Work that was submitted during a slowdown or queued behind such work, in submission order.

@@ -1,8 +1,8 @@
 //! Counts the tasks that can run, and limits how often tasks are polled.
 //!
 //! Simulated time may advance only when no task can run, and the executor does not report that. Each task
-//! therefore has its own waker, which keeps a count of the runnable tasks in [`ReadyTasks`]. The *driver* is
-//! the loop that advances simulated time, and it waits until that count is zero.
+//! therefore has its own waker, which keeps a count of the runnable tasks in [`ReadyTasks`]. The driver waits
+//! until that count is zero.
 //!
 //! Two limits stop a run that would never end: a budget of polls for the whole run, and a limit on the polls
 //! at one instant of simulated time, which detects livelock.

@@ -12,7 +12,6 @@ use crate::sorted::SortedSet;
 use crate::units::NodeId;
 use crate::words::counted;
 
-/// The results of the checks so far.
 #[derive(Default)]
 pub(super) struct ResourceAudit {
     counts: CaseCounts,
@@ -90,7 +89,6 @@ impl World {
             .then(|| format!("has {} more than when it became ready", counted(extra_tasks, "task")))
     }
 
-    /// Adds the results of the checks to the outcome.
     pub(super) fn report_resources(&mut self, outcome: &mut Outcome) {
         let Some(ResourceAudit { counts, mut violations }) = self.resource_audit.take() else { return };
         violations.truncate(MOST_VIOLATIONS_PER_INVARIANT);

@@ -1,7 +1,6 @@
 //! Creates a world from a plan, and fills its event queue with the first entries.
 //!
-//! The type of that queue is `Timeline`. It holds what is still due, unlike the timeline in a report. The
-//! `Pacer` schedules steady traffic, and its `window` is the period in which metrics are measured.
+//! The type of that queue is `Timeline`. It holds what is still due, unlike the timeline in a report.
 
 use super::completions::Slots;
 use super::disk::{Disk, DiskConfig};

@@ -3,9 +3,8 @@
 use super::{StateProvider, World};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// A handle to the world, shared by the driver and all machines. The *driver* is the loop that runs the event
-/// queue. A *machine* is the host through which a node's code reaches the world. A run has one thread, so the
-/// lock is never contended.
+/// A handle to the world, shared by the driver and all machines. A run has one thread, so the lock is never
+/// contended.
 #[derive(Clone)]
 pub struct Shared(pub(super) Arc<Mutex<Option<Box<World>>>>);
 

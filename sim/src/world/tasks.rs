@@ -1,10 +1,5 @@
 //! Wraps every task in a [`NodeTask`], which counts polls, detects livelock, catches panics and stops the
 //! task when its node crashes.
-//!
-//! Each task has its own waker, so that [`ReadyTasks`] can count the tasks that can run. Simulated time
-//! advances only when there are none: the last task to become idle wakes the *driver*, which advances it.
-//!
-//! An incarnation (`Life`) is the time from one boot of a node to its next crash.
 
 use super::Shared;
 use super::machine::SimMachine;

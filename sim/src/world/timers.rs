@@ -3,8 +3,8 @@
 //! the fault that stalls a handler.
 //!
 //! A timer occupies a slot in `World::timers`, with its [`Timer`] as the slot's metadata. Filling the slot
-//! fires the timer and wakes its task. A timer belongs to one incarnation (one boot of a node, `Life`). A
-//! sleep follows the node's monotonic clock even if its rate changes.
+//! fires the timer and wakes its task. A timer belongs to one incarnation. A sleep follows the node's
+//! monotonic clock even if its rate changes.
 
 use super::World;
 use super::completions::SlotKey;
@@ -96,7 +96,6 @@ impl World {
         self.open_timer(node, life, TimerKind::Release(tag))
     }
 
-    /// Fires a timer that is due.
     pub(super) fn complete_timer(&mut self, key: SlotKey) {
         let Some(timer) = self.timers.meta_if_waiting(key) else { return };
         // A change of the clock schedules a sleep again without cancelling its earlier queue entry, so this

@@ -1,10 +1,5 @@
 //! Implements [`View`], the invariants' read-only access to the simulated disks and nodes. The trait
 //! documents each method.
-//!
-//! Each node's *store* is a directory with one file per record. An empty *marker* file beside each record
-//! reveals if the record is lost. A file is *visible* if a read would return it now, whether or not it is
-//! durable. The *fault record* ([`NodeRecord`]) holds what faults did to a node and what it read. An
-//! [`Effect`] is one thing that a fault did. Effects are numbered in the order in which they happened.
 
 use super::disk::Disk;
 use super::lifecycle::NodeState;

@@ -1,7 +1,4 @@
 //! Tests that every setting is applied as requested, or that the plan records the adjustment.
-//!
-//! An *adjustment* is a plan's record that the generator used another value than the scenario asked for, or
-//! ignored a key.
 
 use crate::own_protection::vpn_scenario;
 use groundhog_sim::plan::{Draw, Key, Plan, Scenario, generate};

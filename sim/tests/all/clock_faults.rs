@@ -1,9 +1,5 @@
 //! Tests that each clock fault affects the intended clock and then ends.
 //!
-//! In `one_way_plan`, node 0 sends node 1 a message every 5 ms: 200 messages from 100 ms on, and 50 more
-//! after quiescence, the time (2 s) at which all faults end. Times are in microseconds unless a name gives
-//! another unit.
-//!
 //! A receiver rejects a message as `unverified` if, by its own clock, the message is more than 3 s in the
 //! future or older than its lifetime of 600 s.
 

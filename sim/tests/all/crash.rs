@@ -1,9 +1,4 @@
 //! Tests that each kind of crash happens at each kind of crash point, and that the node recovers.
-//!
-//! In `one_way_plan`, node 0 sends node 1 a message every 5 ms: 200 messages from 100 ms on, and 50 more
-//! after quiescence, the time (2 s) at which all faults end. Times are in microseconds unless a name gives
-//! another unit. The timeline reports a crash as `died`. `Life(n)` is a node's nth boot (incarnation),
-//! counted from 0.
 
 use crate::support::{
     RecordedRun, TimelineLine, assert_faults_ended, metric_counts, one_way_plan, record_passing_run,

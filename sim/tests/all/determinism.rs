@@ -1,7 +1,4 @@
 //! Tests that the plan alone determines a run, regardless of threads, other runs and observers.
-//!
-//! *Quiescence* is the time at which all faults end. An outcome's `cut` is the reason why its run was stopped
-//! early, if it was. Times are in microseconds unless a name gives another unit.
 
 use crate::support::{
     assert_faults_ended, burst, change_burst, fault_during, idle_plan, metric_counts, record_passing_run,
@@ -181,7 +178,6 @@ fn every_event_is_attributed_to_the_world_or_a_task_of_its_node() {
     let mut options = RunOptions::default();
     let sink_counts = Arc::clone(&per_task);
     options.ledger.sink = Some(Box::new(move |line| {
-        // `doer` is what caused the event, and `place` returns its node and boot, if it is a task.
         if let (Some((task_node, _)), Some(node)) = (line.doer.place(), line.node) {
             assert_eq!(task_node, node, "{} by {:?}", line.text, line.doer);
         }

@@ -1,10 +1,6 @@
 //! Tests that each disk fault takes effect, is visible to the engine or workload, and ends.
 //!
-//! In `one_way_plan`, node 0 sends node 1 a message every 5 ms: 200 messages from 100 ms on, and 50 more
-//! after quiescence, the time (2 s) at which all faults end. Times are in microseconds unless a name gives
-//! another unit.
-//!
-//! Every fault is on the receiver's disk. `Life(n)` is a node's nth boot (incarnation), counted from 0.
+//! Every fault is on the receiver's disk.
 
 use crate::support::{
     END_US, QUIESCE_US, RecordedRun, application_latency, assert_faults_ended, burst, change_burst,
@@ -33,8 +29,7 @@ fn first_operations(count: u32, operations: &[Op], fault: DiskFault) -> FaultKin
 
 /// A fault that affects every matching operation while it lasts.
 fn every_operation(operations: &[Op], fault: DiskFault) -> FaultKind {
-    let unlimited = 0;
-    first_operations(unlimited, operations, fault)
+    first_operations(0, operations, fault)
 }
 
 fn failed_batches(recorded: &RecordedRun) -> u64 {

@@ -1,5 +1,4 @@
-//! Tests the limit on crash images at its default size. A *crash image* is one state in which a power failure
-//! can leave a disk.
+//! Tests the limit on crash images at its default size.
 //!
 //! This is an integration test because it needs the optimised library.
 

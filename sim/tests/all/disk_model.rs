@@ -149,7 +149,7 @@ fn the_model_is_stored_in_the_plan_and_hidden_from_the_protection() {
     let (original, receiver) = flusher_plan(2, SERIAL);
     let mut read_back = Plan::from_json_of(&original.to_json(), &[original.protection]).unwrap();
     assert_eq!(read_back, original);
-    // `own` is the part of a plan that the protection reads and edits. Editing it must keep the disk model.
+    // Editing `own` must keep the disk model.
     assert_eq!(json!(read_back.own), json!({}));
     read_back.own.change(|own: &mut Value| assert_eq!(*own, json!({})));
     assert_eq!(reported_times_us((read_back, receiver)), [1_001, 2_001]);

@@ -1,7 +1,6 @@
 //! Tests attackers: how many streams a flood can occupy, and what is refused before admission.
 //!
-//! A *flood* sends one transaction from each of many new accounts, so each opens a stream. Node 0 is the
-//! victim, and is linked to nodes 1 and 3. Times are in microseconds unless a name gives another unit.
+//! Node 0 is the victim, and is linked to nodes 1 and 3.
 
 use crate::support::{RecordedRun, burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::Class;

@@ -1,9 +1,5 @@
 //! Tests that each link fault blocks, loses, duplicates or delays the intended frames, and then ends.
 //!
-//! In `one_way_plan`, node 0 sends node 1 a message every 5 ms: 200 messages from 100 ms on, and 50 more
-//! after quiescence, the time (2 s) at which all faults end. Times are in microseconds unless a name gives
-//! another unit.
-//!
 //! Checks for silence begin a few milliseconds after the fault, because earlier messages are still being
 //! admitted.
 

@@ -1,7 +1,4 @@
 //! End-to-end tests of mail: holding, draining and taking it, with crashes and lost carriers.
-//!
-//! *Mail* is an application message that other nodes, its carriers, store for an offline destination. The
-//! `mail` metric counts what happens to it.
 
 use crate::support::{burst, idle_plan, metric_counts, open_ended_fault};
 use groundhog_engine::streams::key::Class;

@@ -1,8 +1,4 @@
 //! Tests stalled handlers, slow processors and processing costs.
-//!
-//! In `one_way_plan`, node 0 sends node 1 a message every 5 ms: 200 messages from 100 ms on, and 50 more
-//! after quiescence, the time (2 s) at which all faults end. Times are in microseconds unless a name gives
-//! another unit.
 
 use crate::support::{
     QUIESCE_US, RecordedRun, application_latency, assert_faults_ended, burst, fault_during, one_way_plan,

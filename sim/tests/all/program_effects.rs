@@ -1,7 +1,4 @@
 //! Tests that the recorded effects of faults excuse and explain the violations of a third-party program.
-//!
-//! An *effect* is something that a fault really did, such as corrupting a file or undoing its creation. An
-//! invariant asks for the effects on the subject of a violation, and the report shows them as its cause.
 
 use groundhog_engine::host::disk::{DiskError, DiskPath};
 use groundhog_sim::invariants::{Explanation, FileId};

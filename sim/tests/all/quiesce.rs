@@ -1,5 +1,5 @@
-//! Tests that every kind of fault ends at *quiescence*, the plan's `quiesce_us`. No fault event follows it,
-//! and both recovery and dispatch complete within a bound.
+//! Tests that every kind of fault ends at quiescence. No fault event follows it, and both recovery and
+//! dispatch complete within a bound.
 //!
 //! The tests generate faults of every kind, and [`RecoveryChecker`] examines the events of each run.
 //! `GROUNDHOG_TEST_SEEDS` sets the number of random plans, and `GROUNDHOG_TEST_FROM` the seed that generates
@@ -94,7 +94,6 @@ fn kind_index(kind: &FaultKind) -> usize {
 /// The random values from which a fault is built.
 #[derive(Clone, Copy, Debug)]
 struct FaultParams {
-    /// The node that the fault affects.
     node: u16,
     /// Whether a link fault affects the link to the next node of the cycle, instead of the previous one.
     to_next_node: bool,
@@ -345,9 +344,7 @@ struct RecoveryChecker {
     /// The nodes that may refuse messages because of a damaged record.
     damaged: BTreeSet<NodeId>,
     quiesced: bool,
-    /// The active faults.
     active: BTreeSet<FaultId>,
-    /// The faults that ended at quiescence.
     ended_at_quiescence: BTreeSet<FaultId>,
     /// The nodes that are up and have opened their stores.
     ready: BTreeSet<NodeId>,

@@ -1,8 +1,4 @@
 //! Tests quotas: what passes, what is refused, and the effect of disk failures and crashes.
-//!
-//! A quota is a token bucket for each origin and class. It holds `message_burst` messages, and refills at
-//! `messages_per_s`; bytes are limited in the same way. Times are in microseconds unless a name gives another
-//! unit.
 
 use crate::support::{RecordedRun, burst, fault_during, idle_plan, metric_counts, record_passing_run};
 use groundhog_engine::streams::key::Class;
@@ -13,7 +9,6 @@ use groundhog_sim::units::{FaultId, NodeId};
 const SENDER: NodeId = NodeId(0);
 const RECEIVER: NodeId = NodeId(1);
 
-/// The production limits.
 const PRODUCTION: Quota = Quota {
     messages_per_s: 8,
     message_burst: 32,

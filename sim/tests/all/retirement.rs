@@ -1,9 +1,5 @@
 //! Tests the retirement of spent streams. The invariants must hold after a crash or disk failure at every
 //! point of the retiring batch: no record stays missing, and no message is dispatched twice.
-//!
-//! A stream is *spent* once no copy of its transactions can be valid. The next admission then *retires* it,
-//! which removes its record. `Life(n)` is a node's nth boot (incarnation), counted from 0. Times are in
-//! microseconds unless a name gives another unit.
 
 use crate::support::{RecordedRun, burst, idle_plan, record_passing_run, record_run};
 use groundhog_engine::host::observe::Step;

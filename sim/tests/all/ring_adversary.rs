@@ -1,7 +1,6 @@
 //! Tests attackers on a ring, both behind honest relays and directly connected to their victim.
 //!
-//! The ring is a Chord overlay. A *flood* sends one transaction from each of 20 new accounts, and the victim
-//! charges each new stream to the slot of the connection on which it arrived.
+//! Each flood sends one transaction from each of 20 new accounts.
 
 use crate::support::ring::{SECOND_US, action_at, ring_plan};
 use crate::support::{RecordedRun, burst, record_passing_run};
@@ -30,8 +29,7 @@ fn choose_roles(plan: &Plan) -> Roles {
     let order = Order::new(nodes().map(|node| account(plan.seed, node)));
     let view = |node| {
         let mut view = View::default();
-        let successors = 3;
-        view.refresh(&order, node, successors, |_| true);
+        view.refresh(&order, node, 3, |_| true);
         view
     };
     let views: Vec<View> = nodes().map(view).collect();

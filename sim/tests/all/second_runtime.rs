@@ -1,8 +1,6 @@
 //! Tests a node that is accidentally run twice. The second *runtime* has the same key and a copy of the
 //! node's disk, so both sign the same sequences. The tests check the receiver's verdicts, the tolerated
 //! deviations, and the second runtime's start and end.
-//!
-//! Times are in microseconds unless a name gives another unit.
 
 use crate::support::{RecordedRun, burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::Class;

@@ -76,8 +76,7 @@ impl Runner for FakeRunner<'_> {
 /// 24 bursts among nine nodes, and eight crashes.
 fn large_plan() -> Plan {
     let nodes = 9;
-    let messages_per_stream = 3;
-    let mut plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::Ed25519);
+    let mut plan = benchmark_plans::admissions(nodes, 3, Crypto::Ed25519);
     plan.actions.truncate(ACTION_COUNT);
     plan.schedule_seed = ORIGINAL_SCHEDULE_SEED;
     plan.quiesce_us = plan.end_us / 2;

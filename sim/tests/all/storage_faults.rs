@@ -1,9 +1,7 @@
 //! The unmodified engine under faults that destroy stored data. Every violation must be excused by a recorded
 //! effect.
 //!
-//! An *effect* is something that a fault really did to a record. An excused violation is counted as a
-//! tolerated deviation. `GROUNDHOG_STORAGE_SEEDS` sets the number of random plans. Times are in microseconds
-//! unless a name gives another unit.
+//! `GROUNDHOG_STORAGE_SEEDS` sets the number of random plans.
 
 use crate::support::{burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::{Class, Table};

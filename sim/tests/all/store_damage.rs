@@ -1,8 +1,7 @@
 //! Damage to a store affects only the streams whose records it touches.
 //!
 //! A *store act* changes a node's files from outside, as an operator or a failing disk would. The node is
-//! usually stopped meanwhile, and finds the damage when it reopens its store. Times are in microseconds
-//! unless a name gives another unit.
+//! usually stopped meanwhile, and finds the damage when it reopens its store.
 
 use crate::support::{RecordedRun, burst, idle_plan, record_passing_run, record_run};
 use groundhog_engine::streams::key::{Class, Table};

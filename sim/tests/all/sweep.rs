@@ -1,12 +1,5 @@
 //! Tests the crash sweep: a small group commit passes at every crash point, injected bugs are found, and each
 //! finding is an ordinary plan.
-//!
-//! A sweep first *surveys* a plan to list each node's crash points, and then explores them. It runs the rest
-//! of the plan from every *image*: a state in which a crash at that point can leave the disk. At depth 1 and
-//! 2 it also crashes during the recoveries, and a `Tally` has one `Level` of counts for each depth. A *probe*
-//! records the points and images of one boot (`Life`) without changing the run.
-//!
-//! Times are in microseconds unless a name gives another unit.
 
 use crate::support::{burst, idle_plan};
 use groundhog_engine::host::observe::Step;
@@ -57,12 +50,10 @@ fn repeated_burst(id: u32, class: Class) -> Action {
         .with_id(id)
 }
 
-/// A sweep runner that runs jobs sequentially.
 struct SequentialRunner {
     invariants: InvariantSelection,
     /// The number of runs left before it is interrupted.
     runs_left: usize,
-    /// Whether to stop after the first violation.
     stops_at_first: bool,
     found_violation: bool,
 }
@@ -115,7 +106,6 @@ fn explore_checked(plan: &Plan, node: NodeId, points: Range<u64>, depth: u8) -> 
         &mut SequentialRunner::with_all_invariants(),
     );
     assert_eq!(stopped, None);
-    // `beyond` counts the crashes that have more images than the limit.
     assert!(tally.has_passed() && tally.levels.iter().all(|level| level.beyond == 0), "{tally:#?}");
     tally.levels
 }
@@ -219,7 +209,6 @@ fn probing_does_not_change_the_fingerprint() {
     let plan = group_commit_plan(DiskProfile::Strict);
     let unprobed = run(&plan, RunOptions::default()).expect("the plan runs");
     for node in [SENDER, RECEIVER] {
-        // With `opening`, the probe stops once the store is open.
         for (life, opening) in [(Life(0), false), (Life(0), true), (Life(1), true)] {
             let life = ProbedIncarnation {
                 node,
@@ -240,7 +229,6 @@ fn probing_does_not_change_the_fingerprint() {
 fn crash_points_record_output_only_after_the_store_has_opened() {
     let points = crash_points(&group_commit_plan(DiskProfile::Strict), SENDER);
     let opened_index = points.iter().position(|point| is_at_step(point, Step::Opened, 1)).expect("it opens");
-    // `given_out` is a digest of the node's externally visible events so far, or 0 if there were none.
     assert!(points[..=opened_index].iter().all(|point| point.given_out == 0));
     let final_output = points.last().expect("points").given_out;
     assert!(
@@ -283,7 +271,6 @@ fn a_crash_without_survivors_omits_the_field_and_is_not_probed() {
 
 #[test]
 fn invalid_survivors_are_rejected() {
-    // `kept` lists the indices of the surviving changes, out of `of` changes.
     for (survivors, expected_error) in [
         (Some(Survivors { of: 3, kept: vec![1, 0] }), "not in order"),
         (Some(Survivors { of: 3, kept: vec![1, 1] }), "listed twice"),
@@ -304,8 +291,7 @@ fn a_sweep_replaces_a_planned_crash_only_at_the_same_point() {
     plan.faults = vec![receiver_crash(FaultId(3), operation(30, Phase::After), Death::Process, None)];
     let points = crash_points(&plan, RECEIVER);
     let last = points.last().expect("points");
-    // The planned crash ends the boot, so it is at the last point. `own` lists the planned crashes of a
-    // point.
+    // The planned crash ends the boot, so it is at the last point.
     assert_eq!((last.at, &last.own[..]), (operation(30, Phase::After), &[FaultId(3)][..]));
     let first_index = points.len() as u64 - 4;
     let levels = explore_checked(&plan, RECEIVER, first_index..points.len() as u64, NO_NESTING);
@@ -354,7 +340,6 @@ fn first_failing_plan(bug: &str, invariant: &str, node: NodeId, depth: u8) -> Pl
         let (tally, _) = explore(&plan, &survey, &settings, node, index..index + 1, &mut runner);
         assert_eq!(tally.failed, None);
         if let Some(finding) = tally.broken.get(invariant) {
-            // `struck` adds the finding's crashes to the plan.
             return struck(&plan, &finding.deaths);
         }
     }

@@ -8,7 +8,6 @@ use groundhog_sim::plan::{Notation, generate};
 #[test]
 fn a_third_party_program_gets_traffic_and_throughput() {
     let scenario = vpn_scenario(&[
-        // A rate is a fixed-point number, in which `Notation::ONE` is 1.
         ("traffic.rate_per_s", 20 * Notation::ONE),
         ("traffic.senders", 4),
         ("load.bursts", 0),

@@ -1,6 +1,4 @@
 //! Tests that every message is dispatched exactly once: directly, relayed, reordered or replayed.
-//!
-//! Times are in microseconds unless a name gives another unit.
 
 use crate::support::{burst, idle_plan, instant_fault, record_passing_run};
 use groundhog_engine::streams::key::Class;
@@ -27,7 +25,6 @@ fn a_relay_forwards_messages_and_writes_nothing() {
     let recorded = record_passing_run(&plan);
     assert_eq!(recorded.outcome.dispatched, 40);
     assert_eq!(recorded.events_at(NodeId(1), "relay").count(), 40);
-    // A `transition` event is a change to a node's replay tables.
     assert_eq!(recorded.events_at(NodeId(1), "transition").count(), 0, "a relay's tables never change");
     assert_eq!(recorded.events_at(NodeId(2), "dispatch").count(), 40);
 }

@@ -116,7 +116,6 @@ impl std::fmt::Display for Flaky {
 }
 
 impl Flaky {
-    /// Describes one of the runs.
     fn describe_run(&self, fingerprint: [u8; 32], violated: bool) -> String {
         let hex: String = fingerprint.iter().map(|byte| format!("{byte:02x}")).collect();
         format!("{hex} and {} {}", if violated { "violated" } else { "did not violate" }, self.invariant)

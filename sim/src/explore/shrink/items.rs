@@ -1,11 +1,8 @@
 //! Selects the *items* of a plan, which are its actions and faults, and builds candidates without them.
 //!
-//! Removing a crash renumbers the node's later incarnations (boots, `Life` in the code), so a fault aimed at
-//! one of them might never trigger. A removal therefore gives up to two candidates: one with adjusted
-//! incarnation numbers, and one with the old numbers.
-//!
-//! In each function, `run` is the result of running `plan`. It holds the violation (`broken`), and the time
-//! at which each fault first took effect (`began`).
+//! Removing a crash renumbers the node's later incarnations, so a fault aimed at one of them might never
+//! trigger. A removal therefore gives up to two candidates: one with adjusted incarnation numbers, and one
+//! with the old numbers.
 
 use super::CandidateResult;
 use super::node_ids::{nodes_of_action, nodes_of_fault};
@@ -49,7 +46,6 @@ pub(super) fn items_by_nodes(plan: &Plan, is_wanted: impl Fn(&SortedSet<NodeId>)
 pub(super) fn actions_by_kind(plan: &Plan) -> Vec<SortedSet<Item>> {
     let mut kinds: SortedMap<Option<String>, SortedSet<Item>> = SortedMap::new();
     for action in &plan.actions {
-        // An action is JSON, whose field `do` holds its kind.
         let kind = action.act.fields().get("do").map(ToString::to_string);
         kinds.entry(kind).or_default().insert(Item::Action(action.id));
     }

@@ -1,8 +1,6 @@
-//! Shrinking passes that merge two actions into one burst. A burst is an action that repeats `count` times,
-//! `every_us` apart.
+//! Shrinking passes that merge two actions into one burst.
 //!
-//! Each protection defines its own actions, so the passes edit an action's JSON (`Action::act`). The field
-//! `do` holds its kind, and `act.number(name)` is 0 for a missing field.
+//! Each protection defines its own actions, so the passes edit an action's JSON (`Action::act`).
 
 use super::node_ids::nodes_of_action;
 use super::search::Search;
@@ -132,9 +130,7 @@ mod tests {
     #[test]
     fn bursts_with_only_a_count_are_merged() {
         // Any valid plan will do, because its actions are replaced with two bursts of two messages.
-        let nodes = 9;
-        let messages_per_stream = 1;
-        let mut plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
+        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         let burst = Action { act: Entry::of(&json!({"count": 2})), ..plan.actions[0].clone() };
         plan.actions = vec![burst.clone(), burst];
         let candidates = merge_candidates(&plan, 0, 1);

@@ -10,8 +10,8 @@
 //! cores.
 //!
 //! A *costly* plan has many messages or runs an external program, so it gets only the passes that need few
-//! runs. A *schedule seed* decides the order in which tasks are polled. A removal can change that order and
-//! hide the failure, so the last passes try each candidate under several schedule seeds.
+//! runs. A removal can change the order in which tasks are polled and hide the failure, so the last passes
+//! try each candidate under several schedule seeds.
 
 mod assumptions;
 mod confirm;
@@ -91,7 +91,6 @@ pub fn shrink(
     }
     let minimal = search.best.clone();
     let search_runs = search.runs;
-    // `needs_bugs` is set if the original passes without its injected bugs. The search keeps that true.
     let holds_without_bugs = search.needs_bugs.then_some(true);
     // The runs of the search are not hashed, so no fingerprint is known yet.
     let minimal_run = confirm_failure(&minimal, invariant, runner, Stage::Shrunk, None)?;
@@ -103,7 +102,6 @@ pub fn shrink(
         runs: search_runs + CONFIRMATION_RUNS,
         one_minimal,
         holds_without_bugs,
-        // `shows` marks the plan as a minimal case of this invariant.
         plan: Plan { shows: Some(invariant.to_owned()), regression: None, ..minimal },
     })
 }
@@ -131,8 +129,7 @@ fn second_attempt(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 /// Makes large removals first, then repeats all passes until none makes progress.
 fn reduce(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     search.run_pass(remove::coarse_pass)?;
-    // `refine` needs hundreds of runs, so first try to make a costly plan cheap. `run_pass` returns whether
-    // the pass made progress.
+    // `refine` needs hundreds of runs, so first try to make a costly plan cheap.
     while search.is_costly() && search.run_pass(remove_expensive_work)? {}
     // An external program stops here, and skips the loop below. It has one task per node, so other schedules
     // rarely justify their cost.

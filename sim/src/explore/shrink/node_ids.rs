@@ -112,7 +112,6 @@ pub(super) fn renumbered(plan: &Plan, order: &[NodeId]) -> Plan {
     renumbered.links.sort_by_key(|link| (link.a, link.b, link.number));
     let mut rename = |node: NodeId| new_ids.get(&node).copied();
     rename_in_actions_and_faults(&mut renumbered, &mut rename);
-    // `own` holds the protection's top-level fields, such as the server.
     renumbered.own.change(|own: &mut Value| rename_in_fields(own, node_fields_of(plan), &mut rename));
     renumbered
 }

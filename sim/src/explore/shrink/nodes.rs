@@ -2,7 +2,7 @@
 //!
 //! A node's id is its index, so the remaining nodes are renumbered. A node's random values depend on its id,
 //! so renumbering can make the failure disappear. The passes therefore try several orders of the nodes, and
-//! other seeds. Every pass starts from `search.best`, the simplest failing plan so far.
+//! other seeds.
 //!
 //! An *order* lists the nodes to keep: `order[id]` becomes node `id`.
 

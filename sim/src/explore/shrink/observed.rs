@@ -33,7 +33,6 @@ pub fn shrink_observed(
         one_minimal,
         // If the original passes without its injected bugs, the search ensures that the result does too.
         holds_without_bugs: search.needs_bugs.then_some(true),
-        // `shows` marks the plan as a minimal case of this invariant.
         plan: Plan { shows: Some(invariant.to_owned()), regression: None, ..search.best },
     })
 }

@@ -3,7 +3,7 @@
 //!
 //! The functions here visit the values that may be simplified. The shrinker moves each towards its *default*,
 //! which is an unremarkable value for a field of that name, so that only the values that matter stand out in
-//! a minimal case. The protection's `Vocabulary` describes the fields that the protection adds.
+//! a minimal case.
 
 use crate::plan::Plan;
 use crate::protection::Vocabulary;
@@ -57,7 +57,6 @@ impl<'v> Defaults<'v> {
 
     /// The default of a field. Objects, and strings without a known default, keep their `value`.
     pub(super) fn default_of(&self, field: &str, value: &Value) -> Value {
-        // `usual` lists the protection's defaults that are not 0.
         let protection_default = self.vocabulary.usual.iter().find(|(name, _)| *name == field);
         let known =
             protection_default.map(|(_, number)| (*number).into()).or_else(|| simulator_default(field));
@@ -150,7 +149,6 @@ pub(super) fn with_value_replaced(plan: &Plan, index: usize, replacement: &Value
     parse_tree(plan, tree)
 }
 
-/// Parses an edited JSON tree of `plan`.
 pub(super) fn parse_tree(plan: &Plan, tree: Value) -> Option<Plan> {
     let parsed: Plan = serde_json::from_value(tree).ok()?;
     // JSON holds only the protection's id, which resolves only to a registered protection. Keep the original.

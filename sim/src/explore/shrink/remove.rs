@@ -1,9 +1,8 @@
-//! Shrinking passes that remove parts of a plan. An *item* is an action or a fault, and a *chunk* is a
-//! group of consecutive items that are removed together.
+//! Shrinking passes that remove parts of a plan. A *chunk* is a group of consecutive items that are removed
+//! together.
 //!
 //! `coarse_pass` runs once, and removes large groups of items. `fine_pass` then runs repeatedly, and removes
-//! small groups and single items, nodes, links and injected bugs. Every step starts from `search.best`, the
-//! simplest failing plan so far, and `search.best_run`, the result of running that plan.
+//! small groups and single items, nodes, links and injected bugs.
 
 use super::items::{
     Item, actions_by_kind, all_faults, candidates_without, faults_that_never_began, items_by_nodes,
@@ -208,8 +207,7 @@ fn trim_burst_starts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 }
 
 /// Removes single items while shifting the triggers of the remaining faults slightly, because removing a
-/// message renumbers the operations after it. A *trigger* is the moment that a fault waits for, such as the
-/// Nth disk operation.
+/// message renumbers the operations after it.
 fn remove_and_retarget(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let items = items_by_time(&search.best, &search.best_run);
     if items.len() > MAX_ITEMS_FOR_COSTLY_PASSES {

@@ -1,15 +1,13 @@
-//! The state of shrinking. A `Search` holds the *best* plan, which is the simplest failing one so far. A
-//! *pass* is a function that proposes one kind of edit to it, and the edited plans are *candidates*.
+//! The state of shrinking. A `Search` holds the *best* plan, which is the simplest failing one so far.
 //!
 //! A candidate becomes the best plan if it violates the same invariant, is *lighter* (simpler, as measured by
-//! `Weight`) and keeps the original's `Assumptions`. Those exclude violations that are not bugs, such as one
-//! that comes from clocks beyond the protection's tolerance.
+//! `Weight`) and keeps the original's `Assumptions`.
 //!
 //! A plan *needs its bugs* if it violates the invariant only with its injected bugs enabled. If the original
 //! needs them, the minimal case must too, because it would otherwise show an unrelated failure.
 //!
-//! A *trial* is a run of one candidate with one schedule seed, which decides the order in which tasks are
-//! polled. A trial that did not violate the invariant is never repeated.
+//! A *trial* is a run of one candidate with one schedule seed. A trial that did not violate the invariant is
+//! never repeated.
 
 use super::assumptions::Assumptions;
 use super::confirm::CONFIRMATION_RUNS;
@@ -28,7 +26,6 @@ pub(super) struct Checkpoint {
     run: CandidateResult,
 }
 
-/// A search for a smaller plan.
 pub(super) struct Search<'r> {
     invariant: &'r str,
     runner: &'r mut dyn Runner,
@@ -54,9 +51,7 @@ pub(super) struct Search<'r> {
     /// How often `simplify_triggers` has run, by the number of actions and faults in the best plan. That pass
     /// moves the points at which faults strike. It is expensive, so its rounds are limited for each number.
     pub(super) trigger_rounds: SortedMap<usize, u32>,
-    /// The number of runs so far.
     pub(super) runs: u64,
-    /// How many candidates were accepted.
     accepted_count: u64,
 }
 
@@ -304,8 +299,6 @@ impl<'r> Search<'r> {
         let without_bugs = Plan { bugs: Vec::new(), ..self.best.clone() };
         match self.fails_without_bugs(&without_bugs) {
             Ok(fails) => !fails,
-            // Unlike `first_violating`, `Runner::run` ignores the deadline. `breaks` is true if the run
-            // violates the invariant.
             Err(OutOfTime) => self.runner.run(self.invariant, &without_bugs).is_ok_and(|run| !run.breaks()),
         }
     }
@@ -326,7 +319,6 @@ impl<'r> Search<'r> {
         self.weight = Weight::of(&plan);
         self.best = plan;
         self.best_run = run;
-        // `Runner::at` is the callback that reports the progress of the search.
         self.runner.at(Size::of(&self.best), self.runs);
     }
 }
@@ -336,7 +328,6 @@ fn is_violated_at_end(run: &CandidateResult) -> bool {
     run.broken.as_ref().is_some_and(|violation| violation.at >= run.covered)
 }
 
-/// One run of a candidate.
 struct Trial {
     /// The candidate's index in the list that was passed to `accept_first_failing`.
     index: usize,

@@ -3,10 +3,8 @@
 //! They edit the plan's *instants*: the times of its actions and faults, `quiesce_us`, by which all faults
 //! have ended, and `end_us`. A *gap* is the time between two consecutive instants.
 //!
-//! Every pass starts from `search.best`, the simplest failing plan so far. `search.best_run` is its result,
-//! with the violation (`broken`) and the simulated time that the run lasted (`covered`). `search.bisect`
-//! takes candidates from the largest change to the smallest, and looks for the largest that still fails. That
-//! is why the factors below are in descending order.
+//! `Search::bisect` takes candidates from the largest change to the smallest, so the factors below are in
+//! descending order.
 
 use super::OutOfTime;
 use super::search::Search;

@@ -1,7 +1,7 @@
 //! Changes when a plan's faults strike, to make a minimal case easier to read and to help it shrink further.
 //!
-//! A fault's *trigger* is its field `at`. It is a time, or the Nth disk operation, task poll or step in one
-//! incarnation (`Life`) of a node. A *step* is a named stage that the engine reports, such as a rename.
+//! A fault's *trigger* is its field `at`: a time, or the Nth disk operation, task poll or step in one
+//! incarnation of a node.
 //!
 //! An operation or poll number means nothing to a reader, so `simplify_triggers` replaces it with a step or a
 //! time. Removing earlier work changes these numbers, so `with_shifted_triggers` proposes nearby ones.

@@ -1,13 +1,8 @@
 //! Shrinking passes that make a plan's values easier to read. They drop optional values, reset others to
 //! their defaults, and lower or round numbers.
 //!
-//! `search.best` is the simplest failing plan so far. A pass proposes candidates, and the search *accepts*
-//! one as the new best plan if it still fails. Small and round numbers count as simple, so 1,000 can replace
-//! 987.
-//!
 //! Each protection has its own fields, so the passes edit the plan's JSON (`tree`) and know a field only by
-//! its name. A *burst* is an action that sends `count` messages, and a *replay* is an action that sends one
-//! of their packets again.
+//! its name.
 
 use super::OutOfTime;
 use super::numbers::{is_repetition_field, simpler_than};

@@ -92,9 +92,9 @@ fn detail_costs(plan: &Plan) -> DetailCosts {
     costs
 }
 
-/// The cost of a fault's *trigger*, the condition that starts it, counted as a number of extra values. A
-/// crash is easiest to understand if it strikes at a step of the engine, and any other fault if it starts at
-/// a time. Operation and poll numbers mean little to a reader, so they cost more.
+/// The cost of a fault's trigger, counted as a number of extra values. A crash is easiest to understand if it
+/// strikes at a step of the engine, and any other fault if it starts at a time. Operation and poll numbers
+/// mean little to a reader, so they cost more.
 ///
 /// The costs are far apart so that a plainer trigger still wins if it needs a few more values in the JSON.
 fn trigger_cost(fault: &Fault) -> u64 {

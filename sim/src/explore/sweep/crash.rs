@@ -50,7 +50,6 @@ impl fmt::Display for SweptCrash {
             When::Step { step, count, .. } => write!(f, "at step {} {count}", step.id())?,
             When::Time { .. } | When::Poll { .. } => unreachable!("a sweep strikes at operations and steps"),
         }
-        // `of` is the number of unflushed changes, and `kept` lists those that survive.
         match self.survivors.of {
             0 => Ok(()),
             total => write!(f, ", keeping {} of {total} changes", self.survivors.kept.len()),

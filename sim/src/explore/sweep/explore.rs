@@ -1,7 +1,7 @@
 //! The search of a crash sweep, which looks for violations by rerunning a plan with added crashes.
 //!
-//! At *depth* 0, a node crashes at one point of its first incarnation (boot). Each further depth adds a crash
-//! during the recovery from the previous one. The search is breadth-first:
+//! At *depth* 0, a node crashes at one point of its first incarnation. Each further depth adds a crash during
+//! the recovery from the previous one. The search is breadth-first:
 //!
 //! 1. A run with a [`Probe`] lists the crash points, and the disk states that a crash at each can leave.
 //! 2. Each state becomes a `Branch`: the crashes so far, plus one that leaves this state.
@@ -61,7 +61,6 @@ struct Explorer<'a> {
     survey: &'a Survey,
     settings: &'a Settings,
     runner: &'a mut dyn Runner,
-    /// The branches taken so far.
     visited: SortedSet<BranchKey>,
     /// The counts and findings of all runs.
     tally: Tally,
@@ -106,8 +105,7 @@ impl Explorer<'_> {
         let mut branches = Vec::new();
         for (first_point, point) in selected.enumerate() {
             let root = Branch { first_point, output_digest: 0, crashes: Vec::new() };
-            let depth = 0;
-            self.add_branches(depth, &root, point, &mut branches);
+            self.add_branches(0, &root, point, &mut branches);
         }
         Ok(branches)
     }
@@ -175,7 +173,6 @@ impl Explorer<'_> {
         if has_new_violation {
             return Vec::new();
         }
-        // `late` means that the recovery outlasted the period with faults, so its end cannot be swept.
         self.tally.level_mut(depth).late += u64::from(probed.late);
         probed.points
     }
@@ -228,9 +225,7 @@ impl Explorer<'_> {
         for (kind, crash_images) in [(Death::Process, point.process), (Death::Power, point.power)] {
             let CrashImages { seen: image_count, images, more: exceeds_limit } = crash_images;
             depth_counts.images += image_count;
-            // `beyond` counts the crashes that could leave more disk states than the limit.
             depth_counts.beyond += u64::from(exceeds_limit);
-            // `survivors` specifies which unflushed changes the crash must keep to leave `state`.
             for (state, survivors) in images {
                 let key = BranchKey { first_point, output_digest, last_crash_kind: kind, disk_state: state };
                 // Keys of depth 0 are stored too, so that a recovery crash that changes nothing is skipped.
@@ -247,7 +242,6 @@ impl Explorer<'_> {
     }
 }
 
-/// Describes why a run was stopped early.
 fn describe_cut(cut: &Cut) -> String {
     match cut {
         Cut::Polls { limit, .. } => format!("a run used more than {limit} polls"),

@@ -4,7 +4,7 @@
 //! results. The sweep uses no threads or real time; the caller supplies a [`Runner`].
 //!
 //! There is a crash point before, within and after each disk operation, and at each step that the node's code
-//! reports. Both a process crash and a power failure are tried at each. Every distinct disk state (*image*)
+//! reports. Both a process crash and a power failure are tried at each. Every distinct disk state (image)
 //! that they can leave gets one run to the end of the plan, with all invariants enabled. Anything that is
 //! skipped is counted.
 //!

@@ -1,9 +1,6 @@
 //! Finds the crash points of a plan before it is swept, by running the plan with a [`Probe`] that lists them.
 //!
 //! The sweep crashes exactly these points, so their count is the total in `N of N crash points tried`.
-//!
-//! A *crash point* is an instant at which the sweep can crash a node: a step that the node's code reports, or
-//! a *phase* of a disk operation (before, during or after it).
 
 use super::{Job, JobResult, Probe, ProbedIncarnation, Runner, Settings, SweepError};
 use crate::outcome::Violation;

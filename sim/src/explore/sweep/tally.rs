@@ -1,5 +1,5 @@
 //! The results of a crash sweep: how many crash points and disk images it covered, and the problems that it
-//! found. A *disk image* is one state of the disk that a crash could leave.
+//! found.
 
 use super::SweptCrash;
 use serde::{Deserialize, Serialize};

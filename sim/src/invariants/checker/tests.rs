@@ -52,8 +52,7 @@ fn run_two_checkers(events: u64, is_complete: bool) -> Outcome {
 #[test]
 fn counts_of_different_checkers_add_up() {
     let events = 3;
-    let is_complete = true;
-    let outcome = run_two_checkers(events, is_complete);
+    let outcome = run_two_checkers(events, true);
     assert_eq!(outcome.coverage["point"], 2 * events);
     assert_eq!(outcome.deviations["deviation"], 2 * events);
 }
@@ -61,8 +60,7 @@ fn counts_of_different_checkers_add_up() {
 #[test]
 fn an_excused_case_counts_as_skipped() {
     let events = 3;
-    let is_complete = true;
-    let outcome = run_two_checkers(events, is_complete);
+    let outcome = run_two_checkers(events, true);
     // Tolerating a case moves it from checked to skipped, so each event gives one of each. Both checkers
     // have the same id, so the metrics hold the counts of only one.
     assert_eq!(outcome.counted(cases::CHECKED, Lenient::ID), events);

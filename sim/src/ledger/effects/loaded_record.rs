@@ -1,7 +1,4 @@
 //! What a node found in each record of its store when it booted, and which faults had damaged the record.
-//!
-//! The store keeps each record in a file of its own, and a marker file that shows that the record should
-//! exist. The marker distinguishes a lost record from one that was never written.
 
 use super::{Effect, FileVersion};
 use crate::ledger::view::RecordImage;

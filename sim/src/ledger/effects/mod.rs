@@ -1,12 +1,7 @@
 //! What faults really did to a node's files and clocks.
 //!
 //! A planned fault may never strike, or strike something unrelated. Invariants therefore ask the
-//! [`View`](super::view::View) for these effects instead of reading the plan. An [`Effect`] describes damage
-//! to one file, a [`LoadedRecord`] what a boot read, and a [`ClockSpan`] the errors of a clock. An
-//! `Explanation` links a violation to the effects that caused it.
-//!
-//! A node's store keeps each record in a file of its own, and a marker file that shows that the record should
-//! exist. The marker distinguishes a lost record from one that was never written.
+//! [`View`](super::view::View) for these effects instead of reading the plan.
 
 mod clock_span;
 mod explanation;

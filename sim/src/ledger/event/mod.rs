@@ -3,9 +3,7 @@
 //! The encoding is hashed into the run's fingerprint, so events contain nothing that differs between
 //! processes. The text appears in timelines.
 //!
-//! A *message* belongs to the workload, and a *frame* is one transmission on a link. A frame has a lane (its
-//! traffic class) and travels on one of the link's channels. A `Life` is the number of a node's boot, or
-//! incarnation. A `Death` is a kind of crash.
+//! A *message* belongs to the workload, and a *frame* is one transmission on a link.
 //!
 //! Three variants wrap events that are declared elsewhere. `Commit` and `Engine` hold what an engine reports
 //! about itself, and `Seen` holds what the simulator observes outside the engine.

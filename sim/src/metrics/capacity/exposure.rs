@@ -70,7 +70,6 @@ impl Exposure {
                 self.steady_actions.insert(action.id);
                 continue;
             }
-            // The protection defines its actions, so they are read as JSON. `do` is the kind of action.
             let kind = match action.act.fields().get("do").and_then(Value::as_str) {
                 Some("send") => BURST,
                 Some("replay") => REPLAY,
@@ -126,7 +125,6 @@ impl Exposure {
                 }
                 // The receiver's own frames, such as acknowledgements, are part of the traffic.
                 let is_traffic = message.is_some() || from == self.receiver;
-                // `REPLAYED` is the copy number of an attacker's frame.
                 if is_measured && copy == REPLAYED {
                     self.count_if_planned(REPLAY);
                 } else if is_measured && is_traffic {

@@ -1,7 +1,6 @@
-//! Determines which of the plan's faults *met* the steady traffic, for the metric that counts them.
+//! Determines which of the plan's faults met the steady traffic, for the metric that counts them.
 //!
-//! A fault meets traffic if a measured message uses its node or link while it is in effect. The caller
-//! reports when faults begin and end, and which nodes and links the measured traffic uses.
+//! The caller reports when faults begin and end, and which nodes and links the measured traffic uses.
 
 use crate::plan::{FaultKind, LinkFault, Plan};
 use crate::sorted::{SortedMap, SortedSet};
@@ -26,7 +25,6 @@ impl Site {
 }
 
 struct PlannedFault {
-    /// The name under which it is counted.
     count_name: &'static str,
     site: Site,
     fault_kind: FaultKind,

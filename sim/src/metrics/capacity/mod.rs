@@ -33,8 +33,8 @@ pub const UTILISATION: [&str; 3] = ["disk-utilisation", "cpu-utilisation", "link
 #[doc(hidden)]
 pub const MET_TRAFFIC: &str = "groundhog-met-traffic";
 
-/// The lowest *backlog* (the number of messages in flight) in each of the [`QUARTERS`] of the measured time.
-/// If these values keep rising, the nodes are overloaded.
+/// The lowest backlog in each of the [`QUARTERS`] of the measured time. If these values keep rising, the
+/// nodes are overloaded.
 #[doc(hidden)]
 pub const BACKLOG_TROUGHS: &str = "groundhog-backlog-troughs";
 

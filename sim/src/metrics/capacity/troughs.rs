@@ -13,7 +13,6 @@ pub(super) struct Troughs {
     /// The measured time.
     window: Range<SimTime>,
     backlog: u64,
-    /// When the backlog last changed.
     changed_at: SimTime,
     lowest: [u64; QUARTERS.len()],
 }

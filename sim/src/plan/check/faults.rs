@@ -1,7 +1,4 @@
 //! Validates the faults of a plan: their ids, their times, and the nodes and links that they name.
-//!
-//! `ensure(condition, location, problem)` returns the error `location: problem` if the condition is false.
-//! The plan's `quiesce_us` is the time by which all faults must have ended.
 
 use super::{MAX_SURVIVORS, PlanError, SHARE_TOO_HIGH, ensure};
 use crate::plan::{DiskFault, Fault, FaultKind, LinkFault, Plan, Survivors, When};

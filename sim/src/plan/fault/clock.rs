@@ -41,7 +41,6 @@ impl ClockFault {
         }
     }
 
-    /// Describes the fault's effect on `node`.
     pub(super) fn describe(self, node: NodeId) -> String {
         match self {
             Self::Step { by_ms } => format!("the wall clock of {node} jumps by {by_ms} ms"),

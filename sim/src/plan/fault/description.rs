@@ -2,9 +2,6 @@
 //!
 //! A `FaultDescription` holds the pieces of two texts: the label `{kind}{detail}, {whom}`, and the sentence
 //! `{what} TIME{more}`. TIME is a start and an end if `lasts` is true, and otherwise one instant.
-//!
-//! `FaultDescription::lasting(kind, node, what)` describes a fault that has a duration and affects one node.
-//! The functions here start from that and replace the pieces that differ.
 
 use super::disk::describe_operations;
 use super::{ClockFault, Death, DiskFault, Fault, FaultKind, LinkFault, Survivors};

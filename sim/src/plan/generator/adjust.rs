@@ -1,11 +1,7 @@
 //! Records each setting that generation changes or does not use, so that reports can show it.
 //!
 //! Each record is an [`Adjustment`] with a *remedy*: advice on which key to change so that the requested
-//! value applies. Generators call these methods of [`Draft`], the plan under construction, wherever they
-//! limit a value.
-//!
-//! A [`Draw`] is the value that a scenario gives to a key: a fixed number, or a distribution that each seed
-//! samples. `scenario.draws` has an entry only for the keys that the scenario sets.
+//! value applies. Generators call these methods of [`Draft`] wherever they limit a value.
 
 use super::{Draft, Span};
 use crate::plan::{Adjustment, Dice, Draw, Key, Scenario};

@@ -1,11 +1,7 @@
 //! Generates the nodes of a plan with their clocks, and the clock faults.
 //!
-//! A protection may declare a *tolerance*: the largest difference between two clocks that it supports. Every
-//! clock error is therefore taken from the node's `Allowance`, which reduces it if necessary.
-//!
-//! [`Draft`] is the plan that is being generated. [`Draft::roll`] samples a scenario key from a random
-//! stream. [`Draft::intensity`] scales a sampled value for swarm testing: its `size` scales a magnitude, and
-//! its `share` scales a fraction per 1,000.
+//! Every clock error is taken from the node's `Allowance`, which reduces it if the protection's tolerance
+//! requires that.
 
 mod allowance;
 mod faults;
@@ -71,8 +67,6 @@ pub(super) fn generate_nodes(draft: &mut Draft) -> Vec<NodePlan> {
     let scenario_nodes = draft.scenario.nodes as u16;
     let mut nodes: Vec<NodePlan> =
         (0..scenario_nodes).map(|id| sample_node(draft, NodeId(id), &mut allowance)).collect();
-    // `draft.more` has an entry for each extra node: the node that it copies, or its own id if it is
-    // independent.
     for (original, id) in draft.more.iter().zip(scenario_nodes..) {
         let id = NodeId(id);
         if *original == id {

@@ -1,11 +1,7 @@
 //! Chooses the period in which each triggered crash waits for its trigger.
 //!
-//! Such a crash waits from a start time until its node reaches some point, such as a step of a commit, and
-//! strikes at a deadline otherwise. A node reaches these points only while it has messages to handle, so the
-//! start is put into one of the node's bursts. This therefore runs after the workload has been generated.
-//!
-//! The *fault period* ends at `Draft::chaos_us`. A crash must strike by `Draft::fault_horizon_us`, which
-//! leaves its node time to restart within that period.
+//! A node reaches the point of a trigger only while it has messages to handle, so the wait starts in one of
+//! the node's bursts. This therefore runs after the workload has been generated.
 
 use super::Draft;
 use crate::plan::crash_model::{Point, Trigger};

@@ -1,13 +1,10 @@
-//! Adds the crashes that a scenario asks for to a `Draft`, which is a plan under construction. A crash
-//! strikes in a group commit, at a disk operation, at a poll of a task, or at a random time.
+//! Adds the crashes that a scenario asks for. A crash strikes in a group commit, at a disk operation, at a
+//! poll of a task, or at a random time.
 //!
-//! The first three kinds have a [`Trigger`]: the crash waits until its node reaches that point. Faults occur
-//! in the *fault period*, which ends at `Draft::chaos_us`. The run then settles until `Draft::end_us`.
+//! The first three kinds have a [`Trigger`]: the crash waits until its node reaches that point.
 //!
-//! Each crash is sampled from its own random stream, a [`Dice`]. If the scenario has *steady traffic* (a
-//! `[traffic]` section), the crash is *aimed* at that traffic: `dice.aim` holds a time and a node that were
-//! chosen in advance. Otherwise the module `crash_times` sets when a trigger starts to wait, once the
-//! workload is known.
+//! With steady traffic, the crash is aimed at that traffic. Otherwise the module `crash_times` sets when a
+//! trigger starts to wait, once the workload is known.
 
 mod commit;
 
@@ -82,8 +79,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
     for mut dice in draft.each_fault(&CRASHES.at_time, "at-time") {
         let node = draft.busy_node(&mut dice);
         // The start need not leave room for the downtime, because `add_crash` shortens that to fit.
-        let duration_us = 0;
-        let us = draft.start_us(&mut dice, draft.fault_start_bound_us(), duration_us);
+        let us = draft.start_us(&mut dice, draft.fault_start_bound_us(), 0);
         let crash_kind = draft.sample_crash_kind(&mut dice);
         draft.add_crash(When::Time { us }, node, crash_kind, &mut dice);
     }
@@ -98,7 +94,6 @@ pub(super) fn recent_replays(draft: &Draft) -> u32 {
 /// Reports the keys for downtime and replays if no fault uses them. Swarm testing is exempt, because it
 /// switches off the crashes of some seeds on purpose.
 pub(super) fn report_unused_keys(draft: &Draft) {
-    // `levels` holds the swarm level of each kind of fault.
     let is_swarm = !draft.levels.is_empty();
     if !draft.uses_down_time && !is_swarm {
         draft.report_unused(
@@ -153,7 +148,6 @@ impl Draft {
     pub fn add_crash(&mut self, at: When, node: NodeId, crash_kind: Death, dice: &mut Dice) {
         // Steady traffic and `time.fit_faults` both size the fault period to hold the faults.
         let is_period_fitted = self.steady.is_some() || self.fits_faults();
-        // `remedy` is the advice to report if the downtime has to be shortened.
         let (max_down_us, remedy) = match at {
             When::Time { us } if is_period_fitted => (self.chaos_us.saturating_sub(us), LONGER_CHAOS),
             _ => {
@@ -164,7 +158,6 @@ impl Draft {
                 (limit_us, "set time.fit_faults to 1")
             }
         };
-        // `roll` samples a value from the range that the scenario gives for the key.
         let requested_us = self.roll(&CRASHES.down_us, dice);
         let down_us =
             self.limit_and_report(&CRASHES.down_us, requested_us, max_down_us.max(1), remedy).max(1);

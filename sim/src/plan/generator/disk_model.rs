@@ -1,6 +1,4 @@
 //! The scenario keys of the disk model. They extend `[machines]`, whose public struct cannot gain fields.
-//!
-//! In `section!`, each key is written as `name = default, allowed range;`.
 
 use super::Draft;
 use crate::plan::disk_model::{DiskModel, Eviction, Percentiles};
@@ -54,7 +52,7 @@ crate::section! {
 
 /// Samples the model; `None` if every key has its default.
 pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
-    // `roll` samples a key's value. Each key has its own random stream (`dice`), named after its path.
+    // Each key has its own random stream (`dice`), named after its path.
     let sample_key = |key: &Key| draft.roll::<u32>(key, &mut draft.dice(key.path, 0));
     let sample_as_ns = |key| u64::from(sample_key(key)) * 1_000;
     let keys = &DISK_MODEL;

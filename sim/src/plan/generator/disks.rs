@@ -1,13 +1,10 @@
 //! Generates single disk faults. The module `sequences` combines several faults to target group commit.
 //!
-//! A fault has an effect only on a disk that has work. Most faults therefore strike a *hub*, which is a node
-//! that many others talk to. They start just before a *wave*: a time at which many bursts of messages start
-//! at that hub. With steady traffic, the time and node are instead chosen in advance. They are then in
-//! `dice.aim`, where [`Dice`] is the fault's own random stream.
+//! A fault has an effect only on a disk that has work. Most faults therefore strike a hub. They start just
+//! before a *wave*: a time at which many bursts of messages start at that hub. With steady traffic, the time
+//! and node are instead chosen in advance.
 //!
-//! A fault is active during a *span* of time. In `FaultKind::Disk`, an empty `operations` matches every kind
-//! of operation. The fault lets `skip` matching operations pass, and affects the next `count`. Most faults
-//! sample a small `skip`, so that they strike at different steps of a commit.
+//! Most faults sample a small `skip`, so that they strike at different steps of a commit.
 
 mod sequences;
 
@@ -91,9 +88,7 @@ impl Draft {
     }
 }
 
-/// One kind of single disk fault.
 struct DiskFaultKind {
-    /// The key that sets the number of these faults.
     count_key: &'static Key,
     /// The name of their random streams.
     purpose: &'static str,

@@ -9,9 +9,6 @@
 //!
 //! In a scenario with steady traffic, each fault and burst is *aimed*: its time and target are chosen in
 //! advance, so that it affects the measured traffic, and are stored in its stream as `dice.aim`.
-//!
-//! *Swarm testing* varies the mix of faults between seeds. It gives each kind of fault a random *level*: off,
-//! light or heavy.
 
 use super::TIME;
 use crate::plan::crash_model::Trigger;
@@ -248,7 +245,7 @@ impl Draft {
     }
 
     /// Links a node to the receiver of the steady traffic, which is the first hub. Link faults prefer a hub's
-    /// neighbours (its *spokes*), so the node becomes one of them.
+    /// spokes, so the node becomes one of them.
     pub(crate) fn add_spoke(&mut self, node: NodeId, receiver: NodeId) {
         self.link(node, receiver);
         if let Some(hub) = self.hubs.first_mut() {

@@ -1,7 +1,7 @@
 //! Generates the topology, and picks links and nodes from it for the other generators.
 //!
 //! Neighbours on a ring are always linked. A *hub* is also linked to each of its *spokes*, and *chords* join
-//! random pairs of nodes. [`Draft::roll`] samples a scenario key from a random stream, a [`Dice`].
+//! random pairs of nodes.
 
 pub use super::network::{NETWORK, Network};
 

@@ -1,7 +1,4 @@
 //! Samples the processor and disk performance of the nodes.
-//!
-//! Each line of `section!` declares a scenario key as `name = default, range;`. A [`Draft`] is the plan that
-//! is being generated.
 
 use super::Draft;
 use crate::plan::scenario::{COUNT, PER_MILLE, SIZE};
@@ -41,7 +38,6 @@ crate::section! {
 
 /// Samples the profile that all nodes share. The number of cores is sampled separately for each node.
 pub(super) fn sample_profile(draft: &Draft) -> Profile {
-    // `dice` returns the random stream for a purpose and an index, and `roll` samples a key from a stream.
     let mut dice = draft.dice("machines", 0);
     // Pick one of the scenario's crash models of the disk, such as `strict`.
     let disk = dice.weighted(&draft.scenario.disk);

@@ -1,9 +1,9 @@
 //! Generates a plan from a scenario and a seed.
 //!
-//! [`generate`] creates a [`Draft`], the plan under construction. The protection adds its configuration,
-//! workload and faults, and then the clocks and machines are added. Generation uses only integers, so that
-//! rounding cannot differ between platforms. Each part samples from its own random stream (a [`Dice`]), so
-//! that adding a part does not change the others.
+//! [`generate`] creates a [`Draft`]. The protection adds its configuration, workload and faults, and then the
+//! clocks and machines are added. Generation uses only integers, so that rounding cannot differ between
+//! platforms. Each part samples from its own random stream (a [`Dice`]), so that adding a part does not
+//! change the others.
 //!
 //! A run has a period with faults, followed by one without. The draft calls the end of the first `chaos_us`,
 //! and the plan calls it `quiesce_us`.
@@ -45,8 +45,8 @@ crate::section! {
 }
 
 impl Draft {
-    /// Adds crashes, disk faults and link faults. They target existing links, traffic and *hubs* (nodes that
-    /// many others are linked to), so generate those first.
+    /// Adds crashes, disk faults and link faults. They target existing links, traffic and hubs, so generate
+    /// those first.
     pub fn draw_faults(&mut self) {
         if self.hubs.is_empty() {
             self.report_unused(dependencies::KEYS_THAT_NEED_A_HUB, dependencies::ADD_HUBS);
@@ -125,12 +125,11 @@ fn empty_draft(scenario: Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> 
 fn finish(mut draft: Draft) -> Plan {
     let nodes = clocks::generate_nodes(&mut draft);
     let profile = machines::sample_profile(&draft);
-    // `own` holds the protection's additional fields. The disk model, the crash rules and the adjustments are
-    // stored there too, because the released `Plan` cannot gain fields.
+    // The disk model, the crash rules and the adjustments are stored in `own`, because the released `Plan`
+    // cannot gain fields.
     draft.own.disk_model = disk_model::sample(&draft).map(Into::into);
-    // A *trigger* makes a crash wait until its node reaches some point, such as a step of a commit. Choose
-    // when each such wait starts and ends. The crash rules hold the triggers, and the number of recently
-    // accepted packets that are replayed to a node after its crash.
+    // Choose when the wait for each trigger starts and ends. The crash rules hold the triggers, and the
+    // number of recently accepted packets that are replayed to a node after its crash.
     crash_times::sample(&mut draft);
     let triggers = std::mem::take(&mut draft.triggers);
     draft.own.crash_model = Some(CrashModel::current(crashes::recent_replays(&draft), triggers).into());

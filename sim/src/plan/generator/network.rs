@@ -1,9 +1,4 @@
 //! Generates the temporary faults of links: the `[network]` section of a scenario.
-//!
-//! `Draft::each_fault` returns one random stream (a `Dice`) for each fault of a kind, and `Draft::roll`
-//! samples a key from it. If the scenario has *steady traffic* (a `[traffic]` section), the fault's time and
-//! link are chosen in advance, and are in `dice.aim`. Otherwise the load comes in bursts, and a *wave* is a
-//! time at which many bursts of one hub start together.
 
 use super::{Draft, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
@@ -43,9 +38,7 @@ crate::section! {
 /// A channel stalls less than this long after a wave of bursts has started.
 const MAX_STALL_DELAY_US: u64 = 3_000;
 
-/// One kind of fault that affects a whole link.
 struct LinkFaultKind {
-    /// The key that sets the number of these faults.
     count_key: &'static Key,
     /// The name of their random streams.
     purpose: &'static str,
@@ -101,8 +94,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
             _ => stall_during_wave(draft, &mut dice),
         };
         let Some(Stall { ends, channel, span }) = stall else { return };
-        let one_way = true;
-        draft.link_fault(ends, one_way, span, LinkFault::StallChannel { channel });
+        draft.link_fault(ends, true, span, LinkFault::StallChannel { channel });
     }
 }
 

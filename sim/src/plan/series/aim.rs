@@ -1,14 +1,12 @@
 //! Aims each fault and burst at the steady traffic, so that it strikes the measured nodes within the measured
 //! time.
 //!
-//! A generator adds each fault or burst to the plan under construction, the [`Draft`], using a separate
-//! seeded random stream ([`Dice`]). This module attaches an [`Aim`] to that stream. The draft's methods that
-//! pick a node, link or time then return the aim, so the same generator works with and without steady
-//! traffic.
+//! A generator adds each fault or burst to the [`Draft`] using a separate random stream ([`Dice`]). This
+//! module attaches an [`Aim`] to that stream. The draft's methods that pick a node, link or time then return
+//! the aim, so the same generator works with and without steady traffic.
 //!
-//! A [`Series`] is all the occurrences of one kind of fault or burst. Its [`Subject`] is what that kind
-//! affects, such as a node or a link, and its [`Target`] is the scenario's choice of which ones. A series is
-//! *placed* if it is aimed at all, which most are.
+//! The [`Subject`] of a [`Series`] is what it affects, such as a node or a link, and its [`Target`] is the
+//! scenario's choice of which ones.
 
 use super::keys::Target;
 use super::kinds::Subject;
@@ -19,7 +17,6 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use std::ops::Range;
 
-/// The steady traffic of a draft.
 #[derive(Debug)]
 pub(crate) struct Steady {
     pub receiver: NodeId,

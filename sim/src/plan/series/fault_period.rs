@@ -1,8 +1,6 @@
 //! The key `time.fit_faults`, which lengthens the fault period so that no fault is cut short.
 //!
-//! The *fault period* is the first `chaos_us` of a run. The key has no effect with steady traffic, whose
-//! measured time is lengthened for its faults anyway. A `Series` is all the occurrences of one kind of fault
-//! or burst.
+//! The key has no effect with steady traffic, whose measured time is lengthened for its faults anyway.
 
 use super::Series;
 use super::fit::MAX_FITTED_US;

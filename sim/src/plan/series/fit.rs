@@ -1,8 +1,6 @@
 //! Lengthens the measured time of steady traffic until it holds all faults and bursts.
 //!
-//! A [`Series`] is all the occurrences of one kind of fault or burst. It is *placed* if its occurrences must
-//! fall within the measured time. If it has a `period_ms`, its count is a *rate*: that many occurrences in
-//! each period. A key can differ between seeds, so lengths are computed from the bounds of its distribution.
+//! A key can differ between seeds, so lengths are computed from the bounds of its distribution.
 
 use super::Series;
 use super::keys::Target;

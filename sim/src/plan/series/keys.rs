@@ -1,9 +1,8 @@
 //! Declares the three keys that a scenario section of faults or bursts has in addition to its own:
 //! `period_ms`, `target` and `arrivals`.
 //!
-//! They apply to every *series* of the section, which means all the occurrences of one kind of fault or
-//! burst. A macro declares them once per section, so that `crashes.period_ms` and `disks.period_ms` are
-//! separate keys.
+//! They apply to every series of the section. A macro declares them once per section, so that
+//! `crashes.period_ms` and `disks.period_ms` are separate keys.
 
 use crate::plan::scenario::TIME_MS;
 use crate::plan::{Key, Section};

@@ -1,9 +1,9 @@
 //! Lists every kind of fault and burst that a scenario counts, with the type of its target and the keys that
 //! set its duration. A kind is identified by the path of the key that counts it, such as `crashes.at_time`.
 //!
-//! The generator uses this table to aim faults at steady traffic, and to make a run long enough for them.
-//! Steady traffic is the workload of `[traffic]`, in which senders send to a receiver. The section `[scenes]`
-//! holds stalls and floods that test whether one class or channel is isolated from the others.
+//! The generator uses this table to aim faults at steady traffic, and to make a run long enough for them. The
+//! section `[scenes]` holds stalls and floods that test whether one class or channel is isolated from the
+//! others.
 
 /// The type of target that one fault or burst needs: what the generator must choose for it to act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

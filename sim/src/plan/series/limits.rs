@@ -1,8 +1,7 @@
 //! Rejects a scenario whose faults or bursts are too long or too many for any run.
 //!
-//! A `Series` is all the occurrences of one kind of fault or burst. If it has a `period_ms`, its count is a
-//! *rate*: that many occurrences in each period. A scenario is checked before any seed is chosen, so each key
-//! counts with the highest value that it can have.
+//! A scenario is checked before any seed is chosen, so each key counts with the highest value that it can
+//! have.
 
 use super::Series;
 use super::fit::{MAX_FITTED_US, needed_duration_us};

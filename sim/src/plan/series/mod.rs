@@ -38,7 +38,6 @@ const POISSON_ARRIVALS: u64 = 1;
 #[derive(Clone, Copy)]
 pub struct Series<'a> {
     scenario: &'a Scenario,
-    /// The key that sets the number of occurrences.
     count_key: &'static Key,
     /// The `period_ms`, `target` and `arrivals` keys of its section.
     section_keys: &'static SeriesKeys,
@@ -101,7 +100,6 @@ impl<'a> Series<'a> {
 
     /// Describes the affected nodes or links under steady traffic.
     pub fn describe_target(&self) -> &'static str {
-        // The subject is what this kind of fault or burst acts on. The target is the section's `target` key.
         match (self.group.subject, self.target()) {
             (Subject::Unplaced, _) => "at places of its own",
             (Subject::Attack, _) => "against the receiver",

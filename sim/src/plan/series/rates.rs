@@ -1,8 +1,6 @@
 //! Converts a rate of faults or bursts into their number in one run.
 //!
-//! If a section of a scenario sets `period_ms`, each of its counts is a *rate*: that many in each period. A
-//! `Series` is all the occurrences of one kind. It is *placed* if, with steady traffic, they fall within the
-//! measured time.
+//! If a section of a scenario sets `period_ms`, each of its counts is a *rate*: that many in each period.
 
 use super::Series;
 use super::keys::SeriesKeys;

@@ -1,9 +1,8 @@
 //! Chooses when the faults or bursts of a series start during steady traffic.
 //!
-//! A *series* is all the occurrences of one kind of fault or burst in a scenario. Steady traffic has a
-//! warm-up, and then a *window* in which metrics are measured. The scenario gives a series either a fixed
-//! count, which applies only to the window, or a rate, which covers the warm-up too. In both cases, `count`
-//! below is the number of occurrences expected in the window.
+//! Steady traffic has a warm-up, and then a *window* in which metrics are measured. The scenario gives a
+//! series either a fixed count, which applies only to the window, or a rate, which covers the warm-up too. In
+//! both cases, `count` below is the number of occurrences expected in the window.
 
 use crate::plan::Dice;
 use crate::plan::traffic::schedule::exponential;

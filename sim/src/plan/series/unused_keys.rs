@@ -1,8 +1,4 @@
 //! Reports the keys `period_ms`, `target` and `arrivals` if a scenario sets them but nothing uses them.
-//!
-//! Each section of faults or bursts has its own copy of these keys. They apply to every *series* of the
-//! section, which means all the occurrences of one kind of fault or burst. A series is *placed* if it is
-//! aimed at the steady traffic.
 
 use super::Series;
 use super::keys::SeriesKeys;

@@ -1,11 +1,7 @@
 //! Turns the `[traffic]` keys into sender nodes and their schedules.
 //!
-//! A protection calls [`Traffic::sample`] and then [`Traffic::add_senders`] while it generates a plan.
-//! Rates are stored in millionths of a message per second ([`Notation::ONE`] is one message per second). In a
-//! *closed loop*, a fixed number of messages is in flight, and there is no rate.
-//!
-//! `Draft` is the plan that is being generated. Its methods `report_adjustment` and `report_change` tell the
-//! user if a requested value was changed. A *hub* is a node that many others talk to.
+//! A protection calls [`Traffic::sample`] and then [`Traffic::add_senders`] while it generates a plan. Rates
+//! are stored in millionths of a message per second ([`Notation::ONE`] is one message per second).
 
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, TRAFFIC};

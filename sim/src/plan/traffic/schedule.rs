@@ -58,7 +58,6 @@ impl Schedule {
 pub(crate) struct SendTimes {
     schedule: Schedule,
     random_source: RandomSource,
-    /// The index of the next message.
     next_index: u64,
     /// The last send time without its jitter.
     nominal_ns: u64,

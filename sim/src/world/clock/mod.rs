@@ -8,8 +8,8 @@
 //! The node's `ClockPlan` can add an error each time, which is corrected after a fixed delay (`BootError`).
 //! The fault `BehindAtBoot` models a restored snapshot, and sets the clock back only the next time.
 //!
-//! Quiescence, the moment at which all faults end, never steps the wall clock back. A clock that is behind
-//! steps forward to true time, and one that is ahead runs at half speed until true time catches up.
+//! Quiescence never steps the wall clock back. A clock that is behind steps forward to true time, and one
+//! that is ahead runs at half speed until true time catches up.
 //!
 //! All arithmetic is in integers. The *unit* is a millionth of a nanosecond, in which a drift in parts per
 //! million is exact.

@@ -3,8 +3,8 @@
 //! A crash can leave very many disk images. Those that differ only in what the next boot ignores are
 //! equivalent, so the search for images explores only one of them.
 //!
-//! An *entry* is one name in a directory. A boot deletes some names, such as temporary files, without reading
-//! them. These names are *unread*, and all others are *read*.
+//! A boot deletes some names, such as temporary files, without reading them. These names are *unread*, and
+//! all others are *read*.
 //!
 //! An unread name still matters in two cases. It could be the only name in its directory, and a boot can tell
 //! an empty directory from one that is not. Or a pending (not yet durable) rename moves its file to a name

@@ -3,13 +3,8 @@
 //! A process crash loses no written data. A power failure loses the unflushed changes that the caller
 //! chooses, within the limits of the profile. Afterwards, everything that is visible is durable.
 //!
-//! A power failure decides the name changes (creations, removals and renames) first and file contents second,
-//! because on the `ordered` profile a surviving rename over a file forces the renamed file's data to survive.
-//!
-//! An *entry* is a name in a directory. It has a `visible` inode, which readers find, and a `durable` one.
-//! Inodes are reference-counted: open handles and pending name changes hold a reference until `release`.
-//!
-//! A `Choice` is one unflushed change, and the caller's function `choose` returns whether it survives.
+//! A power failure decides the name changes first and file contents second, because on the `ordered` profile
+//! a surviving rename over a file forces the renamed file's data to survive.
 
 use super::choice::{Choice, Choose, PowerLossReport};
 use super::content::{FileContent, NO_FORCED_WRITES};
@@ -141,7 +136,6 @@ impl Disk {
             }
             if survives {
                 report.names_kept += 1;
-                // `replaces` is set for a rename over an existing file.
                 if change.replaces && self.profile == DiskProfile::Ordered {
                     forced_writes.insert(change.inode, *operation);
                 }

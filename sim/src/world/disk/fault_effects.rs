@@ -1,7 +1,4 @@
 //! Records the effect of a fault on the one operation that it strikes.
-//!
-//! An [`Effect`] holds the cause, the version of the file that was `lost` (what it would hold without the
-//! fault), and the version that is `left`. Invariants use effects to explain or excuse a violation.
 
 use super::change::ContentChange;
 use super::file_io::FlushScope;
@@ -65,7 +62,6 @@ impl Disk {
         let damaged_sector = content.changes.last().and_then(|change| change.damaged);
         let sector = damaged_sector.map_or(0..0, |damaged| sector_range(damaged.sector));
         let damaged_bytes = sector.start.max(written.start)..sector.end.min(written.end);
-        // The last two arguments of `record_damage` are the version that is lost and the one that is left.
         match fault.kind {
             DiskFault::FlippedBit => {
                 let mut intended = content.visible.clone();
@@ -127,7 +123,7 @@ impl Disk {
         self.record_damage(inode, bytes, cause, kind, before, left);
     }
 
-    /// Marks the changes that an honest flush of the file would have made durable as a *false promise*: the
+    /// Marks the changes that an honest flush of the file would have made durable as a false promise: the
     /// program is not to blame if they are lost.
     pub(super) fn record_lying_flush(&mut self, inode: InodeId, scope: FlushScope) {
         let content = self.content(inode);

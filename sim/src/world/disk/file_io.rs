@@ -3,9 +3,6 @@
 //! `FileContent` holds the bytes. This layer adds what involves the rest of the disk: access checks, free
 //! space, faults, and the journal. On the `ordered` profile, as on ext4, some file flushes also commit the
 //! journal, which makes all pending creations, removals and renames durable.
-//!
-//! The `record_*` methods note in the disk's history which data a fault has damaged, and which damage was
-//! later overwritten. Invariants read that history to excuse a loss.
 
 use super::handles::Access;
 use super::operations::{OpFault, Outcome};
@@ -74,7 +71,6 @@ impl Disk {
             self.update_used_bytes(inode);
             self.record_write(inode, offset as usize, &prefix, fault);
             if let (Some(misdirected_data), Some(fault)) = (misdirected_data, fault) {
-                // `place` selects the sector of another file in which the data lands.
                 self.overwrite_elsewhere(inode, fault.place, &misdirected_data);
             }
         }

@@ -8,7 +8,6 @@ use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskPath, FileHand
 /// A program that leaks handles gets an error at this many, instead of growing the table without bound.
 const OPEN_HANDLES_MAX: usize = 65_536;
 
-/// What a handle may be used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Access {
     Writing,
@@ -23,7 +22,6 @@ pub(super) struct OpenFile {
     pub(super) inode: InodeId,
     pub(super) path: DiskPath,
     pub(super) access: Access,
-    /// Opened with `O_DSYNC`.
     pub(super) dsync: bool,
     /// Whether this handle has yet to report a flush that failed through another handle.
     pub(super) has_unreported_error: bool,

@@ -17,8 +17,7 @@ impl Disk {
         self.ensure_not_read_only()?;
         let entry = self.get_or_create_entry(to, directory);
         // Unlike a rename, a link frees no name.
-        let source_entry = None;
-        self.change_names(inode, source_entry, Some(entry));
+        self.change_names(inode, None, Some(entry));
         // `change_names` has stored the unflushed change under the number of this operation.
         if let Some(change) = self.name_changes.get_mut(&self.latest_operation) {
             change.is_link = true;
@@ -78,7 +77,6 @@ mod tests {
     #[test]
     fn on_ext4_an_fsync_of_the_file_commits_its_link_and_an_fdatasync_does_not() {
         for is_fsync in [true, false] {
-            // The `Ordered` profile models ext4. `FlushData` is an fdatasync.
             let (mut disk, file) = disk_with_pending_link(DiskProfile::Ordered);
             let fsync = Request::Basic(DiskRequest::Flush { file });
             let flush = if is_fsync { fsync } else { Request::File(FileRequest::FlushData { file }) };

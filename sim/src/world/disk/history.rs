@@ -1,12 +1,6 @@
 //! Tracks which files faults have damaged, and which changes a flush only pretended to make durable.
 //!
-//! Invariants use this to tell a bug from a loss that is *unavoidable* even for a correct program. Each
-//! consequence of a fault is an [`Effect`]: its cause, the version of the file that was `lost`, and the
-//! version that is `left`.
-//!
-//! A file or a directory entry has a `visible` state, which readers see, and a `durable` one, which is
-//! certain to survive a power failure. Its `changes` are *pending*: they are visible but not yet durable.
-//! Each is identified by the number of the disk operation that made it.
+//! Invariants use this to tell a bug from a loss that is *unavoidable* even for a correct program.
 //!
 //! A *false promise* marks a pending change whose loss would not be the program's fault. There are two
 //! sources. A lying flush reports the change as durable. A restored backup can make a change pending again,
@@ -54,7 +48,6 @@ pub(super) struct FalsePromise {
     pub cause: EffectCause,
 }
 
-/// What faults have done to one disk.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     pub origin: EffectOrigin,

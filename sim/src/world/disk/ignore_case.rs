@@ -131,8 +131,7 @@ mod tests {
 
     #[test]
     fn a_rename_replaces_the_spelling_and_a_removal_forgets_it() {
-        let ignores_case = true;
-        let mut disk = disk_with_file(ignores_case);
+        let mut disk = disk_with_file(true);
         rename(&mut disk, "ab", "AB");
         disk.apply(&DiskRequest::Create { path: DiskPath::new("new") }, None).expect("created");
         // This replaces the file that is listed as `AB`.

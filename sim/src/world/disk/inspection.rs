@@ -1,11 +1,6 @@
 //! Inspects what a reader sees now and what a power failure could leave. Invariants use this; engines cannot.
 //!
-//! A change is *pending* until it is durable, and a power failure may keep or lose it. An *entry* is a name
-//! in a directory. It has a `visible` inode, a `durable` one, and the pending changes between them. A
-//! *survivor* of a path is an inode that the path could refer to after a power failure.
-//!
-//! A *record* is a file that is written as a whole and carries a version number. The disk's `tag` callback
-//! reads that number from a file's bytes. A file that is not a complete record is *torn*.
+//! A *survivor* of a path is an inode that the path could refer to after a power failure.
 //!
 //! Inspection changes nothing. The cost of inspecting a path is proportional to its pending changes.
 

@@ -1,19 +1,14 @@
 //! Records what a power failure, an operator or a restored backup did, by comparing the disk before and
 //! after.
 //!
-//! Each path whose *version* (its content, or its absence) differs gets an [`Effect`], which invariants use
-//! to explain or excuse a violation. The disk's `history` stores the effects, and attributes each new one to
-//! its current `origin`: a time, a boot and a fault.
+//! Each path whose *version* (its content, or its absence) differs gets an [`Effect`]. The disk's `history`
+//! stores the effects, and attributes each new one to its current `origin`: a time, a boot and a fault.
 //!
 //! After a power failure, the effect's cause depends on why the lost change was not durable: the program had
-//! not flushed it, its flush had failed, or there was a [`FalsePromise`], such as a lying flush. A false
-//! promise is anything that entitled the program to treat a change as durable although it was not.
+//! not flushed it, its flush had failed, or there was a [`FalsePromise`], such as a lying flush.
 //!
 //! An effect that even a correct program would suffer is *lasting*: it stays attached to the file, or to the
 //! missing path, until the program durably writes that file again. A file's lasting effects are its *damage*.
-//!
-//! As in a real file system, an *entry* is a name in a directory, and an *inode* is the file or directory
-//! that it refers to. Their `visible` fields hold what a reader sees, and `changes` what is not durable yet.
 
 use super::history::{EffectOrigin, FalsePromise};
 use super::{Disk, EntryId};

@@ -1,12 +1,7 @@
 //! Describes the operations that a power failure undid.
 //!
-//! The disk model splits each unflushed write or resize into [`Part`]s: its sectors, and the file's new size.
-//! A power failure keeps or drops each part and each name change separately, and a [`Choice`] identifies one
-//! such decision. This module maps the dropped ones back to the operations that the program issued, for
-//! [`Disk::lost_operations`].
-//!
-//! An *entry* is a name in a directory. It has a `visible` inode, which readers find, and a `durable` one,
-//! which it has after a power failure.
+//! A power failure keeps or drops each [`Part`] of a change and each name change separately. This module maps
+//! the dropped ones back to the operations that the program issued, for [`Disk::lost_operations`].
 
 use super::change::{ContentChange, Part};
 use super::names::NameChange;
@@ -90,7 +85,7 @@ impl Disk {
     pub(super) fn record_lost_name(&mut self, number: u64, change: &NameChange) {
         let path = |entry: EntryId| self.entries[entry].path.clone();
         // `from` is the entry that the change empties, and `to` the one that it fills. A change that has
-        // neither is already durable (*settled*).
+        // neither is already settled.
         let (path, kind) = match (change.from.map(path), change.to.map(path)) {
             (Some(from), Some(to)) => (from, LostKind::Rename { to }),
             (Some(from), None) => (from, LostKind::Remove),
@@ -119,8 +114,7 @@ impl Disk {
             {
                 let path = self.entries[entry].path.clone();
                 // Treating the file as empty marks all its pending writes as lost.
-                let surviving_size = 0;
-                self.record_lost_content(inode, &path, &SortedSet::new(), surviving_size);
+                self.record_lost_content(inode, &path, &SortedSet::new(), 0);
             }
         }
     }

@@ -140,7 +140,6 @@ pub struct Disk {
     last_inode_number: u64,
     used_bytes: u64,
     read_only: bool,
-    /// The root directory.
     root: InodeId,
     inodes: Slab<Inode>,
     /// The entry of each path in a visible directory. This includes removed names that a power failure could
@@ -235,7 +234,6 @@ impl Disk {
         self.add_durable_name(path, parent, inode);
     }
 
-    /// The number of open files and locks.
     #[cfg(feature = "streams")]
     pub(crate) fn open_handles(&self) -> usize {
         self.handles.len()
@@ -249,7 +247,6 @@ impl Disk {
     /// Prepares for a new boot: closes old handles and locks, and remounts a read-only file system as
     /// writable.
     pub fn prepare_boot(&mut self) {
-        // `process_crash` closes the handles and locks, and keeps the pending changes.
         self.process_crash();
         self.read_only = false;
         if self.eviction == Eviction::AtRestart {
@@ -265,7 +262,6 @@ impl Disk {
         self.eviction = model.evict_failed_pages;
     }
 
-    /// Applies the crash rules of a plan to this disk.
     pub(crate) const fn set_crash_model(&mut self, model: &CrashModel) {
         self.page_prefixes = model.page_prefixes;
         self.fsync_needs_change = model.fsync_needs_change;

@@ -1,12 +1,7 @@
-//! Makes pending creations, removals and renames durable, for a flush or a write-back. This is called
-//! *settling* them.
-//!
-//! An *entry* is one name in a directory. It lists its pending changes, oldest first, and each change is
-//! identified by the number of its operation.
+//! Settles pending name changes, for a flush or a write-back.
 //!
 //! Changes are settled one directory entry at a time, and each supersedes the earlier changes to that entry.
-//! A rename has two *halves*, its source entry and its target entry. Settling the source also settles the
-//! target, so that the file cannot lose both names.
+//! Settling the source of a rename also settles its target, so that the file cannot lose both names.
 
 use super::names::{Entry, NameChange};
 use super::{Disk, EntryId, InodeId, PENDING_NAMES_MAX};

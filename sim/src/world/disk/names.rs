@@ -1,13 +1,12 @@
 //! Tracks directory entries, so that a power failure can undo the name changes that were not flushed.
 //!
-//! Each entry has a *visible* inode, which a reader finds, and a *durable* inode, which is on the medium. Its
-//! *pending* changes lead from the durable inode to the visible one. The visible name, the durable name and
-//! each pending change hold a reference to their inode, so a removed file stays allocated for as long as a
-//! power failure could bring it back.
+//! An *entry* is one name in a directory. It has a visible inode and a durable inode, and its pending changes
+//! lead from the durable one to the visible one. The visible name, the durable name and each pending change
+//! hold a reference to their inode, so a removed file stays allocated for as long as a power failure could
+//! bring it back.
 //!
-//! A creation, removal or rename is a [`NameChange`], identified by the number of its operation. A rename has
-//! two *halves*, its source entry and its target entry. A half is *settled* once it is durable; the module
-//! `name_settling` does that.
+//! A rename is one [`NameChange`] with two *halves*, its source entry and its target entry, which
+//! `name_settling` settles.
 //!
 //! `Disk::name_index` maps each path to its entry. An entry belongs to the inode of its directory, not to
 //! that directory's path. The module `removed_directories` handles the entries of a directory that is no

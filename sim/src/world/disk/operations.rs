@@ -80,9 +80,7 @@ impl Disk {
         fault: Option<&OpFault>,
     ) -> Result<DiskAnswer, DiskError> {
         // A plan can restrict a fault to a list of operations. An empty list restricts nothing.
-        let no_filter = [];
-        let applies =
-            |fault: &OpFault| request.is_affected_by(fault.kind, &no_filter, self.is_dsync(request));
+        let applies = |fault: &OpFault| request.is_affected_by(fault.kind, &[], self.is_dsync(request));
         assert!(fault.is_none_or(applies), "{fault:?} cannot strike {request:?}");
         self.execute(request, fault)
     }

@@ -1,9 +1,5 @@
 //! The operations that take a path: opening, renaming and removing files, and all operations on directories.
 //!
-//! An *entry* is one name in a directory, and may point to an inode. A creation, rename or removal moves an
-//! inode between entries. The change is visible at once, but stays *pending* until a flush, so a power
-//! failure can undo it.
-//!
 //! A listing is complete and sorted by name. A directory has one lock.
 
 use super::handles::{Access, OpenFile};

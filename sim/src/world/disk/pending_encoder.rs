@@ -1,17 +1,13 @@
 //! Encodes the pending (unflushed) changes of a disk as bytes, which `state_digest` adds to the disk's
 //! digest.
 //!
-//! A crash sweep, which tries a crash at every point of a run, skips a point if the disk's digest equals one
-//! that it has already tried. Two disks may therefore have the same encoding only if a power failure can
-//! leave the same states on both. The encoding is never decoded. To let the sweep skip as much as possible,
-//! it omits what the next boot cannot notice:
+//! A crash sweep skips a point if the disk's digest equals one that it has already tried. Two disks may
+//! therefore have the same encoding only if a power failure can leave the same states on both. The encoding
+//! is never decoded. To let the sweep skip as much as possible, it omits what the next boot cannot notice:
 //!
-//! - It covers only the *entries* (names in a directory) that can affect that boot. `Scope` lists them. It
-//!   leaves out most names that a boot deletes without reading them, such as temporary files.
+//! - It covers only the entries that can affect that boot. `Scope` lists them. It leaves out most names that a
+//!   boot deletes without reading them, such as temporary files.
 //! - It has no operation numbers, and inodes are renumbered in order of first appearance.
-//!
-//! *Visible* state is what readers find in the page cache, and *durable* state is what is on the medium. A
-//! *name change* is a creation, rename or removal.
 //!
 //! A letter marks each item: `n` for a name change, `e` for an entry, and `d` or `f` for the inode of a
 //! directory or a file.
@@ -23,7 +19,6 @@ use super::{Disk, EntryId, InodeId};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
-/// Builds the encoding of one disk.
 pub(super) struct PendingEncoder<'a> {
     disk: &'a Disk,
     bytes: Vec<u8>,
@@ -84,8 +79,6 @@ impl<'a> PendingEncoder<'a> {
         self.encode_name(change.from);
         self.encode_name(change.to);
         self.encode_inode_reference(Some(change.inode));
-        // `creates` marks a creation, `flush_failed` a change that no later flush will write, and `replaces`
-        // a rename over an existing file.
         self.bytes.extend([change.creates, change.flush_failed, change.replaces].map(u8::from));
     }
 
@@ -114,8 +107,7 @@ impl<'a> PendingEncoder<'a> {
         self.encode_number(file.changes.len() as u64);
         file.changes.iter().for_each(|change| self.encode_content_change(change));
         // On the `ordered` profile, a rename over another file survives only with everything that was written
-        // to the renamed file before it, so the order of the two matters. `replacing_renames` holds the
-        // operation numbers of this file's pending renames of that kind. It is empty on `strict`.
+        // to the renamed file before it, so the order of the two matters.
         for (index, (operation, name_change)) in name_changes.iter().enumerate() {
             if name_change.inode == inode && file.replacing_renames.contains(operation) {
                 let earlier_writes =

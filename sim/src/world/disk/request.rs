@@ -8,7 +8,6 @@ use crate::plan::{DiskFault, DiskOperation};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileHandle, FileRequest};
 
-/// A disk operation that a node has requested.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
     /// An operation on names or directories, or a plain open, read, write or flush.

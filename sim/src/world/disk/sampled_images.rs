@@ -1,8 +1,7 @@
 //! Samples the disk states that a crash can leave.
 //!
 //! Programs with page-sized writes have too many pending changes to enumerate every outcome, as
-//! `crash_images` does. Each sample instead crashes one copy of the disk with its own set of *survivors*, the
-//! unflushed changes ([`Choice`]) that it keeps. The resulting state is an *image*.
+//! `crash_images` does. Each sample instead crashes one copy of the disk with its own set of survivors.
 
 use super::{Choice, CrashStates, Disk, Images, IsDeletedUnread, Request};
 use crate::plan::{Dice, Survivors};

@@ -1,13 +1,9 @@
 //! A digest of the disk state that the next boot finds. Crash sweeps use it to skip equivalent crashes.
 //!
-//! An *entry* is one name in a directory. It has a *visible* inode, which readers find, and a *durable* one
-//! on the medium. A *pending* change is visible but not yet durable.
-//!
 //! Two disks with equal digests read the same, and after any identical operations a power failure can leave
 //! the same states on both. The digest omits history, such as inode and operation numbers.
 //!
-//! A name is *unread* if the next boot will delete it without reading it, as it does with a temporary file.
-//! All other names are *read*. The digest omits unread names, with two exceptions:
+//! The digest omits unread names, with two exceptions:
 //!
 //! - A pending rename could move the file to a name that is read.
 //! - A directory holds only unread names. A boot can tell it from an empty one, so the digest records that
@@ -34,7 +30,6 @@ pub type IsDeletedUnread<'a> = &'a dyn Fn(&DiskPath) -> bool;
 pub struct State(pub u128);
 
 impl State {
-    /// Adds one term to the sum.
     pub(super) const fn plus_term(self, term: u128) -> Self {
         Self(self.0.wrapping_add(term))
     }
@@ -106,7 +101,6 @@ fn content_digest(bytes: &[u8], bad_sectors: impl Iterator<Item = u32>) -> u128 
 impl Disk {
     /// The digest of the state that the next boot would find if the process crashed now.
     pub fn state(&self, is_unread: IsDeletedUnread<'_>) -> State {
-        // `scope.read` holds the entries whose names are read.
         let scope = Scope::new(self, is_unread);
         let mut state = State::default();
         // These two sets find the directories in which every visible name is unread.

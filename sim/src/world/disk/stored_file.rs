@@ -10,7 +10,6 @@ use bytes::{Bytes, BytesMut};
 /// Bytes in a sector: the unit that a power failure cannot tear.
 pub const SECTOR_BYTES: usize = 512;
 
-/// A file on the medium.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct StoredFile {
     /// The stored data from offset 0. May be shorter or longer than `size`.

@@ -1,10 +1,9 @@
 //! Opens and closes connections. A connection is open while both ends are ready, until either end crashes or
 //! closes it, or a fault drops it.
 //!
-//! Two nodes can have several links, and each link carries at most one connection at a time. Each connection
-//! between them gets a new *generation* number. A *loopback* link connects a node to itself.
+//! Two nodes can have several links, and each link carries at most one connection at a time.
 //!
-//! When a connection closes, each of its frames is lost exactly once, whether it was in flight or *held* by a
+//! When a connection closes, each of its frames is lost exactly once, whether it was in flight or held by a
 //! stalled channel.
 
 use super::Network;

@@ -1,13 +1,7 @@
-//! Starts and ends link faults. Simultaneous faults combine, and none remains after quiescence, when all
-//! faults end. A link's two directions are indexed by *side*, 0 or 1.
+//! Starts and ends link faults. Simultaneous faults combine, and none remains after quiescence.
 //!
 //! When a fault ends, the frames that it slowed or held are rescheduled, never for later than before. A
-//! backlog therefore cannot prolong the fault. To reschedule a frame, `Frames::restamp` issues a new handle
-//! for it, which makes the delivery that was already scheduled stale.
-//!
-//! A frame is *held* while its channel is stalled. A *slot* here is a frame's index in `Frames`, and a
-//! channel's `chain` lists the slots of its frames. `fault_counts` has the number of active link faults at
-//! each node.
+//! backlog therefore cannot prolong the fault.
 
 use super::Network;
 use super::frame::{Frame, Frames, Scheduled};

@@ -4,9 +4,6 @@
 //! A direction is indexed by its *side*: 0 for `a -> b`, and 1 for `b -> a`. A *generation* numbers the
 //! successive connections of a link. A *loopback* link connects a node to itself, so node ids cannot tell its
 //! ends apart. They use different generations instead: an even one for side 0, and an odd one for side 1.
-//!
-//! The network stores each frame in flight in a numbered *slot*, and a `Chain` is a queue of such slots in
-//! send order.
 
 use super::frame::{Chain, LinkGeneration};
 use crate::plan::{LinkFault, LinkPlan};

@@ -117,8 +117,7 @@ impl Network {
         links.map(|link| (link.index, &self.links[link.index as usize]))
     }
 
-    /// The index of the link with the open connection that `node` knows by this generation. A
-    /// *generation* identifies one of the successive connections between two nodes.
+    /// The index of the link with the open connection that `node` knows by this generation.
     fn connected_link(&self, node: NodeId, peer: NodeId, generation: LinkGeneration) -> Option<u32> {
         self.links_between(node, peer).find(|(_, link)| link.is_open(generation)).map(|(index, _)| index)
     }

@@ -1,7 +1,7 @@
 //! Signals between transports: delivery notices, receive credit, and the news that a connection has closed.
 //!
-//! The first two travel back from a frame's receiver to its sender. They implement flow control for a *lane*,
-//! the queue of one class of traffic on a connection, whose *window* limits its frames in flight.
+//! The first two travel back from a frame's receiver to its sender. They implement flow control for a lane,
+//! whose *window* limits its frames in flight.
 //!
 //! A signal is never lost while its connection is open, because the transport retransmits it. It arrives at
 //! most one retry after a fault ends. Otherwise a partition would starve a lane permanently.
@@ -71,8 +71,7 @@ impl Network {
         let link = self.link_of(path)?;
         let signal = Signal { kind, path: *path, sent_at: now };
         // Delay faults are applied when the signal is due.
-        let delay_ns = 0;
-        Some((signal, arrival_time(link, &signal, delay_ns)))
+        Some((signal, arrival_time(link, &signal, 0)))
     }
 
     /// Attempts to deliver a signal that is due. Signals are subject to latency and to the active delay
@@ -109,7 +108,6 @@ impl Network {
         let UnnoticedClose { node, connection, closed_at, .. } = *unnoticed;
         let mut links = self.links_between(node, connection.peer);
         let (_, link) = links.find(|(_, link)| link.plan.number == connection.number)?;
-        // A link has the directions 0 and 1, and `side` returns the one in which `node` sends.
         let inbound_side = 1 - link.side(node, connection.generation);
         let inbound = &link.directions[inbound_side].conditions;
         // Check at least once per retry interval, because a fault can end at any time.

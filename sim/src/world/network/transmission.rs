@@ -1,12 +1,7 @@
 //! Sends frames and delivers them, applying a link's bandwidth, latency, loss and duplication.
 //!
-//! A sender may limit the frames in flight on each *lane*, its queue for one class of traffic. That limit is
-//! the lane's *window*. The network does not enforce it, but reports when a lost frame stops counting: the
-//! time at which the sender *gives up* on it.
-//!
-//! A link's two directions are indexed by *side*, 0 or 1. A frame's *identity* is the key from which its
-//! random values are derived. A frame in flight is stored in a numbered *slot* of `Network::frames`, and a
-//! *chain* lists such slots in send order.
+//! The network does not enforce a lane's window, but reports when a lost frame stops counting against it: the
+//! time at which the sender *gives up* on the frame.
 
 use super::Network;
 use super::frame::{Frame, FrameHandle, Outgoing, Scheduled, Transit};

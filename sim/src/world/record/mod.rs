@@ -1,8 +1,7 @@
-//! The record of what faults really did to each node, which invariants read through their `View`.
+//! The *fault record* of what faults really did to each node, which invariants read through their `View`.
 //!
-//! An [`Effect`] is one thing that a fault did to one file, such as losing a write or flipping a bit. Each
-//! disk reports its effects, and this module collects them by node. The submodules record clock errors,
-//! delays, and what each boot read. A boot (`Life`) is the time from one start of a node to its next crash.
+//! Each disk reports its effects, and this module collects them by node. The submodules record clock errors,
+//! delays, and what each boot read.
 //!
 //! The record is independent of the protection and emits no events, so it does not affect a run or its
 //! fingerprint.
@@ -37,7 +36,6 @@ struct LoggedEffect {
     last_relevant_boot: Life,
 }
 
-/// The record of one node.
 #[derive(Debug)]
 pub(super) struct NodeRecord {
     /// By file, oldest first. Unlike the disk's own state, this survives the restore of a backup.

@@ -14,7 +14,6 @@ impl World {
         let &mut DiskCallMeta { node, struck_by, .. } = call;
         let fault = call.effect.fault;
         let request = call.request.clone();
-        // `struck_by` is the fault that fails, damages or delays the operation. It labels the effects.
         let origin = self.effect_origin(node, struck_by);
         let (answer, error_effect) = self.with_effects(node, origin, |disk| {
             let answer = disk.execute(&request, fault.as_ref());

@@ -1,10 +1,6 @@
 //! Records what a node read from its disk, and which damage it encountered.
 //!
-//! Invariants use this to judge a boot (`Life`) by the data that it really loaded. *Damage* is the
-//! [`Effect`]s of faults on the data that a read returns.
-//!
-//! While it starts, a node lists its *store*, a directory with one file per record, and reads the records. An
-//! empty *marker* file beside each record reveals if the record is lost.
+//! Invariants use this to judge a boot by the data that it really loaded.
 
 use crate::ledger::effects::{Effect, FileVersion, LoadedRecord};
 use crate::plan::DiskOperation;
@@ -20,7 +16,6 @@ use groundhog_engine::store::name::{FileName, with_record_path};
 /// One record in the latest listing of the store.
 #[derive(Debug, Default)]
 struct ListedRecord {
-    /// Whether its marker was listed.
     is_marked: bool,
     /// `None` until the boot has tried to read it.
     read: Option<RecordRead>,
@@ -33,14 +28,12 @@ struct RecordRead {
     damage: Vec<Effect>,
 }
 
-/// What one node has read.
 #[derive(Debug, Default)]
 pub(in crate::world) struct Reads {
     /// The store as the current boot found it. `None` until the boot lists it.
     store: Option<SortedMap<RecordName, ListedRecord>>,
     /// The damage that reads have encountered, by effect number, with the latest boot that encountered it.
-    /// Only *unavoidable* damage is kept: damage that makes even a correct program lose data, such as a
-    /// flipped bit.
+    /// Only unavoidable damage is kept, such as a flipped bit.
     damage: SortedMap<u64, (Life, Effect)>,
 }
 
@@ -64,10 +57,7 @@ impl Reads {
     pub fn loaded_record(&self, name: RecordName, disk: &Disk, root: &DiskPath) -> Option<LoadedRecord> {
         Some(match self.store.as_ref()?.get(&name) {
             // The listing showed neither the record nor its marker.
-            None => {
-                let is_marked = false;
-                LoadedRecord::read(name, &FileVersion::Absent, is_marked, &[])
-            }
+            None => LoadedRecord::read(name, &FileVersion::Absent, false, &[]),
             Some(ListedRecord { is_marked, read: Some(RecordRead { version, damage }) }) => {
                 LoadedRecord::read(name, version, *is_marked, damage)
             }

@@ -1,11 +1,8 @@
 //! Decides which unflushed changes to a disk survive a crash.
 //!
-//! The disk presents each change that could go either way as a [`Choice`]: a change of a name, a file's
-//! length, one written sector, or whether an interrupted operation took effect at all (`Choice::Effect`).
-//!
 //! A plan can fix the outcome of a crash by listing its survivors. The choices are then numbered in the order
 //! in which they come up, and the listed ones survive. Otherwise random values decide, keyed by the seed, the
-//! node, its boot (`Life`) and the choice.
+//! node, its boot and the choice.
 //!
 //! There are two random methods. `surviving_versions` picks one version of each sector and length. It decides
 //! the power failures of a plan that sets the crash rule `sector_versions`, as every generated plan does.
@@ -39,7 +36,6 @@ impl World {
     }
 }
 
-/// Decides which changes survive one crash.
 #[derive(Clone, Debug)]
 pub(crate) struct Survival {
     seed: u64,
@@ -51,7 +47,6 @@ pub(crate) struct Survival {
     pub(super) fault: Option<FaultId>,
     /// The surviving changes, if the plan lists them.
     survivors: Option<Survivors>,
-    /// The number of changes decided so far.
     decided: usize,
 }
 

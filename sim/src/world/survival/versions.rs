@@ -1,8 +1,8 @@
 //! Picks what survives a power failure: one version of each sector and of each file's length.
 //!
-//! Each unflushed change (a [`Choice`]) overwrites one *unit*: a name, a file's length or a sector. The
-//! changes to one unit are its *versions*. Deciding each change independently would practically never lose a
-//! sector that was rewritten often, so the decision is made once per unit.
+//! Each unflushed change overwrites one *unit*: a name, a file's length or a sector. The changes to one unit
+//! are its *versions*. Deciding each change independently would practically never lose a sector that was
+//! rewritten often, so the decision is made once per unit.
 
 use super::pick_share;
 use crate::random::{Purpose, RandomSource};

@@ -1,8 +1,7 @@
 //! Small plans of the streams protection, and helpers that run a plan and inspect its events.
 //!
 //! A test starts from [`idle_plan`] or [`one_way_plan`], adds bursts and faults, and runs the plan with
-//! [`record_run`]. *Quiescence* is the time at which all faults end. Times are in microseconds unless a name
-//! gives another unit.
+//! [`record_run`]. Times are in microseconds unless a name gives another unit.
 
 pub mod ring;
 

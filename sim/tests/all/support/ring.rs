@@ -28,7 +28,6 @@ pub fn ring_plan(nodes: u16) -> Plan {
         outside: Vec::new(),
         links,
     };
-    // A plan's `own` field holds the settings that are specific to its protection.
     let own = Entry::of(&Own { ring: Some(ring) });
     Plan { links: Vec::new(), own, quiesce_us: 20 * SECOND_US, end_us: 40 * SECOND_US, ..idle_plan(nodes) }
 }

@@ -32,8 +32,6 @@ impl Allowance {
         // Find the full path of the tolerance's scenario key, to name it in the remedy.
         let mut paths = draft.scenario.protection.vocabulary().keys().map(|key| key.path);
         let key = paths.find(|path| path.ends_with(TOLERANCE_FIELD)).unwrap_or(TOLERANCE_FIELD);
-        // `more` lists the nodes that were added to those of the scenario, such as the senders of steady
-        // traffic.
         let extra_nodes = draft.more.len();
         Self {
             left_ms: vec![per_node_ms; draft.scenario.nodes as usize + extra_nodes],

@@ -1,9 +1,7 @@
 //! Generates the clock faults that occur during a run: steps, drifts, freezes, pauses and restarts from a
 //! snapshot.
 //!
-//! Two clocks must stay within the protection's clock tolerance, so each node has an `Allowance`: a budget of
-//! half that tolerance for all its clock errors. Each fault takes its error from this budget, and is reduced
-//! if too little is left. `Draft::roll` samples a key from the fault's random stream, a `Dice`.
+//! Each fault takes its error from the node's `Allowance`, and is reduced if too little is left.
 
 use super::CLOCKS;
 use super::allowance::Allowance;
@@ -32,9 +30,7 @@ pub(super) fn add_faults(draft: &mut Draft, allowance: &mut Allowance) {
     }
 }
 
-/// One kind of clock fault.
 struct ClockFaultKind {
-    /// The key that sets the number of these faults.
     count_key: &'static Key,
     /// The name of their random streams.
     purpose: &'static str,

@@ -1,10 +1,6 @@
 //! Generates crashes at a step of a group commit, and second crashes in the recovery from them.
 //!
-//! These crashes strike the *hubs*, the nodes on which the workload concentrates. An *open* is a node's
-//! reading of its store at boot. Each crash is sampled from its own random stream, a `Dice`. With steady
-//! traffic, its time and node are chosen in advance, and are in `dice.aim`.
-//!
-//! A crash waits for a trigger, an `Awaited`: the n-th occurrence of a step or of a disk operation.
+//! These crashes strike the hubs.
 
 use super::{Awaited, CRASHES, sample_operation};
 use crate::plan::crash_model::Point;
@@ -40,9 +36,9 @@ struct CommitCrash {
 }
 
 impl CommitCrash {
-    /// Whether this crash leaves a record without its *marker*, an empty file that is created after the
-    /// record's rename. Only then does the next open write a marker. That state is rare, so the generator
-    /// usually adds a second crash during that open.
+    /// Whether this crash leaves a record without its marker, which is created after the record's rename.
+    /// Only then does the next open write a marker. That state is rare, so the generator usually adds a
+    /// second crash during that open.
     fn leaves_unmarked_record(self) -> bool {
         self.crash_kind == Death::Process && self.step == Step::Renamed
     }

@@ -1,9 +1,7 @@
 //! Generates two sequences of faults that target group commit: a batch that fails on a slow disk, and markers
 //! that are lost.
 //!
-//! Both strike a *hub*, a node that many others (its *spokes*) talk to. They start at a *wave*, a time at
-//! which many bursts start at the hub. A `FaultKind::Disk` lets `skip` matching operations pass, and affects
-//! the next `count`.
+//! Both strike a hub, and start at a wave.
 
 use super::DISKS;
 use crate::plan::generator::{Draft, Hub, Span};

@@ -1,12 +1,4 @@
-//! Examples of each clock fault, of boots and of quiescence (the end of all faults).
-//!
-//! Times such as `at_s(5)` are true time, at which a correct wall clock shows `EPOCH_MS + 5_000`. `booted`
-//! returns a clock that has booted at time 0. `boot` takes the crash that preceded it, if any, and the
-//! machine itself boots unless that was a process crash.
-//!
-//! Each call that can alter a clock returns a `ClockChange`. Its `set` holds the old and the new reading if
-//! the wall clock stepped. `monotonic_changed` means that wake-up times must be recomputed, and `correct_at`
-//! is when to call `correct`, which removes the error that a boot introduced.
+//! Examples of each clock fault, of boots and of quiescence.
 
 use super::{SECOND_NS, at_s, booted};
 use crate::plan::{ClockFault, ClockPlan, Death};
@@ -95,7 +87,6 @@ fn a_pause_stops_the_monotonic_clock_and_not_the_wall_clock() {
     assert!(clock.is_paused());
     assert_eq!(clock.monotonic_now(at_s(9)), MonotonicNs(4 * SECOND_NS));
     assert_eq!(clock.wall_now(at_s(9)), WallMs(EPOCH_MS + 9_000));
-    // `monotonic_reaches` gives the true time at which the clock will show a reading, unless it is paused.
     assert_eq!(clock.monotonic_reaches(at_s(9), MonotonicNs(5 * SECOND_NS)), None);
     assert!(clock.end_fault(at_s(9), FaultId(1)).monotonic_changed);
     assert_eq!(clock.monotonic_reaches(at_s(9), MonotonicNs(5 * SECOND_NS)), Some(at_s(10)));

@@ -1,7 +1,4 @@
-//! Properties that a clock keeps under any sequence of faults. Quiescence is the end of all faults.
-//!
-//! `any_plan` generates a clock's offset, drift and error at boot, and `any_fault` any kind of clock fault.
-//! `booted` returns a clock that has booted at time 0.
+//! Properties that a clock keeps under any sequence of faults.
 
 use super::{SECOND_NS, any_fault, any_plan, booted};
 use crate::plan::ClockFault;
@@ -85,7 +82,6 @@ proptest! {
             let monotonic_before = clock.monotonic_now(now);
             let change = clock.begin_fault(now, FaultId(id), *fault);
             let after = clock.wall_now(now);
-            // `set` holds the wall clock's old and new readings if it stepped.
             prop_assert_eq!(change.set, (before != after).then_some((before, after)));
             prop_assert_eq!(clock.monotonic_now(now), monotonic_before);
         }

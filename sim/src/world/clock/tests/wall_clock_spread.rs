@@ -1,6 +1,4 @@
 //! Tests of `spread`, the bound on how far the wall clocks of a plan can differ before its faults end.
-//!
-//! `any_plan` generates a clock's offset, drift and error at boot, and `any_fault` any kind of clock fault.
 
 use super::{SECOND_NS, any_fault, any_plan, at_s, booted};
 use crate::plan::{ClockFault, ClockPlan, Death, Fault, FaultKind, NodePlan, When};

@@ -2,13 +2,12 @@
 //! between them.
 //!
 //! This file implements reads, writes and resizes. A write changes the cache at once and adds a pending
-//! change, which consists of *parts*: its sectors and any new size. If nothing is pending, the cache equals
-//! the medium. `settling` makes pending parts durable, and `power_failure` computes which of them survive.
+//! change. If nothing is pending, the cache equals the medium. `settling` makes pending parts durable, and
+//! `power_failure` computes which of them survive.
 //!
-//! The disk numbers its operations from 1. An `operation` is such a number, which orders the changes.
-//!
-//! A *record* is a file that is written as a whole and carries a version number, its *generation*. Invariants
-//! ask which generations a power failure could leave, so the disk is given a `Tag` to parse records with.
+//! A *record* is a file that is written as a whole and carries a version number, its *generation*. A file
+//! that is not a complete record is *torn*. Invariants ask which generations a power failure could leave, so
+//! the disk is given a `Tag` to parse records with.
 
 mod power_failure;
 mod settling;
@@ -32,7 +31,6 @@ pub(super) const NO_FORCED_WRITES: u64 = 0;
 /// Above this size, a small write or its flush must not copy or scan the whole file.
 const LARGE_FILE_BYTES: usize = 256 << 10;
 
-/// The bytes of one file.
 #[derive(Clone, Debug)]
 pub(super) struct FileContent {
     /// Identifies the file in a `Choice`, which names a part that a power failure may keep or lose.

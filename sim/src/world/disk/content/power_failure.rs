@@ -1,11 +1,7 @@
 //! Computes what a power failure leaves of one file.
 //!
-//! A file has `durable` content, which is on the medium, and a list of pending (unflushed) `changes`. Each
-//! *part* of a change is a sector or a new size. Whether it survives is a [`Choice`] that the caller decides,
-//! unless the disk's ordering rules *force* it to survive.
-//!
-//! A real power failure and the enumeration of its possible results (*crash images*) both use
-//! `after_power_failure`, so they cannot disagree.
+//! A real power failure and the enumeration of its possible results both use `after_power_failure`, so they
+//! cannot disagree.
 
 use super::FileContent;
 use crate::world::disk::change::{ContentChange, Part};

@@ -1,15 +1,7 @@
-//! *Settles* the pending changes of one file, which means making them durable, by a flush or a write-back.
-//!
-//! A file has its content in the page cache (`visible`) and on the medium (`durable`). `changes` lists the
-//! pending writes and resizes, oldest first. A change consists of *parts* that can be settled independently:
-//! its sectors and any new size. If `orders_data` is true, as on the `ordered` profile, a new size becomes
-//! durable only after the data that was written before it.
+//! Settles the pending changes of one file, by a flush or a write-back.
 //!
 //! A failed flush marks the pending changes, and later flushes skip them, as Linux skips pages that it has
-//! marked clean. A disk fault can also leave a write with a `damaged` sector. If the sector was misdirected,
-//! `may_diverge` is set, because the medium can then differ from the cache although nothing is pending.
-//!
-//! `refresh_durable_record` updates a parsed copy of the medium, and must follow each change to the medium.
+//! marked clean.
 
 use super::{FileContent, LARGE_FILE_BYTES};
 use crate::world::disk::change::{ContentChange, Part, Parts};

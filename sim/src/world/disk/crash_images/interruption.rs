@@ -2,12 +2,11 @@
 //!
 //! An interrupted operation can take effect in part. Each part that takes effect or is lost as a whole is a
 //! [`Choice`]. An atomic operation has one choice. A write has one per page or per sector, depending on the
-//! disk's crash rules. A *branch* decides every choice, and holds the resulting disk.
+//! disk's crash rules.
 //!
 //! The choices of all operations are numbered consecutively, so that a list of indices identifies a branch.
 //!
-//! A boot deletes some files without reading them, and `is_unread` selects their paths. Branches that differ
-//! only in such files are equivalent, so only one of them is kept.
+//! Branches that differ only in unread files are equivalent, so only one of them is kept.
 
 use super::{SurvivorIndices, mask_contains};
 use crate::sorted::SortedSet;
@@ -59,7 +58,6 @@ struct InterruptionWalk<'a> {
     /// Whether one of several operations in flight is a rename. It could move a file that the next boot does
     /// not read to a name that it does read, so no operation may be skipped and no branches may be merged.
     has_concurrent_rename: bool,
-    /// The number of choices so far.
     decided_count: u32,
     /// Whether no outcome was omitted because of a limit.
     complete: bool,

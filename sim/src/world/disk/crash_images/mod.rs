@@ -85,7 +85,6 @@ impl Disk {
             is_power_complete &= images.complete;
             for (state, power_survivors) in images.images {
                 // The choices of the power failure are numbered after those of the interrupted operations.
-                // `of` is the total number of choices.
                 let renumbered = power_survivors.kept.into_iter().map(|index| decided_count + index);
                 let kept = kept.iter().copied().chain(renumbered).collect();
                 let survivors = Survivors { of: decided_count + power_survivors.of, kept };

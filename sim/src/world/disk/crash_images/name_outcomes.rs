@@ -1,12 +1,6 @@
 //! Enumerates which of the pending creations, removals and renames survive a power failure.
 //!
-//! An *entry* is one name in one directory. It is *unread* if the next boot deletes it without reading it,
-//! like a temporary file. `scope.read` holds the other entries, and `scope.relevant` adds the unread ones
-//! that can still affect that boot.
-//!
-//! A *branch* is one outcome, together with the changes that were kept to reach it. `SurvivorIndices` lists
-//! those changes by their indices among the disk's choices. `merge` adds a branch. If the outcome is already
-//! known, it keeps the branch with fewer survivors.
+//! If two branches reach the same outcome, `merge` keeps the one with fewer survivors.
 //!
 //! After its last pending change, an unread entry matters only because it keeps its directory from being
 //! empty. The enumeration then forgets the entry, so that more outcomes are equal and can be merged.

@@ -1,16 +1,12 @@
 //! Enumerates the disk images that a power failure can leave. For each outcome of the pending name changes,
 //! it combines the contents that each file can have.
 //!
-//! A *choice* is a pending change that survives or is lost as a unit. A *branch* is a partly decided image,
-//! together with the indices of the choices that it has `kept`, which are its *survivors*. Branches that give
-//! the same result are merged, and the one with the fewest survivors remains.
+//! Branches that give the same result are merged, and the one with the fewest survivors remains.
 //!
-//! On the `ordered` profile, a surviving rename over a file *forces* the earlier writes to the renamed file
-//! to survive too. A name is *unread* if the next boot deletes it without reading it, as it does a temporary
-//! file. Images that differ only in the contents of such files count as one.
+//! Images that differ only in the contents of unread files count as one.
 //!
-//! An image is identified by its [`State`], which is a sum with one hash, or *term*, per name. The terms of
-//! the names without pending writes are therefore computed once, and each further file adds its own.
+//! An image's [`State`] is a sum with one term per name. The terms of the names without pending writes are
+//! therefore computed once, and each further file adds its own.
 
 use super::name_outcomes::NameOutcome;
 use super::{Images, SurvivorIndices, insert_smallest, mask_contains};
@@ -54,7 +50,6 @@ pub(super) fn enumerate(disk: &Disk, is_unread: IsDeletedUnread<'_>, max_images:
 /// The digests of the contents that one file could have, with the survivors that produce each.
 type ContentOutcomes = SortedMap<u128, SurvivorIndices>;
 
-/// The state of one enumeration.
 pub(super) struct PowerFailureWalk<'a> {
     pub disk: &'a Disk,
     /// The directory entries that can affect the next boot: those that it will `read`, and the wider set of

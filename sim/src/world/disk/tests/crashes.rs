@@ -1,14 +1,4 @@
 //! Tests of crashes and of what the next boot finds.
-//!
-//! `record(generation, length)` is file content that reveals its version and whether it is complete.
-//! `create_flushed` makes a file's content durable, and `create_durable` also its name. Each disk starts with
-//! the durable directory `d`, and `prepare_boot` boots it again.
-//!
-//! A `Choice` identifies an unflushed change that survives or is lost as a unit. A power failure asks a
-//! function, such as `lose_all`, whether each one survives.
-//!
-//! `after_power_failure` and `possible_contents` inspect what a power failure could leave, without changing
-//! the disk. `apply_partly` applies the chosen parts of an operation that a crash interrupts.
 
 use super::*;
 

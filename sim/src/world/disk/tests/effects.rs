@@ -1,15 +1,4 @@
 //! The effects that the disk records for faults.
-//!
-//! An effect names its cause, the version of the file that was `lost`, and the version that is `left`. It is
-//! *lasting* while it still affects what the file holds or could hold after a power failure.
-//!
-//! `record_power_failure` and `record_tampering` run a closure and record the effects of its changes.
-//! Tampering has the cause `Operator`. A backup is a clone of the disk, and restoring it has the cause
-//! `Backup`.
-//!
-//! Each disk starts with the durable directory `d`. `create_flushed` flushes only a file's content, and
-//! `create_durable` also flushes its name. A power failure keeps the unflushed changes that its callback
-//! selects.
 
 use super::{DiskExt, FIRST_GEN, PROFILES, SECOND_GEN, is_name_change, lose_all, new_disk, path, record};
 use crate::invariants::{EffectCause, EffectKind, FileChange, FileVersion};
@@ -232,8 +221,7 @@ fn corruption_outlasts_a_bad_sector_that_hid_it() {
     disk.create_durable("d/a", record(FIRST_GEN, RECORD_LEN));
     disk.record_tampering(|disk| disk.break_sector(&path("d/a"), 0));
     disk.record_tampering(|disk| disk.flip_bit(&path("d/a"), BIT_INDEX));
-    // `heal` makes bad sectors readable again, but does not restore flipped bits. `visible_damage` lists the
-    // effects that a read would encounter now.
+    // `heal` makes bad sectors readable again, but does not restore flipped bits.
     disk.heal();
     let kinds: Vec<_> = disk.visible_damage(&path("d/a")).iter().map(|effect| effect.kind).collect();
     assert_eq!(kinds, [EffectKind::Corrupted]);

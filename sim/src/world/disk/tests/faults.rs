@@ -1,13 +1,4 @@
 //! Tests that each disk fault has its effect, and that the effect ends.
-//!
-//! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
-//! disk starts with the durable directory `d`. `possible_contents` lists what a power failure could leave of
-//! a file, so more than one result means that the file is not durable. `only_generation` is its result for
-//! a file that is certain to hold one complete record.
-//!
-//! `pending_choices` lists the unflushed changes. `after_power_failure` reads a file from a crashed copy of
-//! the disk, on which those changes were all lost (`lose_all`) or all kept (`keep_all`). `prepare_boot`
-//! begins the next boot.
 
 use super::*;
 

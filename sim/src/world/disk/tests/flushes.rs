@@ -1,15 +1,4 @@
 //! Tests of what each kind of flush makes durable.
-//!
-//! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
-//! disk starts with the durable directory `d`. An empty file counts as a torn record.
-//!
-//! The last argument of `after_power_failure` selects the unflushed changes that survive. Each is a `Choice`:
-//! a sector, a size, or the name change of one operation. `disk.operations()` is the latest operation's
-//! number. `possible_contents` lists the records that a power failure could leave in a file, so it has one
-//! entry once the file is durable. `surviving` lists the bytes instead.
-//!
-//! `create_flushed` flushes only a file's content, and `create_durable` also flushes its name. The path `""`
-//! is the root directory. `write_back` makes the selected changes durable without a flush, as the kernel may.
 
 use super::*;
 
@@ -146,12 +135,11 @@ fn only_a_replacing_rename_on_the_ordered_profile_writes_data_first() {
         after_power_failure(&disk, "d/a", is_name_change).expect("the rename survives")
     };
     let existing_target = Some(record(FIRST_GEN, TWO_SECTOR_LEN));
-    let no_target = None;
     assert_eq!(
         content_after_rename(DiskProfile::Ordered, existing_target.clone()),
         record(SECOND_GEN, TWO_SECTOR_LEN)
     );
-    assert_eq!(content_after_rename(DiskProfile::Ordered, no_target), Bytes::new());
+    assert_eq!(content_after_rename(DiskProfile::Ordered, None), Bytes::new());
     assert_eq!(content_after_rename(DiskProfile::Strict, existing_target), Bytes::new());
 }
 

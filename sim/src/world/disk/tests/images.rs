@@ -1,8 +1,6 @@
 //! Tests the number of distinct crash images in small cases with known answers.
 //!
-//! An image is a state of the disk that a power failure can leave. Files that a boot deletes without reading
-//! them, here those named `*.tmp`, do not distinguish images. `record(generation, length)` is file content
-//! that reveals its version.
+//! Files that a boot deletes without reading them, here those named `*.tmp`, do not distinguish images.
 
 use super::*;
 
@@ -98,7 +96,6 @@ fn an_unflushed_file_that_is_renamed_leaves_every_torn_content() {
     disk.rename("d/new.tmp", "d/a");
     // The old file, the new one without its size, or the new one with any subset of its three sectors.
     assert_eq!(image_count(&disk), 1 + 1 + 8);
-    // Each image comes with its survivors: the unflushed changes that were `kept` to produce it.
     let most_survivors =
         crash_images(&disk, MAX_IMAGES).images.into_values().map(|survivors| survivors.kept.len()).max();
     assert_eq!(most_survivors, Some(6), "two names, a size and three sectors");

@@ -1,8 +1,7 @@
 //! Tests of the disk, and the helpers that they share.
 //!
-//! Most tests write *records*: file contents that carry a version number, their generation, and that are
-//! recognisably *torn* if any part is missing. A test then simulates a power failure with a function that
-//! decides which pending changes survive, and checks which record is left.
+//! Most tests write records, which are recognisably torn if any part is missing. A test then simulates a
+//! power failure with a function that decides which pending changes survive, and checks which record is left.
 
 mod brute_force;
 mod crashes;
@@ -143,7 +142,6 @@ impl Disk {
         self.inodes.iter().count()
     }
 
-    /// The number of unflushed name changes.
     pub(super) fn pending_names(&self) -> usize {
         self.name_changes.len()
     }
@@ -181,12 +179,10 @@ pub(super) fn after_power_failure(
     copy.visible(&path(name))
 }
 
-/// Decides that every pending change is lost.
 pub(super) const fn lose_all(_: Choice) -> bool {
     false
 }
 
-/// Decides that every pending change survives.
 pub(super) const fn keep_all(_: Choice) -> bool {
     true
 }

@@ -1,12 +1,11 @@
 //! A slow, simple reference model, with which the property tests compare the simulated disk.
 //!
 //! It keeps a list of unflushed changes, and a power failure applies a subset of them in order to the durable
-//! state. An *image* is one resulting state of the disk. The model tries every subset that the profile
-//! allows.
+//! state. The model tries every subset that the profile allows.
 //!
-//! The *profile* is the file system's ordering guarantee. On `strict`, a flush covers only its own file or
-//! directory. On `ordered`, every flush also commits a journal of all name changes. That includes the flush
-//! of an unchanged file, because the model describes a plan without the crash rule `fsync_needs_change`.
+//! On `strict`, a flush covers only its own file or directory. On `ordered`, every flush also commits a
+//! journal of all name changes. That includes the flush of an unchanged file, because the model describes a
+//! plan without the crash rule `fsync_needs_change`.
 
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,7 +80,6 @@ impl PendingChange {
     }
 }
 
-/// The directory that contains `path`.
 pub(super) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
@@ -127,7 +125,6 @@ impl FileTree {
         bytes
     }
 
-    /// The inode of a path.
     fn find(&self, path: &str) -> Option<u64> {
         if path == "d" {
             return Some(TOP_DIRECTORY);
@@ -186,7 +183,6 @@ impl Reference {
         self.visible.find(path).is_some()
     }
 
-    /// Whether a directory is empty.
     pub(super) fn is_empty(&self, directory: &str) -> bool {
         let inode = self.inode(directory);
         self.visible.names.keys().all(|key| key.directory != inode)
@@ -360,7 +356,6 @@ impl Reference {
     }
 }
 
-/// Whether bit `index` of `mask` is set.
 pub(super) const fn mask_contains(mask: u32, index: usize) -> bool {
     (mask >> index) & 1 == 1
 }

@@ -1,7 +1,4 @@
 //! Tests of disk capacity and of the model's own memory use.
-//!
-//! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
-//! disk starts with the durable directory `d`.
 
 use super::*;
 use crate::world::disk::{FILE_BYTES_MAX, INODE_BYTES, PENDING_NAMES_MAX};

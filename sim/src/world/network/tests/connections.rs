@@ -1,11 +1,4 @@
 //! Tests of parallel connections, loopback connections, and how a peer notices a close.
-//!
-//! A plain link has 10 ms of latency, and `FORWARD` leads from node 0 to node 1. The last argument of `send`
-//! and `send_over` is the frame's sequence number. A *generation* numbers the connections between two nodes.
-//!
-//! A `Run` drives a network, and collects the frames that arrive in `arrivals` and the others in `lost`.
-//! Frames are numbered from 0 in the order of sending. `network.ready` marks a node as restarted and returns
-//! its new connections. `connect_ready` opens every missing connection that no fault prevents.
 
 use super::*;
 use crate::units::Life;
@@ -165,7 +158,6 @@ fn close_noticed_at(closer: Closer, fault: Option<LinkFault>, fault_end: SimTime
     }
     let unnoticed = UnnoticedClose { node: node(1), life: Life(0), connection, closed_at: SimTime(0) };
     let mut now = SimTime(0);
-    // `notices_later` returns the time at which to ask again, or `None` once the node has noticed.
     while let Some(later) = run.network.notices_later(now, &unnoticed, closer == Closer::Silent) {
         assert!(later > now);
         now = later;

@@ -1,11 +1,4 @@
 //! Tests of delivery without faults, and of opening and closing connections.
-//!
-//! A plain link has 10 ms of latency and four ordered channels, and each frame has 1,000 bytes. `FORWARD`
-//! leads from node 0 to node 1. The last argument of `send` is the frame's sequence number, and `arrived`
-//! lists `(sequence, arrival time in ms)`.
-//!
-//! A `Run` starts with every node ready and connected, and `finish` makes all remaining deliveries. A link
-//! numbers its successive connections from 1, and that number is the connection's *generation*.
 
 use super::*;
 

@@ -1,14 +1,4 @@
 //! Tests that each link fault has its effect while it is active, and that the effect ends.
-//!
-//! A plain link has 10 ms of latency and four ordered channels, and each frame has 1,000 bytes. `FORWARD`
-//! leads from node 0 to node 1. The last argument of `send` is the frame's sequence number, and `arrived`
-//! lists `(sequence, arrival time in ms)`.
-//!
-//! A frame uses lane 0 unless `on_lane` selects another, and lane N travels on channel N. `finish` runs until
-//! no frame is in flight. `lost` identifies frames by `FrameNumber`, which counts all sends from 0.
-//!
-//! A *signal* is a notice from the receiver's transport to the sender's, such as flow-control credit. A fault
-//! does not lose it. Instead, its delivery is retried at least every `RETRY_NS`.
 
 use super::*;
 

@@ -1,8 +1,7 @@
 //! Tests of the network, and the minimal driver that they share.
 //!
 //! Nodes are plain numbers. Each frame of a test has 1,000 bytes and carries a *sequence* number that the
-//! test chooses, by which it recognises the frame's arrival. A *generation* numbers the successive
-//! connections between two nodes, from 1.
+//! test chooses, by which it recognises the frame's arrival.
 
 mod connections;
 mod delivery;
@@ -21,7 +20,6 @@ use std::sync::Arc;
 /// One millisecond, in nanoseconds.
 const MS: u64 = 1_000_000;
 
-/// The seed of every test network.
 const SEED: u64 = 7;
 
 /// The directions of a link that a fault affects. The numbers are the nodes at its ends.
@@ -95,7 +93,6 @@ fn plain_link(a: u16, b: u16) -> LinkPlan {
     }
 }
 
-/// One delivery.
 #[derive(Clone, Debug)]
 struct Arrival {
     at: SimTime,
@@ -175,7 +172,6 @@ impl Run {
             }
             let handle = entry.remove();
             match self.network.deliver(at, handle) {
-                // `again` is the second delivery of a frame that the network duplicates.
                 Delivery::Delivered { frame, duplicate, again } => {
                     self.arrivals.push(Arrival { at, frame, duplicate });
                     self.schedule(again);
@@ -195,7 +191,6 @@ impl Run {
         }
     }
 
-    /// Processes all remaining deliveries.
     fn finish(&mut self) {
         self.run_until(SimTime(u64::MAX));
     }
@@ -234,7 +229,6 @@ impl Run {
     }
 }
 
-/// The sequence that a test's frame carries.
 fn sequence_of(outgoing: &Outgoing) -> u64 {
     *outgoing.carried.downcast_ref().unwrap()
 }

@@ -1,7 +1,4 @@
 //! Property tests of the network over random sequences of sends, faults, crashes and boots.
-//!
-//! A `Run` is a network with its event queue, which collects all arrivals and losses. Each frame carries a
-//! sequence number that identifies it, and its lane selects one of the connection's channels.
 
 use super::*;
 use proptest::prelude::*;
@@ -176,7 +173,6 @@ proptest! {
         execute_steps(&mut run, &links, &steps);
         let mut latest_by_channel = BTreeMap::new();
         for Arrival { frame, .. } in run.arrivals.iter().filter(|arrival| !arrival.duplicate) {
-            // `side` is the direction on the link.
             let channel = (frame.link, frame.side, frame.sent.channel);
             if links[frame.link as usize].ordered
                 && let Some(earlier) = latest_by_channel.insert(channel, frame.number)

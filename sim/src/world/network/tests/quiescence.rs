@@ -1,8 +1,4 @@
-//! Tests with all kinds of link fault at once. No fault has an effect on other links, or after *quiescence*,
-//! when all faults end.
-//!
-//! A `Run` is a network with its event queue, which collects all arrivals and losses. A plain link has 10 ms
-//! of latency. The last argument of `send` is a sequence number that labels the frame.
+//! Tests with all kinds of link fault at once. No fault has an effect on other links, or after quiescence.
 
 use super::*;
 
@@ -57,9 +53,8 @@ fn check_recovery(mut run: Run, kinds_mask: u32) {
     let lost_before = run.lost.len();
 
     let directions = [(0, 1), (1, 0), (1, 2), (2, 1), (0, 2), (2, 0)];
-    let any_sequence = 77;
     for (from, to) in directions {
-        run.send(quiescence, Route::new(from, to).on_lane(1), any_sequence);
+        run.send(quiescence, Route::new(from, to).on_lane(1), 77);
     }
     run.run_until(quiescence.plus_ns(10 * MS));
 

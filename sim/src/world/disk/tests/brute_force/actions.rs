@@ -1,7 +1,6 @@
 //! The random steps of the disk's property tests, and the strategies that generate them.
 //!
-//! Some tests compare the disk with a simpler *reference model*, which supports only the *plain* actions. A
-//! *record* is file content that reveals its version, or *generation*, and whether it is complete.
+//! The reference model supports only the *plain* actions.
 //!
 //! A write-back or an interrupted write applies only some pieces of a change. `disk_pair::coin` chooses them
 //! from the action's random `bits` and the serial number of the disk operation that made each piece.

@@ -1,12 +1,9 @@
 //! Applies the actions of a property test to the disk under test and to the reference model.
 //!
-//! A *choice* is a change that a crash keeps or loses as a unit: an unflushed name, size or sector, or the
-//! effect of an interrupted operation. It is identified by the number of its operation, so both disks must
-//! number their operations alike.
+//! A choice is identified by the number of its operation, so both disks must number their operations alike.
 //!
-//! All paths are below the directory `d`, which always exists. `record(generation, length)` builds file
-//! content that is filled with the byte `generation`. Each `_GEN` constant is a generation that only one kind
-//! of write uses, so that its data can be recognised after a crash.
+//! All paths are below the directory `d`, which always exists. Each `_GEN` constant is a generation that only
+//! one kind of write uses, so that its data can be recognised after a crash.
 
 use super::actions::{Action, DIRECTORIES, FAULTY_GEN, INTERRUPTED_GEN, INTERRUPTED_LEN, NAMES};
 use crate::plan::DiskProfile;

@@ -1,21 +1,16 @@
 //! Property tests that apply random operations and then try every outcome of a power failure.
 //!
-//! A `Choice` is one unflushed change that a power failure can keep or lose, and an *image* is a state of the
-//! disk that it can leave. The tests find all images by brute force, failing the power on one copy of the
-//! disk for each subset of its choices. They compare the result with a reference model, and with the disk's
-//! own faster ways to enumerate images. Each choice doubles the work, so they stop adding actions once more
-//! than `CHOICES_MAX` are pending. Tests that need only one outcome let `coin(bits, choice)` decide
-//! pseudo-randomly whether each choice is kept.
+//! The tests find all images by brute force, failing the power on one copy of the disk for each subset of its
+//! choices. They compare the result with a reference model, and with the disk's own faster ways to enumerate
+//! images. Each choice doubles the work, so they stop adding actions once more than `CHOICES_MAX` are
+//! pending. Tests that need only one outcome let `coin(bits, choice)` decide pseudo-randomly whether each
+//! choice is kept.
 //!
-//! A `DiskPair` holds a disk and its reference model. The model supports only `plain_action`s, with renames
-//! inside one directory. `any_action` adds faults, partial writes and process crashes, which need
-//! `apply_any`. `deterministic_action` omits those that depend on operation numbers.
+//! The model supports only `plain_action`s, with renames inside one directory. `any_action` adds faults,
+//! partial writes and process crashes, which need `apply_any`. `deterministic_action` omits those that depend
+//! on operation numbers.
 //!
-//! All files are below the directory `d`, which always exists. `record(generation, length)` builds file
-//! content that reveals its version (*generation*) and whether it is complete.
-//!
-//! A `State` is a digest of what the next boot would find. Unlike an `Image`, which lists every path and its
-//! content, it can ignore temporary files. `Disk::images` identifies each image by its `State`.
+//! Unlike an `Image`, which lists every path and its content, a `State` can ignore temporary files.
 
 mod actions;
 mod disk_pair;
@@ -79,12 +74,10 @@ fn check_surviving_contents(disk: &Disk) -> Result<(), TestCaseError> {
     let crashed = crashed_disks(disk);
     for name in NAMES.into_iter().chain(["d/none"]) {
         let name = path(name);
-        // `possible_contents` classifies the file as a record.
         let actual: BTreeSet<RecordContent> =
             crashed.iter().map(|survivor| survivor.visible_record(&name)).collect();
         let reported: BTreeSet<RecordContent> = disk.possible_contents(name.as_str()).into_iter().collect();
         prop_assert_eq!(&reported, &actual, "{:?}", name);
-        // `surviving` returns the file's exact bytes.
         let contents: BTreeSet<_> = crashed.iter().map(|survivor| read_formatted(survivor, &name)).collect();
         let reported: BTreeSet<_> = disk.surviving(&name).iter().map(format_content).collect();
         prop_assert_eq!(&reported, &contents, "{:?}", name);
@@ -109,7 +102,6 @@ fn check_images(disk: &Disk, is_unread: IsDeletedUnread<'_>) -> Result<(), TestC
     prop_assert_eq!(enumerated.len(), images.len());
     prop_assert_eq!(enumerated, brute_force_states(disk, is_unread));
     for (state, survivors) in images {
-        // `kept` lists the indices of the choices that must survive to give this state.
         let Survivors { of: choice_count, kept } = &survivors;
         prop_assert_eq!(*choice_count as usize, choices.len());
         let mut survivor = disk.clone();

@@ -1,7 +1,4 @@
 //! What a crash leaves of a write or an append that is in flight.
-//!
-//! A `Database` is a disk with one durable file, `NAME`, that is filled with `OLD` bytes. An *image* is one
-//! state of the disk that a crash can leave.
 
 use super::{Database, INITIAL_LEN, NAME, NEW, OLD, current_crash_model, expand_runs};
 use crate::plan::DiskProfile;
@@ -26,7 +23,7 @@ fn an_interrupted_append_leaves_a_prefix() {
     let mut db = Database::with_length(DiskProfile::Strict, INITIAL_LEN);
     let append = Request::File(FileRequest::Append { file: db.file, bytes: vec![NEW; 1_500].into() });
     let states = db.disk.crash_states(std::slice::from_ref(&append), &nothing_unread, ENOUGH_IMAGES);
-    // `process` holds the images after a process crash. The 1,500 bytes fill up to three sectors.
+    // The 1,500 bytes fill up to three sectors.
     assert_eq!(states.process.images.len(), 4, "zero to three sectors");
     // The second sector is lost, so the third cannot take effect either.
     db.disk.interrupt(&append, &mut |choice| !matches!(choice, Choice::Sector { sector: 1, .. }));
@@ -48,12 +45,10 @@ fn an_interrupted_write_leaves_whole_pages_of_the_file_and_no_holes() {
         let choices = db.disk.interruption_choices(&request);
         let interrupted = std::slice::from_ref(&request);
         let all = db.disk.crash_states(interrupted, &nothing_unread, ENOUGH_IMAGES).process;
-        let sample_count = 16;
-        let sampled = db.disk.sampled_crash_states(interrupted, &nothing_unread, sample_count).process;
+        let sampled = db.disk.sampled_crash_states(interrupted, &nothing_unread, 16).process;
         assert!(all.complete && all.images.keys().eq(sampled.images.keys()));
 
         // Reproduce each image: the file ends at its old length, at a page boundary, or at its new length.
-        // `survivors.kept` holds indices into `choices`.
         let mut lengths = Vec::new();
         for survivors in all.images.values() {
             let mut disk = db.disk.clone();

@@ -1,6 +1,4 @@
 //! The list of operations that a power failure undid.
-//!
-//! A `Database` is a disk with one durable file, `d/db` (`NAME`), that is filled with `OLD` bytes.
 
 use super::{Database, NAME, NEW, NEWER, OLD, expand_runs};
 use crate::plan::DiskProfile;

@@ -1,11 +1,7 @@
 //! Durability of in-place updates: appends, resizes, fdatasync, `O_DSYNC`, garbage and eviction.
 //!
 //! Each test updates one file that starts out durable and filled with [`OLD`] bytes. Writes use other byte
-//! values, so the content after a crash shows which of them survived. A crash asks a function, such as
-//! `lose_all`, whether each unflushed change (`Choice`) survives.
-//!
-//! `PROFILES` lists the two simulated file systems, `Strict` and `Ordered`. Only `Ordered` has a journal,
-//! whose commit makes all earlier changes of names durable.
+//! values, so the content after a crash shows which of them survived.
 
 mod interruptions;
 mod lost_operations;
@@ -98,8 +94,7 @@ fn expand_runs(runs: &[(u8, usize)]) -> Vec<u8> {
 
 /// The crash rules of a newly generated plan, without replays or crash triggers.
 const fn current_crash_model() -> CrashModel {
-    let recent_replays = 0;
-    CrashModel::current(recent_replays, Vec::new())
+    CrashModel::current(0, Vec::new())
 }
 
 /// Makes a power failure keep the unflushed changes of a file's size, and lose all others.

@@ -1,8 +1,5 @@
 //! Applies random writes, resizes and flushes to one file, and checks after each that a power failure would
 //! preserve every byte that was made durable.
-//!
-//! A `Database` is a disk with one durable file that is filled with `OLD` bytes. `visible` returns the file's
-//! current content. `after_power_failure` returns its content after a power failure on a copy of the disk.
 
 use super::{Database, OLD};
 use crate::plan::disk_model::{DiskModel, Eviction};
