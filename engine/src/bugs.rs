@@ -32,8 +32,7 @@ impl Bug {
         let mut index = 0;
         while index < N {
             let [id, summary] = ids_and_summaries[index];
-            let no_manual_page = "";
-            bugs[index] = Self::in_list(THIRD_PARTY, index as u8, [id, no_manual_page, summary]);
+            bugs[index] = Self::in_list(THIRD_PARTY, index as u8, [id, "", summary]);
             index += 1;
         }
         bugs

@@ -23,7 +23,7 @@ pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
         let stem = reserve_unique_name(&mut stems, file_stem(&scenario.totals.scenario));
         // The report of a single run has only one scenario, so its file names need no prefix.
         let prefix = if report.run.is_some() { String::new() } else { format!("{stem}-") };
-        // `figures` holds the scenario's metrics. Only the latency metrics have histograms.
+        // Only the latency metrics have histograms.
         for (id, total) in &scenario.totals.figures {
             let Shape::Latency(latencies) = &total.figure.shape else { continue };
             let series = non_empty_series(latencies.iter().map(|(class, latency)| (*class, latency)));

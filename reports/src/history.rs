@@ -124,7 +124,6 @@ fn count_targeted_points(scenarios: &[ScenarioFacts]) -> BTreeMap<String, u64> {
 /// The labels and values of p50 and p99, in nanoseconds from the intended send time. A percentile with too
 /// few samples is left out.
 fn recorded_percentiles(latency: &Latency) -> impl Iterator<Item = (&'static str, u64)> {
-    // `LADDER` lists all the percentiles that reports show.
     let steps = LADDER.iter().filter(|step| matches!(step.label, "p50" | "p99"));
     steps.filter_map(move |step| Some((step.label, percentile(&latency.from_intended, *step)?)))
 }

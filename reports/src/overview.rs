@@ -1,8 +1,7 @@
 //! The opening lines of a scenario's summary: stalls, throughput, refusals, backlog and limits.
 //!
 //! The terminal and the HTML report show the same lines. Each function that builds one returns `None` if the
-//! runs have nothing to report for it. The numbers come from `Totals::figures`, which holds each metric as a
-//! [`Figure`], whose [`Shape`] has the data.
+//! runs have nothing to report for it.
 
 use crate::format::{count, counted, duration};
 use crate::report::ScenarioFacts;
@@ -36,7 +35,6 @@ pub(crate) fn period_lines(totals: &Totals) -> Vec<(String, String)> {
         let Some(longest) = spans.iter().max_by_key(|span| span.length_ns()) else { continue };
         let label = &longest.label;
         let length = format_period(longest.length_ns());
-        // `total.seed` is the lowest seed that had the longest span.
         let text = match total.seed {
             Some(seed) if totals.seeds > 1 => format!("the longest lasted {length} (seed {seed}): {label}"),
             _ => format!("{}, lasting up to {length}: {label}", count(spans.len() as u64)),

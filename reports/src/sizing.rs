@@ -1,7 +1,6 @@
 //! The results of a capacity search, as input for its HTML report.
 //!
-//! A search varies one scenario key to find the boundary at which the requirements stop holding. A trial runs
-//! the scenario at one value of that key.
+//! A search varies one scenario key to find the boundary at which the requirements stop holding.
 
 use crate::format::{measurement, round_duration};
 use std::collections::BTreeMap;

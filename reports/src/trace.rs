@@ -181,7 +181,6 @@ impl Trace {
         if self.events > Self::MOST_EVENTS {
             return None;
         }
-        // `covered` is the simulated time at which the run ended.
         let end = SimTime(outcome.covered.0.max(self.next_ns));
         for track in self.open_slices.keys().copied().collect::<Vec<_>>() {
             self.close_slice(end, track);
@@ -223,7 +222,6 @@ impl Trace {
 
     /// Chooses the track of an event, and records its node and thread for the metadata.
     fn register_track(&mut self, line: &Line<'_>) -> Track {
-        // `place` returns the node and the boot that the event belongs to, if any.
         let (Some(node), _boot) = line.place() else { return Track::WORLD };
         self.nodes.insert(node);
         // An event's subjects are the streams that it concerns.

@@ -14,7 +14,6 @@ pub fn tested(totals: &Totals) -> Tested {
 
 /// The attacks and faults that no seed of a scenario tried.
 pub(crate) fn not_tested_in_scenario(totals: &Totals) -> Vec<Untested> {
-    // `Caller::Command` words each remedy for the command line.
     tested(totals).untested(Caller::Command)
 }
 

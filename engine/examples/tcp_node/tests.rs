@@ -1,11 +1,10 @@
 //! Runs the client and the server as separate processes, and kills the server with SIGKILL.
 //!
-//! A child process re-runs the test that started it, and `run_if_child(start)` turns it into the example.
-//! `run_client` and `kill` return the lines that the process has printed. A command without a protection,
-//! such as `serve`, uses streams.
+//! A child process re-runs the test that started it, and `run_if_child(start)` turns it into the example. A
+//! command without a protection, such as `serve`, uses streams.
 //!
 //! A client's `send` records its frames in the client's directory, replacing the previous recording, and
-//! `replay` sends that recording again. `ERRORS` is the file that gets a process's standard error.
+//! `replay` sends that recording again.
 
 use super::process::{ERRORS, Process, run_client, run_if_child, start_server};
 use super::start;

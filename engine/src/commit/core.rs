@@ -1,11 +1,10 @@
 //! The state behind the group commit's lock: which batch a transition joins, what a batch writes and what a
 //! failure undoes.
 //!
-//! - A *transition* is one atomic operation on the engine's in-memory tables.
-//! - The *gathering* batch collects transitions. The writer task *closes* it, and it is then *in flight*
-//!   until it is durable or has failed. At most one batch is in flight while one gathers.
-//! - A record's *generation* is the number of the batch that wrote, or will write, its current value.
-//! - A record is *suspect* if a failed batch may have changed its file, so that its state on disk is unknown.
+//! The writer task *closes* the gathering batch, which is then in flight until it is durable or has failed.
+//! At most one batch is in flight while one gathers.
+//!
+//! A record is *suspect* if a failed batch may have changed its file, so that its state on disk is unknown.
 //!
 //! A failure restores the tables, and each record's generation, to their state before the first failed
 //! transition.
@@ -258,8 +257,7 @@ impl<S: State> Core<S> {
             transition_count += gathering.transition_count;
             batches.push(Arc::clone(&gathering.batch));
             // The write of the gathering batch has not begun.
-            let gathering_may_be_on_disk = false;
-            self.roll_back(gathering, gathering_may_be_on_disk);
+            self.roll_back(gathering, false);
         }
         let failed = self.in_flight.take().expect("a batch is in flight");
         transition_count += failed.transition_count;

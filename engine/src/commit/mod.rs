@@ -1,6 +1,6 @@
 //! Group commit: makes many changes to an engine's in-memory tables durable with one write.
 //!
-//! Each entry of the tables is stored as one *record*, a file in the record store.
+//! Each entry of the tables is stored as one record.
 //!
 //! A *transition* is one atomic operation on the tables. [`GroupCommit::transact`] runs it under a lock, adds
 //! the records that it changed to the *gathering* batch, and returns a [`Ticket`]: a future that yields the
@@ -11,7 +11,8 @@
 //! fails. A transition that changes no record has nothing to write, but it may have read a change that is not
 //! durable yet. It therefore waits for the latest pending batch, if there is one.
 //!
-//! Batches are numbered. A record's *generation* is the number of the last batch that it was added to.
+//! Batches are numbered. A record's *generation* is the number of the batch that wrote, or will write, its
+//! current value.
 //!
 //! Group commit maintains five invariants:
 //! - *Release.* No result is returned before its batch is durable, including refusals and results that wrote
@@ -309,7 +310,7 @@ impl<S: State> GroupCommit<S> {
         read_keys.extend(staged.iter().copied());
         let dependencies = core.generations_of(&mut read_keys);
 
-        // Choose the batch that the result waits for. `already_durable` is a placeholder that causes no wait.
+        // Choose the batch that the result waits for.
         let batch = if releases_early || bug_skips_wait(shared.bugs, staged.as_slice()) {
             Arc::clone(&core.already_durable)
         } else {

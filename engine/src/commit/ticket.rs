@@ -1,9 +1,9 @@
 //! The future that withholds a transition's result until its batch is durable.
 //!
-//! A *transition* is one atomic operation on an engine's in-memory tables. Its caller gets a [`Ticket`],
-//! which holds the result and waits on a [`Batch`]. The writer task resolves the batch, which wakes all of
-//! its tickets. A ticket therefore yields its value only once everything that the value depends on is
-//! durable. Dropping a ticket discards the value and does not affect the transition.
+//! A transition's caller gets a [`Ticket`], which holds the result and waits on a [`Batch`]. The writer task
+//! resolves the batch, which wakes all of its tickets. A ticket therefore yields its value only once
+//! everything that the value depends on is durable. Dropping a ticket discards the value and does not affect
+//! the transition.
 
 use super::CommitError;
 use crate::bugs::{Bug, Bugs};
@@ -144,13 +144,13 @@ impl<T> Future for Ticket<T> {
 
 impl<T> PendingResult<T> {
     /// Converts the outcome of the resolved batch into the caller's result. If the batch is durable, also
-    /// reports to the host that the value is *released* (returned), and which records it depends on.
+    /// reports to the host that the value is released, and which records it depends on.
     fn into_result(mut self) -> Result<T, CommitError> {
         match self.batch.outcome.get().expect("polled ready") {
             Outcome::Durable { removed } => {
                 if !removed.is_empty() {
                     // A record that this batch removed has no version on disk, so it is not reported as a
-                    // dependency. `generation` is the batch that wrote the value that was read.
+                    // dependency.
                     let number = self.batch.number;
                     let is_removed = |name: &RecordName, generation: BatchNumber| {
                         generation == number && removed.contains(name)

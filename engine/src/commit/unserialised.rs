@@ -2,7 +2,7 @@
 //! cancelled.
 //!
 //! A correct writer finishes each batch before it starts the next. With this bug, it races the write against
-//! the cancellation of any of the batch's *transitions* (the callers' changes to the in-memory tables).
+//! the cancellation of any of the batch's transitions.
 //!
 //! Compiled only with the `bugs` feature, and reached only if that bug is enabled.
 

@@ -1,8 +1,7 @@
 //! The writer task of group commit, which writes batches to the record store one at a time.
 //!
-//! Callers add their *transitions* (atomic changes to the in-memory tables) to the *gathering* batch. The
-//! writer closes that batch and writes it outside the lock. If the write succeeds, the writer releases the
-//! results to the waiting callers. If it fails, the writer undoes the transitions.
+//! The writer closes the gathering batch and writes it outside the lock. If the write succeeds, the writer
+//! releases the results to the waiting callers. If it fails, the writer undoes the transitions.
 //!
 //! A batch is written only after the previous one is durable or undone. However the task ends, all waiting
 //! callers are woken.
@@ -94,7 +93,6 @@ impl<S: State> Writer<S> {
     fn release(&self, batch: BatchNumber, record_counts: Roles) {
         let host = &self.shared.host;
         let Ok(mut core) = self.shared.lock() else { return };
-        // `removed` names the records that the batch has deleted.
         let (durable_batch, removed) = core.mark_durable();
         drop(core);
         host.observe(CommitEvent::BatchDurable { batch });

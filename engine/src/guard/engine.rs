@@ -3,11 +3,8 @@
 //! A message is accepted only once its acceptance is durable, and a sequence is issued only once its lease
 //! is. If the write fails, the operation has no effect and no peer is penalised.
 //!
-//! `Peers` holds every peer's replay state and this node's own counter, and makes the decisions.
-//! `commit.transact` runs a closure on `Peers` under a lock. The closure lists its changes in `staging`, and
-//! the returned *ticket* is a future that yields its result once a group commit has made them durable.
-//!
-//! Branches that test `bugs.has(..)` implement injected bugs, and never run in production.
+//! `Peers` holds every peer's replay state and this node's own counter, and makes the decisions under the
+//! lock of the group commit.
 
 use super::conduct::{Conduct, Standing};
 use super::counters::Counters;
@@ -72,7 +69,7 @@ impl GuardConfig {
 pub struct Connection {
     /// The peer's identity.
     pub peer: Did,
-    /// The kind of counter that the peer declares (its *regime*), or `None` to skip the check of regimes.
+    /// The kind of counter that the peer declares, or `None` to skip the check of regimes.
     ///
     /// Set it only while migrating from in-memory to durable counters, because a peer that first declares a
     /// durable one is quarantined, for ten minutes by default.

@@ -1,7 +1,6 @@
 //! The guard's errors.
 //!
-//! Every refusal carries the peer, the sequence and the reason. `named!` generates an `id()` method for each
-//! enum: `= "text"` sets a variant's id, and `=> function` takes it from the wrapped error.
+//! Every refusal carries the peer, the sequence and the reason.
 
 use super::conduct::Violation;
 use super::envelope::InvalidSignature;

@@ -1,12 +1,7 @@
 //! The events that the guard reports in addition to those of its store. They feed timelines, invariants and
 //! alerts for operators.
 //!
-//! A *transition* is one atomic operation on the guard's in-memory state, under its lock. A *batch* is one
-//! group commit, which makes the changes of several transitions durable. Both are numbered. Decisions made
-//! under the lock are reported under it, so they appear in order. Events own all their data.
-//!
-//! `events!` declares each event as `Variant = kind number "first word of its timeline line" { fields }`.
-//! The `Encode` implementations give the bytes that enter a run's fingerprint.
+//! Decisions made under the lock are reported under it, so they appear in order. Events own all their data.
 
 use super::conduct::{Standing, Violation};
 use super::regime::Regime;

@@ -1,8 +1,7 @@
 //! Reports the state of each record in a guard's store, without opening the store. This serves the
 //! `groundhog store` commands.
 //!
-//! A store holds one record for each peer, and the node's own lease under the key `OWN_KEY`. `SEMANTICS` is
-//! the record version that this release writes.
+//! A store holds one record for each peer, and the node's own lease under the key `OWN_KEY`.
 
 use super::record::{self, OWN_KEY, Row, SEMANTICS};
 use super::regime::Regime;
@@ -69,7 +68,6 @@ pub fn inspect(contents: &StoreContents) -> Vec<Inspected> {
     let describe = |record, key: Option<&str>, finding| Inspected {
         record,
         is_lease: record == lease_name,
-        // `filed_for` parses the DID in a peer's storage key.
         peer: key.and_then(record::filed_for),
         finding,
     };

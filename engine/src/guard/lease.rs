@@ -1,7 +1,7 @@
 //! Reads this node's lease again, if `Guard::open` could not read it.
 //!
 //! The lease is the record of the last sequence that this node may have issued. Without it the node cannot
-//! send, so `Guard::issue` retries the read until it succeeds. Its storage key is `OWN_KEY`.
+//! send, so `Guard::issue` retries the read until it succeeds.
 
 use super::record::{OWN_KEY, decode_own};
 use crate::host::Host;

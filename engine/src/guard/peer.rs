@@ -1,21 +1,18 @@
 //! The guard's state for one peer, and the verdict on each of its messages.
 //!
 //! The peer's replay window normally gives the verdict. That is only safe if the window's history is complete
-//! and the peer's counter has not restarted, so the guard also tracks the peer's *regime*:
+//! and the peer's counter has not restarted, so the guard also tracks the peer's regime:
 //!
 //! - `Unproven`: its counter may reset.
 //! - `Migrates`: it has declared a durable counter, but no message from that counter has been accepted yet.
 //! - `Durable`: a message from its durable counter has been accepted.
 //!
-//! A message's `shown` is the counter that its connection declares: `Shown::Durable`, `Shown::Unproven`, or
-//! `None` if this guard does not ask peers about their counters.
-//!
-//! A peer is *quarantined* if its record is damaged or it starts to migrate. Its messages are then refused
+//! A peer is quarantined if its record is damaged or it starts to migrate. Its messages are then refused
 //! until all that were accepted earlier are stale, measured on this node's monotonic clock. A peer whose
-//! record has an unknown version is *unsupported*, and stays blocked.
+//! record has an unknown version stays blocked.
 //!
-//! A peer is *idle*, and is removed, once none of its messages has been accepted for `max_peer_age_ms`. If it
-//! has declared a durable counter, it becomes *dormant* instead: only its regime is kept, and it no longer
+//! A peer is idle, and is removed, once none of its messages has been accepted for `max_peer_age_ms`. If it
+//! has declared a durable counter, it becomes dormant instead: only its regime is kept, and it no longer
 //! counts against the limit on peers.
 
 use super::peers::Arriving;

@@ -1,21 +1,10 @@
 //! The guard's committed state: the peer table and this node's sequence counter.
 //!
-//! `Guard` calls these methods under the lock of its group commit. Each call is a *transition*, which changes
-//! memory at once and tells `staging` what its result must wait for. `stage` queues a record for the next
-//! batch write, with an `Undo` that reverts the change if the write fails. `depend_on` delays the result
-//! until any pending write of a record is durable.
+//! `Guard` calls these methods under the lock of its group commit, each as one transition.
 //!
-//! A peer's *window* refuses the sequences that it has recently accepted, and all up to its *floor*. After a
-//! restart, the floor is exactly the highest sequence in the peer's records. If a record is damaged, that
-//! sequence is unknown, so the peer is *quarantined*: refused until all its earlier messages are stale. A
-//! peer is also quarantined when it *migrates*: it changes its *regime* from an in-memory counter to a
-//! durable one. An idle peer with a durable counter becomes *dormant*, and keeps only its regime.
-//!
-//! A record's name is derived from its *storage key*, which for a peer contains its account id (DID). The
-//! peer's *canonical* record uses the current spelling of the DID. Its *aliases* are records that earlier
-//! releases stored under other spellings. They are deleted when the canonical record is written.
-//!
-//! `config.semantics` is the format version that records are written with.
+//! A peer's storage key contains its DID. The peer's *canonical* record uses the current spelling of the DID.
+//! Its *aliases* are records that earlier releases stored under other spellings. They are deleted when the
+//! canonical record is written.
 
 use super::events::{Decision, GuardEvent, Hold};
 use super::peer::{Admission, MergedRecords, Peer, PeerUndo};
@@ -229,7 +218,6 @@ impl Peers {
             self.peers.update(name, |peer| peer.reset_window_after_quarantine(arriving.now, &config));
         }
         let Some(peer) = self.peers.get(&name) else { return };
-        // `shown` is the kind of counter that the sender's connection declares.
         let is_downgrade = peer.regime == Regime::Durable && arriving.message.shown == Some(Shown::Unproven);
         if is_downgrade && bugs.has(Bug::ForgetsUnprovenPeer) {
             self.replace(name, None, staging);
@@ -483,7 +471,6 @@ fn merge_records(
     let peer_records = scanned_records(scan).filter(|scanned| scanned.name != lease_name);
     for ScannedRecord { name, stored_key, value } in peer_records {
         let storage_key = stored_key.and_then(|key| canonical_key(key, config.bugs));
-        // `None` represents a damaged or missing record.
         let decoded = match value {
             None => None,
             // An intact record with an unknown kind of key was written by another release.
@@ -498,7 +485,6 @@ fn merge_records(
         }
         let earlier =
             if config.bugs.has(Bug::LastRecordWins) { Remembered::default() } else { merged.remembered };
-        // `and` merges the record, keeping the strictest value of each field.
         merged.remembered = earlier.and(decoded);
         if name != canonical_name {
             merged.aliases.push(name);

@@ -6,9 +6,6 @@
 //! another release. A *legacy* record has version 0. Values are encoded with postcard.
 //!
 //! A peer's value decodes to a [`Row`], and the rows of one peer are merged into a [`Remembered`].
-//!
-//! A peer's *regime* is its kind of counter. An `Unproven` counter may reset, and a `Durable` one never does.
-//! A peer `Migrates` if it has declared a durable counter, but messages from its old one may still be fresh.
 
 use super::regime::Regime;
 use crate::bugs::{Bug, Bugs};

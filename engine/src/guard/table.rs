@@ -1,7 +1,7 @@
-//! The peer table, which counts active and dormant peers separately.
+//! The peer table.
 //!
-//! A dormant peer is an idle one of which only the counter regime is kept. The two kinds have separate
-//! limits, so every change goes through this table, which keeps the count of dormant peers correct.
+//! Active and dormant peers have separate limits, so every change goes through this table, which keeps the
+//! count of dormant peers correct.
 
 use super::GuardConfig;
 use super::peer::Peer;

@@ -1,8 +1,5 @@
 //! A peer's replay window: the highest accepted sequence, the floor and a filter of recently accepted
-//! sequences.
-//!
-//! The filter, [`Recent`], consists of two Bloom filters. When the newer one is full they *rotate*: the older
-//! one is discarded, and the floor rises to cover its sequences.
+//! sequences. When the filter, [`Recent`], rotates, the floor rises to cover the discarded sequences.
 //!
 //! No sequence is accepted twice. A refusal leaves the window unchanged, and an acceptance can be undone
 //! exactly.

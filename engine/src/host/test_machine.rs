@@ -20,8 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// An owned copy of a [`CommitEvent`] that the machine has observed. A *transition* is one atomic operation
-/// on an engine's in-memory tables.
+/// An owned copy of a [`CommitEvent`] that the machine has observed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RecordedCommitEvent {
     /// A transition's result was returned. It depends on these records, each as written by the given batch.

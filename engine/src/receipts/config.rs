@@ -1,8 +1,4 @@
 //! The configuration of the receipt protocol on one *device*, which is this protocol's term for a node.
-//!
-//! A sender repeats a message until the receiver acknowledges it with a *receipt*. Each transmission is an
-//! *attempt*. An *introduction* is a message that establishes a sender's identity on first contact, and all
-//! other messages are *ordinary*.
 
 use super::frame::Kind;
 use crate::bugs::Bugs;
@@ -14,7 +10,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ReceiptsConfig {
-    /// The number of attempts that the receiver remembers in its *seen table*, to recognise duplicates.
+    /// The number of attempts that the receiver remembers in its seen table, to recognise duplicates.
     pub seen_capacity: NonZeroUsize,
     /// The maximum number of sends waiting for a receipt.
     pub waits: usize,

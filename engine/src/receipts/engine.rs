@@ -1,17 +1,15 @@
 //! The receiving side of the receipt protocol: a message is recorded, then acknowledged, then handled.
 //!
-//! An *attempt* is one transmission of a message, and the *seen table* records the recent ones. To *answer*
-//! an attempt is to write its receipt. An *introduction* is the exchange in which two devices first establish
-//! their identities. Its first message is the *opening*, which is answered with a notice instead of a
-//! receipt. The sending side is in `sending.rs`.
+//! To *answer* an attempt is to write its receipt. The opening of an introduction is answered with a notice
+//! instead. The sending side is in `sending.rs`.
 //!
 //! A receipt waits only for the connection, never for a handler. Every copy of an attempt is answered, unless
 //! its sender asked for no receipt. A copy is not handled if the seen table still remembers the attempt. The
 //! handler starts once the write of the receipt has succeeded or failed. The handler's result is never sent:
 //! failures and abandoned messages are only counted.
 //!
-//! A handler can *defer* a message whose sender is still being introduced, and is then run again later. If
-//! the message is abandoned instead, the device is asked to write an *audit record* of that.
+//! A handler can defer a message whose sender is still being introduced, and is then run again later. If the
+//! message is abandoned instead, the device is asked to write an *audit record* of that.
 
 use super::deferred::{Deferred, GaveUp, Held};
 use super::events::ReceiptEvent;

@@ -1,10 +1,4 @@
 //! The errors of sending a message and of receiving a frame.
-//!
-//! `named!` generates an `id()` method: `= "text"` sets a variant's id, and `=> function` takes it from the
-//! wrapped error.
-//!
-//! An *introduction* is the exchange in which two devices first establish their identities. Any other message
-//! is *ordinary*, and must be cryptographically *bound* to its sender's identity.
 
 use super::device::Cause;
 use super::frame::{Attempt, Malformed};

@@ -3,12 +3,8 @@
 //! Table decisions are reported under the tables' lock, so they appear in order. Writes and handler runs are
 //! reported when they happen.
 //!
-//! `events!` declares each event as `Variant = kind number "first word of its timeline line" { fields }`.
-//! The `Encode` implementations give the bytes that enter a run's fingerprint.
-//!
-//! An *introduction* establishes identity on first contact, and an *opening* is its first message. A message
-//! is *deferred* while its sender is still being introduced. A receiver that abandons a message reports
-//! `GaveUp`. `Abandoned` is a different event, which a sender reports if its caller cancels the send.
+//! A receiver that abandons a message reports `GaveUp`. `Abandoned` is a different event, which a sender
+//! reports if its caller cancels the send.
 
 use super::device::Handled;
 use super::frame::{Attempt, Kind, MessageId};

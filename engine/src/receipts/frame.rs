@@ -5,9 +5,6 @@
 //!
 //! On the wire, a `Frame` is serialised with postcard. A message's body is not part of that: it follows as
 //! raw bytes, up to the end of the frame.
-//!
-//! An *introduction* is the exchange in which two devices learn each other's identity. The *seen table*
-//! remembers the attempts that a device has received, so that it can recognise duplicates.
 
 use crate::identity::Did;
 use bytes::Bytes;

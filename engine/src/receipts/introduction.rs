@@ -1,7 +1,7 @@
 //! The checks that the handler of an introduction reply must make.
 //!
-//! An introduction establishes identity on first contact. The inviter records an *invitation* and sends its
-//! one-time number in an *opening*. The invited device sends a *reply* with a signed identity document.
+//! The inviter records an *invitation* and sends its one-time number in an *opening*. The invited device
+//! sends a *reply* with a signed identity document.
 //!
 //! A reply is acknowledged before anything is known of its sender. Its handler then requires a pending
 //! invitation to that sender, an identity document signed by it, and the invitation's one-time number in that

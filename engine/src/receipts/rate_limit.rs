@@ -1,5 +1,4 @@
-//! The rate limit that all introductions share, regardless of their claimed sender. An *introduction* is a
-//! message from a peer that cannot prove its identity yet.
+//! The rate limit that all introductions share, regardless of their claimed sender.
 //!
 //! In any interval, at most `burst + rate * interval` introductions pass. A refusal uses no tokens. One
 //! attacker can use the whole limit: it cannot be per sender, because introductions are not authenticated.

@@ -2,8 +2,7 @@
 //!
 //! An attempt is evicted once `capacity` other attempts have been seen after it. It then counts as new again.
 //!
-//! An *attempt* is one transmission of a message. It is identified by its sender, its message id and its
-//! attempt number.
+//! An attempt is identified by its sender, its message id and its attempt number.
 
 use super::frame::Attempt;
 use crate::bugs::{Bug, Bugs};
@@ -116,7 +115,6 @@ mod tests {
     #[test]
     fn an_attempt_is_new_once_for_as_long_as_it_is_remembered() {
         for capacity in [1, 2, 64, 1_000] {
-            // `check` generates ids and verifies a set of this capacity that evicts when it is full.
             check(Promise::capacity(capacity, Forgets), || {
                 let mut seen = new_table(capacity as usize, Bugs::NONE);
                 move |item: &Item| seen.record(Attempt { message: MessageId(item.nonce()), ..ORIGINAL })

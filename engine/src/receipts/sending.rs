@@ -1,15 +1,11 @@
 //! The sending side of the receipt protocol: attempts, retries and waiting for a receipt.
 //!
 //! A send ends within the windows of its attempts and the delays between them. It reports arrival only if the
-//! receiver acknowledged the message. An attempt's *window* is the time for which it waits for a receipt. An
-//! *opening* is the first message of an introduction to a peer.
+//! receiver acknowledged the message.
 //!
 //! The wait table (`waits.rs`) holds each send's attempt number and next deadline. The future of a send
 //! writes its frames and sleeps until that deadline, and an arriving receipt wakes it through a oneshot
 //! channel.
-//!
-//! [`Receipts`] is a shared handle to `Inner`, whose `locked` method locks the wait table and the `traffic`
-//! counters.
 
 use super::engine::{Inner, Receipts, Received};
 use super::error::{Dropped, SendError};
@@ -61,7 +57,7 @@ impl Receipts {
         let key = (to, message.id);
         let timing = (inner.config.window(message.kind), jitter);
         let (notify, receipt) = oneshot::channel();
-        // Enter the send in the wait table. `first` is its first attempt: the number and the deadline.
+        // Enter the send in the wait table.
         let first = {
             let mut tables = inner.locked();
             let first = tables.waits.begin(key, timing, notify, inner.host.monotonic_now());
@@ -101,7 +97,6 @@ struct CancelOnDrop<'a> {
 impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
         let (peer, message) = self.key;
-        // `give_up` returns `false` if the send had already ended.
         if self.inner.locked().waits.give_up(self.key) {
             self.inner.host.report(&ReceiptEvent::Abandoned { peer, message });
         }

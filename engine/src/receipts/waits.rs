@@ -4,9 +4,8 @@
 //! attempt is acknowledged, its last window closes, or its caller cancels it. A full table refuses new sends
 //! and never evicts one.
 //!
-//! A send alternates between the *window* of an attempt, in which its receipt counts, and the *delay* before
-//! the next attempt. The table has no timers: the sender calls `Waits::due` at the end of each window and
-//! delay.
+//! A send alternates between the window of an attempt and the delay before the next attempt. The table has no
+//! timers: the sender calls `Waits::due` at the end of each window and delay.
 
 use super::frame::{Attempt, MessageId};
 use crate::bugs::{Bug, Bugs};

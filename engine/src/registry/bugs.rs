@@ -1,8 +1,4 @@
 //! The injected bugs of the registry.
-//!
-//! Each line declares a `Bug` constant: its name, its id for `--bug`, and a summary. The engine tests for it
-//! with `bugs.has(Bug::Name)`. `BUILT_IN_PROTECTION` is the range of bits in `Bugs` that a built-in
-//! protection may use, and the path is the manual page that describes the correct behaviour.
 
 crate::bugs::list! { BUILT_IN_PROTECTION "docs/registry.md";
     NoRegistry "no-registry" "No id is remembered: every delivery reaches the handler.";

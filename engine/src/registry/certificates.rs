@@ -1,8 +1,7 @@
 //! The newest certificate number of each signer, in bounded memory.
 //!
-//! A signer signs its messages under numbered certificates. Once the registry has *reserved* (recorded) the
-//! id of a message with a newer certificate, it refuses the older ones. This table remembers the numbers for
-//! that check.
+//! Once the registry has reserved the id of a message with a newer certificate, it refuses that signer's
+//! older ones. This table remembers the numbers for that check.
 
 use super::Certificate;
 use rustc_hash::FxHashMap;

@@ -3,11 +3,6 @@
 //! A submission checks the message's lifetime, authenticates it, reserves its id under a lock, and runs the
 //! handler outside the lock. The reservation is a drop guard, so the end of the handler is recorded even if
 //! the submission is cancelled.
-//!
-//! A signer can sign under a numbered *certificate*. Once the registry has reserved a message with a newer
-//! certificate, it refuses that signer's older ones.
-//!
-//! Each test of `bugs` enables an injected bug. They are all off in production.
 
 use super::events::{Ending, RegistryEvent};
 use super::reservations::Reservations;

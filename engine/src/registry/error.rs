@@ -1,7 +1,6 @@
 //! The registry's errors.
 //!
-//! Every refusal carries the values that caused it, and has a kebab-case id. In `named!`, the `= "text"`
-//! after a variant is what its generated `id()` method returns.
+//! Every refusal carries the values that caused it, and has a kebab-case id.
 
 use super::MessageId;
 

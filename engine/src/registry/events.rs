@@ -1,9 +1,6 @@
 //! The events that a registry reports. They feed timelines, invariants and alerts for operators.
 //!
 //! Events appear in the order in which they happened. Changes to the registry are reported under its lock.
-//!
-//! `events!` declares each event as `Variant = kind number "first word of its timeline line" { fields }`.
-//! The `Encode` implementations give the bytes that enter a run's fingerprint.
 
 use super::MessageId;
 use crate::host::observe::{Alert, Encode, NodeLookup, Reported};

@@ -2,9 +2,6 @@
 //!
 //! A submission calls `forget_expired`, `check` and `insert` under one lock, runs its handler, and then calls
 //! `end_handler`. An id stays reserved until its message expires, unless it is released after a rejection.
-//!
-//! A message may come with its signer's numbered *certificate*. It is refused if a newer certificate of that
-//! signer has been recorded.
 
 use super::certificates::Certificates;
 use super::{Certificate, Counters, Message, MessageId, NotReserved, RegistryConfig};
@@ -181,8 +178,7 @@ mod tests {
             return false;
         }
         reservations.insert(&message, None);
-        let is_freed = false;
-        reservations.end_handler(&message, is_freed);
+        reservations.end_handler(&message, false);
         true
     }
 

@@ -1,8 +1,4 @@
 //! The injected bugs of the store and of the group commit above it, whichever protection uses them.
-//!
-//! `SHARED` is the range of bits that these bugs use in [`Bugs`](crate::bugs::Bugs), and the path after it is
-//! the manual page that describes the correct behaviour. Each line then gives a bug's constant, its id for
-//! `--bug`, and what the engine does wrong when it is enabled.
 
 crate::bugs::list! { SHARED "docs/streams.md";
     NoFlushBeforeRename "no-flush-before-rename" "A temporary file is renamed into place before its content is flushed to disk.";

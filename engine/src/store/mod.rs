@@ -4,12 +4,12 @@
 //! that exceeds the budget fails and changes nothing. The directory is read only once, by the *scan* at open.
 //! A damaged or missing record is *bad*: it is kept and reported, but never served.
 //!
-//! A record's file is named after a hash of its *storage key*. An empty *marker* file beside it reveals if
-//! the record is lost. Records are written in numbered batches, and a record's *generation* is the batch that
-//! wrote it. Values are opaque bytes that the engine interprets.
+//! A record's file is named after a hash of its *storage key*. An empty marker file beside it reveals if the
+//! record is lost. Records are written in numbered batches. Values are opaque bytes that the engine
+//! interprets.
 //!
 //! Each change also names the `Table` (sender or receiver) of its record. The store only passes that on to
-//! *observers* of its progress, such as the simulator.
+//! observers of its progress, such as the simulator.
 
 mod bounded;
 pub mod bugs;

@@ -1,12 +1,10 @@
 //! Opens a store: makes the existing files durable, validates them and creates missing markers.
 //!
-//! The open returns a *scan*, which lists the valid records and the bad ones. Every record in it survives any
-//! crash and has a *marker*, the empty file that reveals if the record is lost. If the open cannot see the
-//! whole store, it fails instead of returning a part.
+//! The open returns a scan, which lists the valid records and the bad ones. Every record in it survives any
+//! crash and has a marker. If the open cannot see the whole store, it fails instead of returning a part.
 //!
-//! A record's *generation* is the batch that wrote it. Its header also names the last batch that was durable
-//! at that time. From those headers the open infers which files are *uncertain*: visible, but perhaps not
-//! durable.
+//! A record's header names the batch that wrote it, and the last batch that was durable at that time. From
+//! those headers the open infers which files are *uncertain*: visible, but perhaps not durable.
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::{Listing, RecordEntry, claim};
@@ -94,8 +92,7 @@ impl FileStore {
 
     /// Reports progress to observers, so that the simulator can inject a crash at this point.
     fn report_open_step(&self, step: Step) {
-        let no_record_counts = Roles::default();
-        self.report_step(step, self.next_batch, no_record_counts);
+        self.report_step(step, self.next_batch, Roles::default());
     }
 
     /// Recovers the store. `listing` must have been read under the lock, so that the flush makes the listed

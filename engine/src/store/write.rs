@@ -4,8 +4,8 @@
 //! store's owner rolls back to the previous values. The records that the batch overwrote are then in an
 //! unknown state on disk, so the owner writes them again with its next batch.
 //!
-//! Each record has a *marker*, an empty file that reveals if the record is lost. A crash must never leave a
-//! marker without its record, so a marker is created after its record is durable, and removed before it.
+//! A crash must never leave a marker without its record, so a marker is created after its record is durable,
+//! and removed before it.
 //!
 //! The store's `index` has the file length of each durable record. Between batches, four lists track
 //! unfinished work:
@@ -17,8 +17,6 @@
 //!
 //! Each step of a batch is reported, so that the simulator can inject a crash there. The report's [`Roles`]
 //! counts the sender and receiver records that the step touches.
-//!
-//! `self.bugs` holds the injected bugs. It is empty in production, so each `self.bugs.has(..)` is then false.
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::create_directories;

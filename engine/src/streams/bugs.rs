@@ -1,7 +1,4 @@
 //! The injected bugs of streams.
-//!
-//! The list begins with the range of bits that it uses in `Bugs`, and the manual page that describes the
-//! correct behaviour. Each line then has a bug's constant in `Bug`, its id for `--bug`, and its summary.
 
 crate::bugs::list! { BUILT_IN_PROTECTION "docs/streams.md";
     OneStreamForAllClasses "one-stream-for-all-classes" "All message classes share one stream, because the class is missing from the stream key.";

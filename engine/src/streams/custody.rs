@@ -1,9 +1,8 @@
 //! Custody: mail from the node's relay inbox that has been admitted, but not yet taken by the application.
 //!
-//! Each such mail is a *delivery*. It leaves custody only when the application takes it, or when it is
-//! *spent*, which means that no copy of it can be valid any more. A node holds at most
-//! [`super::Tuning::custody_entries`] deliveries. At that limit, custody *stalls*: a new delivery is refused
-//! and nothing changes.
+//! Each such mail is a *delivery*. It leaves custody only when the application takes it, or when it is spent.
+//! A node holds at most [`super::Tuning::custody_entries`] deliveries. At that limit, custody *stalls*: a new
+//! delivery is refused and nothing changes.
 //!
 //! Each delivery is stored in its stream's record. This file has the counters, an in-memory index that is
 //! derived from those records, and the reporting of custody events.
@@ -92,7 +91,6 @@ impl Streams {
                       change: CustodyChange,
                       remaining: usize| {
             let CustodyEntry { sequence, digest, .. } = entry;
-            // `count` converts a length to the integer type of events.
             let held = count(remaining);
             self.host.report(&EngineEvent::Custody { transition, stream, sequence, digest, change, held });
         };

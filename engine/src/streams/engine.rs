@@ -3,11 +3,8 @@
 //! Reservations and admissions take effect when they are called, in call order. A result is returned once all
 //! the state that it depends on is durable. Dropping the future only abandons the wait.
 //!
-//! Each such call runs as one *transition*: an atomic operation on the [`Tables`], under the lock of group
-//! commit. The tables make the decision and *stage* their changes for the next batch. This file starts the
+//! Each such call runs as one transition on the [`Tables`], which make the decision. This file starts the
 //! transitions and reports their events to the host.
-//!
-//! Code that reads `bugs` implements injected bugs, which are all off in production.
 
 use super::error::{AdmitError, OpenError, Refusal, ReserveError};
 use super::events::{CustodyChange, CustodyStall, EngineEvent};
@@ -148,7 +145,6 @@ impl Streams {
         let mut tables = Tables::new(config, tuning);
         // Separate the usable records from those that are missing or damaged.
         let (restored, bad) = tables.restore(scan);
-        // `spells` is the table and stream in the bad record's storage key, if that is readable.
         for BadStream { record, why, spells } in &bad {
             host.report(&EngineEvent::Unrestorable { record: *record, reason: why.id(), spells: *spells });
         }
@@ -306,9 +302,8 @@ impl Streams {
             let dropped: Waiting<(), Refusal> = self.transact(|tables, staging| {
                 for held in tables.drop_unread(staging) {
                     // Report custody as previously empty, so that no stall event follows.
-                    let custody_before = 0;
                     let change = Some((held, CustodyChange::Dropped));
-                    self.report_custody(custody_before, &[], change, tables, staging);
+                    self.report_custody(0, &[], change, tables, staging);
                 }
                 Ok(())
             });

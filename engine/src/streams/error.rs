@@ -1,9 +1,6 @@
 //! Errors from opening streams, reserving, admitting and taking mail.
 //!
 //! A refusal identifies its stream and the limit or condition that caused it, and has an id in kebab case.
-//!
-//! The macro `named!` generates an `id` method for each enum. After a variant, `= "text"` gives its id, and
-//! `=> function` computes the id from the wrapped error.
 
 use super::evidence::ForkEvidence;
 use super::key::StreamKey;

@@ -1,8 +1,7 @@
 //! The events that streams report in addition to the store's commit events.
 //!
-//! A *transition* is one atomic operation on a node's tables: a reservation, an admission, or taking mail.
-//! It holds the tables' lock while it reports its events, so they appear in the order in which they happened.
-//! Each event is self-contained and borrows nothing.
+//! A transition holds the tables' lock while it reports its events, so they appear in the order in which they
+//! happened. Each event is self-contained and borrows nothing.
 //!
 //! An event has three representations, which follow the declarations: an alert for the log of a real node, a
 //! line for the simulator's timeline, and the bytes ([`Encode`]) that go into a run's fingerprint.
@@ -33,7 +32,7 @@ pub enum Decision {
 }
 
 crate::named! {
-    /// What happens to one *delivery*: a mail that has arrived from the relay inbox and entered custody.
+    /// What happens to one delivery.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     pub enum CustodyChange {

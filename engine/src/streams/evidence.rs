@@ -8,8 +8,7 @@
 //! A transaction's digest includes the delegation that it was signed under. If an origin signs the same
 //! content at the same sequence under two valid delegations, the digests differ, so that is a fork too.
 //!
-//! The *witness* is the destination, in its role as the signer of the evidence. A `Seal` is a signature
-//! together with the delegation of the key that made it.
+//! The *witness* is the destination, in its role as the signer of the evidence.
 
 use super::key::{NetworkId, StreamKey};
 use super::transaction::{DecodeError, Seal, Transaction};
@@ -173,7 +172,6 @@ impl ForkEvidence {
     /// # Errors
     /// [`DecodeError`].
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
-        // `behind` checks for the marker and starts after it. The strings below name fields in errors.
         let mut reader = Reader::behind(EVIDENCE_MARKER, bytes).ok_or(DecodeError::NoMarker)?;
         let accepted = reader.array("accepted digest")?;
         let incoming = Transaction::read(bytes, &mut reader)?;

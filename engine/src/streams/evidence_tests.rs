@@ -1,8 +1,4 @@
 //! Tests of signing, verifying and completing fork evidence.
-//!
-//! *Completing* evidence means supplying the transaction that was accepted first, so that the origin's own
-//! two signatures prove the fork. The *witness* is the node that signs the evidence, and must be the
-//! destination. `signer` derives an account key and a delegated key from its two seeds.
 
 use super::*;
 use crate::streams::fixtures::{self, CRYPTO, NETWORK, NOW, origin_signer, signer};

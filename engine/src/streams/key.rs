@@ -1,8 +1,7 @@
 //! Traffic classes, and the key that identifies a stream.
 //!
-//! A *stream* is the sequence of transactions from one origin account to one destination in one class. Each
-//! has its own replay window. Sender and receiver both derive the key from signed data, so a relay cannot
-//! move a transaction to another stream.
+//! Sender and receiver both derive the key from signed data, so a relay cannot move a transaction to another
+//! stream.
 
 use crate::host::observe::NodeLookup;
 pub use crate::host::observe::Table;

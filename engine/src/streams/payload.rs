@@ -2,8 +2,8 @@
 //!
 //! Each relay replaces the hop's signature, and leaves the transaction as its origin signed it.
 //!
-//! The encoding is [`PAYLOAD_MARKER`], the encoded transaction, and the hop's *seal*: its signature, with the
-//! delegation of the key that made it. Bytes that do not start with the marker are never parsed.
+//! The encoding is [`PAYLOAD_MARKER`], the encoded transaction, and the hop's seal. Bytes that do not start
+//! with the marker are never parsed.
 
 use super::key::NetworkId;
 use super::transaction::{DecodeError, Seal, Transaction, signing_work};
@@ -53,7 +53,6 @@ impl Payload {
         if bytes.starts_with(LINK_FRAME_MARKER) {
             return Err(DecodeError::OutsideLink);
         }
-        // `behind` checks the marker, and starts reading after it.
         let mut reader = Reader::behind(PAYLOAD_MARKER, &bytes).ok_or(DecodeError::NoMarker)?;
         let transaction = Transaction::read(&bytes, &mut reader)?;
         let seal = Seal::read(&mut reader, "hop's signature")?;

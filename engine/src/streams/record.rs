@@ -5,7 +5,7 @@
 //!
 //! A sender record holds its stream and the end of its lease. A receiver record holds its stream, window and
 //! custody entries, and its *charge*: the introducer that the stream is charged to, and the time after which
-//! it is spent. The *storage key* is the text under which the store files a record.
+//! it is spent.
 
 use super::key::{StreamKey, Table};
 use super::slots::SlotIndex;

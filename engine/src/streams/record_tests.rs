@@ -1,11 +1,8 @@
 //! Checks the constants for the maximum record sizes, and the encoder against the declared layout.
 //!
-//! Numbers are encoded as varints, so the *widest* value, the one with the longest encoding, has every number
+//! Numbers are encoded as varints, so the widest value, the one with the longest encoding, has every number
 //! at its maximum. The size constants allow for 128-bit times, as the disk format does, but the encoder
 //! writes 64-bit times.
-//!
-//! A receiver record holds its key, its window, its custody list and its *charge*. The charge is the stream's
-//! introducer and its *spent time*, when all its transactions are spent.
 //!
 //! The declared layout is the enum `Layout`, as postcard serializes it. The encoder is separate code, and
 //! must produce the same bytes.
@@ -25,8 +22,7 @@ fn widest_key() -> StreamKey {
     }
 }
 
-/// The widest window: it ends at the highest sequence, and each of its 32 *slots*, one per sequence, holds a
-/// digest. These are unrelated to the connection slots of `Introducer::Slot`.
+/// The widest window: it ends at the highest sequence, and each of its 32 slots holds a digest.
 fn full_window() -> Window {
     let high = u64::MAX;
     let mut window = Window::first(Sequence(high), [1; 32]);

@@ -49,8 +49,7 @@ struct PostcardTransaction<'a> {
     seal: PostcardSeal,
 }
 
-/// A *seal* is a signature, with the delegation that authorises its key. Signatures are split in halves,
-/// because serde supports arrays of at most 32 elements.
+/// Signatures are split in halves, because serde supports arrays of at most 32 elements.
 #[derive(Serialize)]
 struct PostcardSeal {
     delegator: [u8; 32],

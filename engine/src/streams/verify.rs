@@ -1,8 +1,7 @@
 //! Verifies a payload's signatures, delegations and lifetime.
 //!
 //! A payload has two *proofs*: the origin's over the transaction, and that of the hop that sent the payload.
-//! Each is a `Seal`: a signature, with the delegation from an account to the key that made it. Admission
-//! accepts only a [`Verified`] payload.
+//! Each is a `Seal`. Admission accepts only a [`Verified`] payload.
 //!
 //! Both signatures are made over a `Statement`: the transaction's *signed hash*, issue time and lifetime,
 //! tagged with the network and a purpose. The signed hash covers its data and addressing. Its *digest* is a

@@ -1,9 +1,4 @@
 //! Tests of verification: signatures, validity times, networks and cost.
-//!
-//! `signer(account, key)` derives an account and its delegated key from two seeds. The *origin* signs a
-//! transaction, and the *hop* signs the payload that carries it. Each of the two has a *proof*: a signature,
-//! and the delegation of the key that made it. `Proof::Transaction` is the origin's, and `Proof::Payload` is
-//! the hop's.
 
 use super::*;
 use crate::identity::delegation::Signer;

@@ -33,7 +33,7 @@ pub struct Reservation {
 #[derive(Debug)]
 pub struct Waiting<T, E>(pub(super) TicketOrRefusal<T, E>);
 
-/// `Ok` holds group commit's *ticket*: a future that yields the operation's result once it is durable.
+/// `Ok` holds the ticket of the group commit.
 ///
 /// `Err` holds the error that prevented the operation from running. The first poll takes it, leaving `None`.
 type TicketOrRefusal<T, E> = Result<Ticket<Result<T, E>>, Option<E>>;

@@ -1,11 +1,7 @@
 //! Edge cases of the window, and a comparison with a simple model.
 //!
-//! A test transaction is a sequence and a *seed*: the byte that fills its digest. A *slot* here is the
-//! window's entry for one sequence, not a connection's slot. There are 32, and slot 31 belongs to the highest
-//! sequence.
-//!
-//! `observe` judges a transaction, and creates the window if there is none. It returns the verdict, and an
-//! undo entry if it changed an existing window.
+//! A test transaction is a sequence and a seed: the byte that fills its digest. Slot 31 of the window belongs
+//! to the highest sequence.
 
 use super::*;
 use groundhog_filter::{All, Filter, Item, Promise, check};

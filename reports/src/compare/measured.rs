@@ -79,7 +79,6 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
     let files = fs::read_dir(path).map_err(read_error(path))?.flatten().map(|file| file.path());
     let mut baselines: Vec<PathBuf> = files.filter(|path| has_extension(path, "json")).collect();
     // A folder without baselines is read as an output folder, so that the error names its missing summary.
-    // `locate` also finds a summary that was compressed with gzip.
     let is_output_folder = baselines.is_empty() || locate(&path.join(SUMMARY)).exists();
     if is_output_folder {
         return load_output_folder(path);
@@ -228,9 +227,8 @@ fn insert_metric(id: &str, metric: &Value, metrics: &mut Map<String, Value>) {
     }
 }
 
-/// Inserts the percentiles of each message class. A *corrected* latency starts at the intended send time, so
-/// it includes any delay in sending. One from the actual send time is labelled uncorrected, as in the
-/// histogram files.
+/// Inserts the latency percentiles of each message class. Latencies from the actual send time are labelled
+/// uncorrected, as in the histogram files.
 fn insert_latencies(id: &str, latencies: &Value, metrics: &mut Map<String, Value>) {
     for (class, latency) in fields_of(latencies) {
         let corrected_key = format!("{id} {class}");

@@ -1,5 +1,5 @@
 //! Renders a comparison as text or JSON: a headline, and for each scenario the seed at which the two sides
-//! diverge and the metrics that differ. The first side is `before`, and the second is `after`.
+//! diverge and the metrics that differ.
 
 use super::key::MetricKey;
 use super::{Comparison, LatencyPair, Pair, ScenarioPair};
@@ -39,9 +39,9 @@ impl Comparison<'_> {
         (!names.is_empty()).then(|| format!("Newly violated: {names}."))
     }
 
-    /// States whether the second side is slower. The sentence prefers to report the *highest percentiles*:
-    /// for each message class, the highest one up to p99 that both sides have. Other slowdowns are reported
-    /// only if none of those rose.
+    /// States whether the second side is slower. The sentence prefers to report, for each message class, the
+    /// highest percentile up to p99 that both sides have. Other slowdowns are reported only if none of those
+    /// rose.
     fn slowdown_sentence(&self) -> String {
         let mut latencies = self.scenarios.iter().flat_map(ScenarioPair::highest_percentiles);
         let has_latency_risen = latencies.any(|latency| latency.before_ns < latency.after_ns);
@@ -142,8 +142,8 @@ impl ScenarioPair<'_> {
         let divergent_events = self.divergent_events.as_ref().map_or_else(String::new, |events| {
             format!(", among events {} to {}", count(events.start), count(events.end - 1))
         });
-        // `first_seed` is the first seed whose events differ. Only the seeds up to `last_fingerprinted_seed`
-        // record a fingerprint, so a difference in a later seed cannot be located.
+        // Only the seeds up to `last_fingerprinted_seed` record a fingerprint, so a difference in a later
+        // seed cannot be located.
         let divergence = match (self.first_seed, self.last_fingerprinted_seed) {
             (Some(seed), _) if self.has_different_plans => {
                 format!("seed {seed} has a different plan: the scenario or the plan generator changed")

@@ -1,7 +1,7 @@
 //! Compares the results of one scenario on the two sides, `before` and `after`: whether they ran the same
 //! seeds, where their events diverge, and which metrics differ.
 //!
-//! A side is the summary of many seeds, a baseline, or a *single run*. Only a single run has a plan and
+//! A side is the summary of many seeds, a baseline, or a single run. Only a single run has a plan and
 //! *checkpoints*, which are digests of its events at regular intervals. Released fields call a metric a
 //! `figure`.
 
@@ -78,7 +78,6 @@ impl Pair<'_> {
 
 impl<'a> ScenarioPair<'a> {
     pub(super) fn new(before: &'a Measured, after: &'a Measured) -> Self {
-        // `seeds` is the number of seeds that ran, and `fingerprints` is keyed by the lowest of them.
         let has_same_seeds = before.number("seeds") == after.number("seeds")
             && before.fingerprints.keys().eq(after.fingerprints.keys());
         let mut fingerprints = before.fingerprints.values().chain(after.fingerprints.values());
@@ -139,7 +138,7 @@ impl<'a> ScenarioPair<'a> {
     }
 
     /// The label of a latency metric, such as `p99` or `max`. Returns `None` for other metrics and for
-    /// *uncorrected* latencies, which are not measured from the time at which a message was due to be sent.
+    /// uncorrected latencies.
     pub(super) fn percentile_label(&self, pair: &Pair<'_>) -> Option<&'static str> {
         let label = pair.key().percentile_label()?;
         // A count can be named like a percentile, but only a histogram has a number of samples.
@@ -161,7 +160,6 @@ impl<'a> ScenarioPair<'a> {
     /// For each message class, the highest percentile up to p99 that both sides report.
     pub(super) fn highest_percentiles(&self) -> impl Iterator<Item = LatencyPair<'_>> {
         const P99_PER_100_000: u32 = 99_000;
-        // `LADDER` lists the percentiles in ascending order.
         let highest_first = LADDER.iter().rev().filter(|step| step.per_100_000 <= P99_PER_100_000);
         let latencies = highest_first.flat_map(|step| self.latencies(step.label));
         // Keep only the first latency of each class, which is identified by the key without its percentile.

@@ -3,9 +3,6 @@
 //!
 //! Three kinds of metric have thresholds: latency percentiles, costs per delivered message, and the share of
 //! messages that were not delivered.
-//!
-//! A comparison has two *sides*, `before` and `after`. `Measured` holds one side's metrics for a scenario,
-//! and `ScenarioPair` is that scenario on both sides.
 
 use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};

@@ -52,8 +52,7 @@ impl Totals {
 
     #[deprecated(note = "use `add` with `Totals::of_run`")]
     pub fn absorb(&mut self, plan: &Plan, outcome: &Outcome) {
-        let failed_determinism_check = false;
-        self.add(Self::of_run(plan, outcome, failed_determinism_check));
+        self.add(Self::of_run(plan, outcome, false));
     }
 
     #[deprecated(note = "compare the fields `passed` and `seeds`")]

@@ -2,7 +2,7 @@
 //! compared. No other format is converted.
 //!
 //! Format 1 stored each kind of metric in a top-level list or map. Format 3 stores them all under `figures`,
-//! by id. A summary describes either a single run or a *campaign* of many seeds, which has a list of
+//! by id. A summary describes either a single run or a campaign of many seeds, which has a list of
 //! `scenarios`.
 
 use crate::totals::MAX_FINGERPRINTS;

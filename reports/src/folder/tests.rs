@@ -1,8 +1,6 @@
 //! Tests of archiving, resuming, locking and writing in an output folder.
 //!
-//! `RunFolder::begin(path, start_time, resume_file)` locks the folder and moves the previous run's files to
-//! `earlier/`, under that run's start time. If `resume_file` is present, it continues that run instead.
-//! Weekdays stand in for start times. `moved` finds the newest archived copy of a file.
+//! Weekdays stand in for start times.
 
 use super::{EARLIER, MARKER, ReportError, RunFolder, moved, write_files};
 use std::fs;

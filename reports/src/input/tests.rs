@@ -21,7 +21,6 @@ proptest! {
         let format = TextFormat { is_gzip, utf16 };
         let bytes = [format.encode(&first), format.encode(&appended)].concat();
         let (head, tail) = bytes.split_at(split.index(bytes.len()));
-        // `decode_all` returns the text as UTF-8 without a byte order mark, and the format that it detected.
         let expected = first.trim_start_matches('\u{feff}').to_owned() + &appended;
         prop_assert_eq!(decode_all(head.chain(tail))?, (expected.into_bytes(), format));
     }

@@ -1,7 +1,6 @@
 //! The chapters of the HTML report that describe one scenario.
 //!
-//! A [`Chapter`] is a heading with its HTML, and `section` renders a table. A [`Run`] is a plan with its
-//! outcome. It is available only in the report of a single run.
+//! A [`Run`] is available only in the report of a single run.
 
 use super::elements::{facts, section};
 use super::{Chapter, metrics};

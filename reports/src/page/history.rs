@@ -74,7 +74,6 @@ fn sum_of<'r>(results: impl Iterator<Item = &'r ScenarioResults>, field: fn(&Sce
 
 /// Colours a verdict, which the history stores as text. Any but `PASSED` and `FAILED` counts as incomplete.
 fn stored_verdict(night: &NightlyRun) -> StyledCell {
-    // `Exit::Broken` is the status whose verdict is `FAILED`.
     let exit = [Exit::Passed, Exit::Broken].into_iter().find(|exit| exit.verdict() == night.verdict);
     StyledCell::coloured(&night.verdict, exit.map_or(Tone::Incomplete, Tone::for_exit))
 }
@@ -92,7 +91,6 @@ fn runs_since(nights: &[NightlyRun], condition: impl Fn(&NightlyRun) -> bool) ->
 /// A row for each failure that ever occurred, with the commits that bracket its start. The latest comes
 /// first.
 fn failure_periods(nights: &[NightlyRun]) -> Section {
-    // `findings` are the failures of the code under test, `what` names one, and `saw` finds one by name.
     let names: BTreeSet<&str> =
         nights.iter().flat_map(NightlyRun::findings).map(|failure| failure.what.as_str()).collect();
     let mut periods: Vec<_> =
@@ -126,7 +124,6 @@ fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     let distinct_failures = series("causes", |night| night.findings().count() as u64);
     let reached =
         series("reached", |night| night.coverage.values().filter(|times| **times > 0).count() as u64);
-    // `coverage` has an entry for each required point, with the number of times that it was reached.
     let required = series("required", |night| night.coverage.len() as u64);
     let days: Vec<&str> = nights.iter().map(NightlyRun::day).collect();
     html! {

@@ -1,7 +1,4 @@
 //! The chapters of the HTML report that show a scenario's metrics as tables and charts.
-//!
-//! A [`Chapter`] is a title with its HTML, and a [`Section`] is a table that is ready to render. `charts.add`
-//! returns the HTML of a chart, and keeps the chart so that it can also be written to a file.
 
 use super::Chapter;
 use super::elements::section;
@@ -60,8 +57,7 @@ fn counter_columns(counters: &[Section], totals: &Totals) -> Markup {
     }
 }
 
-/// Charts and tables of latency, measured in two ways. *Corrected* latency starts at the intended send time,
-/// so it includes the time for which the sender was held up. *Uncorrected* latency starts at the actual one.
+/// Charts and tables of corrected and uncorrected latency.
 fn latency_chapter(corrected_table: &Section, latencies: &ByName<Latency>, charts: &mut Charts) -> Markup {
     let corrected_title = format!("{} from the intended send time (corrected)", corrected_table.title);
     let uncorrected_title = format!("{} from the actual send time (uncorrected)", corrected_table.title);

@@ -114,7 +114,6 @@ fn report_title(report: &Report<'_>) -> String {
 /// ids that are in use.
 fn folded_scenarios(all: &[ScenarioFacts], taken_ids: &mut BTreeSet<String>, charts: &mut Charts) -> Markup {
     let mut sorted = Vec::from_iter(all);
-    // `exit` is the verdict, and a pass is the lowest.
     sorted.sort_by_key(|scenario| Reverse(scenario.exit()));
     let mut fold = |scenario: &ScenarioFacts| {
         // The file names of this scenario's charts start with its name.

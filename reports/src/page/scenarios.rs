@@ -1,7 +1,4 @@
-//! The summary that opens a report of several scenarios or phases, and the folded details of each scenario.
-//!
-//! A *phase* (`Part`) is a group of checks other than seeds, such as the regression cases. A *chapter* is a
-//! titled part of a scenario's details.
+//! The summary that opens a report of several scenarios or parts, and the folded details of each scenario.
 
 use super::Chapter;
 use super::elements::{facts, section};

@@ -1,7 +1,7 @@
 //! The HTML report of a capacity search: the answer, charts of the metrics and a table of the trials.
 //!
-//! A trial runs the scenario at one value of the varied key. With `--by`, there is one search for each value
-//! of a second key, and the report adds a table of their answers and a heat map.
+//! With `--by`, there is one search for each value of a second key, and the report adds a table of their
+//! answers and a heat map.
 
 use super::elements::{facts, page, table};
 use crate::failure::Exit;

@@ -1,7 +1,6 @@
 //! Shows the faults of a run: as shaded bands behind other charts, and as bars in a chart of their own.
 //!
-//! The horizontal coordinate is simulated time in nanoseconds. A [`FaultSpan`] is the period in which one
-//! fault was active.
+//! The horizontal coordinate is simulated time in nanoseconds.
 
 use super::theme::FAULT;
 use super::{Axis, Band, FaultLabel, Plot, to_f64};

@@ -36,7 +36,6 @@ pub(crate) fn latency(title: &str, series: &[LatencySeries<'_>]) -> Plot {
     // The coordinate at which the horizontal axis ends.
     let until = log10(samples.max(MIN_AXIS_SAMPLES)) * AXIS_PADDING_FACTOR;
     let build_x_axis = move |max_ticks: usize| {
-        // `LADDER` lists the percentiles that reports show, in ascending order.
         let ticks = LADDER.iter().map(|percentile| Tick {
             coordinate: percentile_coordinate(percentile.per_100_000),
             label: percentile.label.to_owned(),

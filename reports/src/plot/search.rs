@@ -1,8 +1,7 @@
 //! Charts of a capacity search: each measured metric against the scenario key that the search varies.
 //!
-//! A *trial* tests one value of that key. The *last good* value is the passing one nearest to the failing
-//! ones, and a *confirmation* is a longer run that checks the answer. A report can hold several searches,
-//! such as one for each value of a second key.
+//! The *last good* value is the passing one nearest to the failing ones, and a *confirmation* is a longer run
+//! that checks the answer. A report can hold several searches, such as one for each value of a second key.
 
 use super::axis::Scale;
 use super::theme::{Colour, FAILED, PASSED, SERIES};

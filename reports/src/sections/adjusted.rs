@@ -1,5 +1,4 @@
-//! Lists the scenario settings that were not applied as requested. An [`Adjustment`] holds the key, the
-//! requested and the applied value, and a remedy for the user.
+//! Lists the scenario settings that were not applied as requested.
 
 use super::Section;
 use crate::format::count;

@@ -1,5 +1,4 @@
-//! Shows how many cases each invariant checked and skipped. A case is one occasion on which an invariant
-//! applies, and it is skipped if the invariant could not judge it.
+//! Shows how many cases each invariant checked and skipped.
 
 use crate::format::{count, counted};
 use crate::sections::Section;

@@ -1,6 +1,6 @@
 //! Converts metrics to tables.
 //!
-//! [`sections`] builds a [`Section`] for each metric (a `figure`), according to the [`Shape`] of its data.
+//! [`sections`] builds a [`Section`] for each metric, according to the [`Shape`] of its data.
 
 use super::style::StyledCell;
 use super::{Section, cases, span_table};
@@ -163,8 +163,6 @@ pub(crate) fn latency_table(
         let by_class = latencies.iter().map(|(class, latency)| (class, histogram_of(latency)));
         by_class.filter(|(_, histogram)| !histogram.is_empty())
     };
-    // `LADDER` lists the percentiles that reports may show. `percentile` is `None` if there are too few
-    // samples.
     let has_enough_samples = |step| histograms().any(|(_, histogram)| percentile(histogram, step).is_some());
     let steps: Vec<_> = LADDER.into_iter().filter(|step| has_enough_samples(*step)).collect();
     let row = |(class, histogram): (&&str, &Histogram<u64>)| {

@@ -1,7 +1,7 @@
 //! Tables of results for both the terminal and the HTML report.
 //!
 //! A [`Section`] is one table. It holds formatted cells and no layout. The child modules build the sections,
-//! except for the table of *spans* (periods of simulated time), which both metrics and faults use.
+//! except for the table of spans of simulated time, which both metrics and faults use.
 
 pub(crate) mod adjusted;
 pub(crate) mod cases;

@@ -1,5 +1,5 @@
 //! The metrics of one scenario in the terminal summary: first a labelled line for each main result, then the
-//! tables. They come from `Totals`, which holds the scenario's results, added up over its seeds.
+//! tables.
 
 use super::writer::SummaryWriter;
 use crate::format::{count, counted, duration};
@@ -89,7 +89,6 @@ pub(crate) fn describe_messages(totals: &Totals) -> String {
         text.push_str(&format!(", {} not delivered, each for a known cause", count(totals.lost)));
     }
     if totals.unexplained > 0 {
-        // `cuts` counts the runs that a limit stopped early.
         let ran_to_end = totals.cuts.is_empty();
         let why = if ran_to_end { "not delivered, cause unknown" } else { "in flight at the end" };
         text.push_str(&format!(", {} {why}", count(totals.unexplained)));

@@ -1,9 +1,5 @@
 //! The terminal summary of a single run, or of a *campaign* of several seeds or scenarios. Lines fit any
 //! width from [`MIN_WIDTH`] up, except for the fingerprint, which scripts parse.
-//!
-//! `Totals` holds the results of one scenario, added up over its seeds. An `Exit` is a verdict. A setting is
-//! *adjusted* if the plan had to use another value than the scenario requested. A violation is *excused*
-//! if it counts as a tolerated deviation.
 
 mod metrics;
 mod nightly;
@@ -78,9 +74,8 @@ fn single_run_summary(
     writer.text + &format!("fingerprint {}\n", hex(&outcome.fingerprint))
 }
 
-/// A verdict for each *part* (a group of checks other than seeds, such as the regression cases) and for each
-/// scenario, and the overall verdict. Metrics are included if there is only one scenario, or with
-/// `--verbose`.
+/// A verdict for each part and for each scenario, and the overall verdict. Metrics are included if there is
+/// only one scenario, or with `--verbose`.
 fn campaign_summary(
     report: &Report<'_>,
     options: TerminalOptions,

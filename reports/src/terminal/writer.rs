@@ -38,9 +38,7 @@ impl SummaryWriter {
 
     /// A labelled list of counts, the highest first.
     pub fn counts(&mut self, label: &'static str, counts: &BTreeMap<&'static str, u64>) {
-        let no_unit = "";
-        let no_title = "";
-        self.section(&counts_with_shares(no_unit, counts).with_id_and_title(label, no_title));
+        self.section(&counts_with_shares("", counts).with_id_and_title(label, ""));
     }
 
     /// A small section as a labelled list of counts, and any other as a table.
@@ -91,7 +89,6 @@ impl SummaryWriter {
 
     /// A verdict row for each group of checks other than seeds, such as the regression cases.
     pub fn part_rows(&mut self, report: &Report<'_>) {
-        // `what` is the name of the group, and `of` its total number of checks.
         for part in report.parts {
             self.verdict_row(
                 part.what,

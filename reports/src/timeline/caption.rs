@@ -1,7 +1,6 @@
 //! The text and position of one event in a diagram.
 //!
-//! A [`Line`] is one event of a run with its formatted text. Groundhog captions the simulator's events
-//! itself, and a protection can supply a [`Describer`] for its own.
+//! Groundhog captions the simulator's events itself, and a protection can supply a [`Describer`] for its own.
 
 use super::rows::Role;
 use crate::sequence_diagram::{Mark, Place};

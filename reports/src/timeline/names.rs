@@ -69,7 +69,6 @@ impl MessageNames {
     /// Records the message or alias that the next event declares. The run must have logs enabled, because
     /// they carry the aliases.
     pub fn take(&mut self, line: &Line<'_>) {
-        // `Intended` is the workload's request to send a message.
         if let Event::Intended { message, .. } = *line.event {
             self.last_by_action.insert(message.action, message);
         }

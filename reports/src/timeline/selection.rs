@@ -105,7 +105,6 @@ impl Selection<'_> {
     /// Keeps rows by importance, then by closeness to the violation.
     fn limit_height(&self, rows: &[Row], in_focus: &[bool], height: usize, visibility: &mut [Visibility]) {
         let priority_of = |index: usize| match rows[index].role {
-            // `Place::Broken` marks the row of a violation.
             _ if matches!(rows[index].place, Place::Broken(_)) => Priority::Violation,
             Role::Landmark => Priority::Landmark,
             Role::Step if !rows[index].messages.is_disjoint(self.focus) => Priority::NamesFocus,

@@ -1,10 +1,6 @@
 //! Merges the [`Totals`] of different seeds. The result does not depend on the order in which they are added.
 //!
 //! Counts are summed. If only one example can be kept, it comes from the lowest seed.
-//!
-//! A `Figure` is a metric, and its `Shape` holds its values. A `CutTotal` counts the runs that one limit
-//! stopped early. `broken` holds the violated invariants, and `differ` counts the seeds that failed the
-//! determinism check.
 
 use super::{CutTotal, DeviationUse, FigureTotal, InvariantViolations, MAX_FINGERPRINTS, Totals, adjusted};
 use groundhog_sim::figures::{ByName, Shape, Span, add_row};

@@ -2,9 +2,6 @@
 //!
 //! [`Totals::of_run`] converts the outcome of one seed, and [`Totals::add`] merges totals. Of several
 //! violations of an invariant, or several stopped runs, the example that is kept comes from the lowest seed.
-//!
-//! A `Figure` is a metric, and its `Shape` holds its values. A `Cut` is the reason why a run was stopped
-//! early.
 
 pub(crate) mod adjusted;
 mod merge;

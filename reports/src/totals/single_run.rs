@@ -1,7 +1,4 @@
 //! Converts the outcome of one run to [`Totals`], which can then be merged with those of other seeds.
-//!
-//! A `Figure` is a metric, and its `Shape` holds its values. An outcome's `cut` is the reason why the run was
-//! stopped early.
 
 use super::{
     Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, NOTHING_DELIVERED, Totals, adjusted,

@@ -1,7 +1,4 @@
 //! Tests of comparisons: what differs, where two runs diverge, and which thresholds are exceeded.
-//!
-//! A `Measured` holds the results of one scenario, as loaded from an output folder. The number passed to
-//! `sample_plan`, `passing_outcome` and `failing_outcome` is a seed.
 
 use crate::samples::{
     failing_outcome, passing_outcome, run_totals, sample_plan, scenario_facts, with_run_report, write_final,

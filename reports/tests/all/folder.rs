@@ -1,6 +1,4 @@
 //! Tests of the files that a run or a campaign writes to its output folder.
-//!
-//! The number passed to `sample_plan`, `passing_outcome` and `failing_outcome` is a seed.
 
 use crate::samples::{
     coverage_targets, failing_outcome, passing_outcome, run_totals, sample_plan, scenario_facts,

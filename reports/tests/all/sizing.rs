@@ -1,5 +1,4 @@
-//! Tests the HTML report and charts of a capacity search (`groundhog size`). A search consists of *trials*,
-//! each of which tries one value and passes if it meets the requirement.
+//! Tests the HTML report and charts of a capacity search (`groundhog size`).
 
 use groundhog_reports::sizing::{Metric, Search, SearchReport, Trial, Unit};
 use std::collections::BTreeMap;
@@ -66,7 +65,6 @@ fn charts_mark_the_requirement_and_the_answer() {
 #[test]
 fn a_second_key_adds_a_heat_map_with_a_cell_per_trial() {
     let mut report = sample_report(&[200.0, CAPACITY_PER_S, 900.0]);
-    // `by` names the second key, which has one search for each of its values.
     report.by = Some("disk".to_owned());
     let (_, charts) = write_report(&report);
     let heat_map = &charts["heat-map-of-p99-by-rate-and-disk.svg"];
@@ -92,8 +90,7 @@ fn a_single_extreme_trial_is_drawn() {
         let mut report = sample_report(&[CAPACITY_PER_S]);
         // XML forbids these characters.
         report.by = Some("\u{ffff}\u{1b}".to_owned());
-        let passed = true;
-        let mut trial = Trial::new(value, passed);
+        let mut trial = Trial::new(value, true);
         trial.measured.insert("offered".to_owned(), value);
         report.searches[0].trials = vec![trial];
         let (_, charts) = write_report(&report);

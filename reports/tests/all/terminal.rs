@@ -1,6 +1,4 @@
 //! Tests of the terminal summary.
-//!
-//! The number passed to `sample_plan`, `passing_outcome` and `failing_outcome` is a seed.
 
 use crate::samples::{
     coverage_targets, failing_outcome, passing_outcome, run_totals, sample_plan, scenario_facts,
@@ -159,8 +157,7 @@ fn excused_violations_are_counted_by_deviation_for_a_run_and_for_a_campaign() {
         assert!(text.contains(&format!("  excused         {expected}\n")), "{text}");
         let folder = tempfile::tempdir().expect("a folder");
         // An interim report is enough, and omits the charts.
-        let is_running = true;
-        let page = groundhog_reports::write(folder.path(), report, is_running).expect("it is written");
+        let page = groundhog_reports::write(folder.path(), report, true).expect("it is written");
         let page = std::fs::read_to_string(page).expect("a page");
         assert!(page.contains(&format!("<dt>Excused</dt><dd>{expected}</dd>")), "{expected}");
     };

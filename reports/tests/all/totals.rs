@@ -1,6 +1,4 @@
 //! Tests of aggregating many outcomes into `Totals`.
-//!
-//! The number passed to `sample_plan`, `passing_outcome` and `failing_outcome` is a seed.
 
 use crate::samples::{
     coverage_targets, failing_outcome, limit_metric, passing_outcome, run_totals, sample_plan, scenario_facts,
@@ -93,7 +91,7 @@ fn serialized_shards_add_up_to_the_whole() {
 #[test]
 fn the_seed_nearest_to_a_limit_is_kept() {
     let mut totals = Totals::new("s");
-    // `most` is the peak use. Seeds 3 and 4 both reach a fifth of their limits.
+    // Seeds 3 and 4 both reach a fifth of their limits.
     for (seed, most, limit) in [(5, 10, 100), (4, 8, 40), (3, 20, 100), (9, 15, 200)] {
         let figures = [("b", limit_metric("b", LimitUse { most, limit }, Vec::new()))].into_iter().collect();
         totals.add(run_totals(&sample_plan("s", seed), &Outcome { figures, ..passing_outcome(1) }));

@@ -7,10 +7,6 @@
 //!     assert!(filter.accepts(&Item::new(0)));
 //!     assert!(filter.accepts(&Item::new(64))); // returned false
 //! ```
-//!
-//! The `Promise` describes what the filter claims to handle, such as its range of numbers and its senders. An
-//! item's `number` is its sequence number on the wire, which may wrap. Its `position` is the same count
-//! without wrapping.
 
 use crate::promise::Promise;
 use crate::reference::{Expected, Reason};

@@ -1,7 +1,6 @@
 //! [`Promise`], the specification that a filter is tested against.
 //!
-//! The public methods build a promise. The private ones derive from it which items a sender may offer. They
-//! work with *positions*: sequence numbers that keep growing where the number on the wire wraps around.
+//! The public methods build a promise. The private ones derive from it which positions a sender may offer.
 
 use crate::Item;
 use std::ops::RangeInclusive;

@@ -1,9 +1,5 @@
 //! Shrinks a failing sequence of steps to a minimal one.
 //!
-//! A step is a restart, or an *offer*, in which a sender presents an item to the filter. An item's *position*
-//! is its sequence number before any wraparound, and its *epoch* counts the restarts of the numbering. The
-//! `Promise` states which items the filter must accept and refuse.
-//!
 //! The shrinker alternates between removing steps and lowering the values in them. It adopts each candidate
 //! that fails in the same way, until nothing changes or its budget is spent.
 

@@ -7,9 +7,6 @@ use crate::sequences::{MAX_FILLED, MAX_SCANNED_WINDOW};
 ///
 /// `highest_position` is the highest position that was offered, and `longest_tested_jump` the limit on jumps
 /// that was in effect. That is below the promised limit if the filter is too slow for longer jumps.
-///
-/// A *position* is a sequence number before any wraparound. A *jump* is the distance from the highest
-/// accepted position to a higher one. The valid numbers are `promise.first..=promise.last`.
 pub(crate) fn untested(promise: &Promise, highest_position: u64, longest_tested_jump: u64) -> Vec<String> {
     let is_window = matches!(promise.memory, Memory::Window(_));
     let (Memory::Window(size) | Memory::Capacity(size, _)) = promise.memory;

@@ -2,10 +2,6 @@
 //! or panics with. The first failure is shrunk and ends the check.
 //!
 //! A *sequence* is a list of steps, such as offering an item, that runs against one fresh filter.
-//!
-//! A `Promise` is the guarantee that the filter claims. An item's *position* is its number, from
-//! `promise.first` to `promise.last`. A *jump* is the distance by which an item is above the highest accepted
-//! position. `make` creates a fresh filter.
 
 use crate::failure_message::failure_message;
 use crate::promise::{Full, Memory, Promise};

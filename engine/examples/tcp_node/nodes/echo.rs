@@ -39,7 +39,6 @@ fn signer(role: Role) -> Signer {
         Role::Server => &[4; 32],
     });
     let validity = (WallMs(0), WallMs(u64::MAX));
-    // `role.keys()` are the keys of the account, which delegates to the signing key.
     let delegation = Delegation::sign(&role.keys(), *delegatee.public(), validity, NETWORK, Crypto::Ed25519);
     Signer::new(delegatee, delegation)
 }

@@ -34,8 +34,7 @@ async fn serve_connection(
     mut reader: FrameReader,
     mut writer: OwnedWriteHalf,
 ) -> Result<()> {
-    // `shown` is the kind of counter that the peer declares. It is needed only while peers migrate from
-    // in-memory to durable counters.
+    // `shown` is needed only while peers migrate from in-memory to durable counters.
     let connection = Connection { peer: Role::Client.account(), shown: None };
     while let Some(frame) = reader.next().await? {
         if guard.standing(&connection.peer) == Standing::Banned {

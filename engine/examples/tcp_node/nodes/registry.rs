@@ -68,8 +68,7 @@ impl Session {
         let authenticate = async { envelope.verify(NETWORK, Crypto::Ed25519).map(|_| None) };
         let handle = async {
             // Logged now, so that it precedes the refusals of the other copies.
-            let is_authentic = true;
-            self.log(message, is_authentic, "accept");
+            self.log(message, true, "accept");
             println!("handled: {}", envelope.payload.escape_ascii());
             tokio::time::sleep(HANDLER_TIME).await;
             Ok::<_, InvalidSignature>(())

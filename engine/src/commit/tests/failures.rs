@@ -1,23 +1,7 @@
 //! Tests that group commit fails closed after a failed batch, an overload or a shutdown.
 //!
-//! A *transition* is an atomic step on the state in memory. It runs immediately and returns a *ticket*: a
-//! future that yields the result once it is durable. Transitions are written in batches. While one batch is
-//! *in flight* to the disk, the next is *gathering*. Batches are numbered from 1 and transitions from 0.
-//!
-//! A batch writes and flushes a temporary file per record, renames each into place and flushes the directory.
-//! Its error has `landed` set if a rename may have happened. Its records are then *uncertain*: the disk may
-//! hold values that were undone in memory. The error `Unscheduled` means that the commit has stopped for
-//! good.
-//!
-//! The tests use a [`Node`], whose state is a map from keys to numbers:
-//!
-//! - `set`, `remove` and `read_key` each run one transition.
-//! - `on_disk` returns the value in a key's file and the batch that wrote it.
-//! - `block_directory_flush` holds a batch in flight until `machine.unblock`.
-//! - `machine.fail` makes the next such operation on a matching path fail.
-//! - `machine.take_commit_events` drains the events so far. `Closed` marks the start of a batch's write, and
-//!   `Released` the return of a transition's result.
-//! - `undo_log` lists each `KeyUndo` that has restored the `previous` value of a key.
+//! The error of a failed batch has `landed` set if a rename may have happened. Its records are then
+//! uncertain: the disk may hold values that were undone in memory.
 
 use super::*;
 

@@ -1,8 +1,4 @@
 //! Each injected bug of group commit has its described effect.
-//!
-//! A [`Node`] runs a group commit over a map from keys to numbers. `set`, `remove` and `read_key` each run
-//! one *transition* (an atomic step on the map) immediately, and return a *ticket*: a future that yields the
-//! result once it is durable. While one batch is *in flight* to the disk, the next one is *gathering*.
 
 use super::*;
 
@@ -14,7 +10,7 @@ async fn node_with_bug(bug: Bug) -> Node {
 async fn early_release_returns_a_result_before_it_is_durable() {
     let node = node_with_bug(Bug::EarlyRelease).await;
     node.block_directory_flush();
-    // `set` yields the number of its batch. It does so at once, although that batch cannot become durable.
+    // `set` completes at once, although its batch cannot become durable.
     assert_eq!(node.set(KEY_A, 10).now_or_never(), Some(Ok(BatchNumber(1))));
 }
 

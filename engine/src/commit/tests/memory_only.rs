@@ -1,9 +1,5 @@
-//! Tests when a failed batch undoes *memory-only* effects: those that are staged with `stage_unwritten`, and
-//! so write no record.
-//!
-//! A `Node` runs a group commit over a map from keys to numbers. A `KeyUndo` restores the `previous` value of
-//! a key, and `undo_log` lists those that were applied. `machine.fail` makes the next such disk operation
-//! fail.
+//! Tests when a failed batch undoes the effects that are staged with `stage_unwritten`, and so write no
+//! record.
 
 use super::*;
 

@@ -1,8 +1,7 @@
 //! Tests of the group commit's invariants, on a disk whose operations can be paused or made to fail.
 //!
 //! This file holds the fixture: a [`Node`] runs a group commit over a map from keys to numbers. Each of its
-//! operations is one *transition*, an atomic step on that map. It returns a *ticket*, a future that yields
-//! the result once it is durable.
+//! operations is one transition. Batches are numbered from 1 and transitions from 0.
 
 mod failures;
 #[cfg(feature = "bugs")]

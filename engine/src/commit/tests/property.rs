@@ -1,7 +1,4 @@
 //! After any sequence of changes, cancellations and disk failures, the disk converges to the state in memory.
-//!
-//! A [`Node`] runs a group commit over a map from keys to numbers. Each operation takes effect in memory
-//! immediately, and returns a *ticket*: a future that yields the result once it is durable.
 
 use super::*;
 use futures_util::future::BoxFuture;

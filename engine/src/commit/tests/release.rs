@@ -1,14 +1,5 @@
 //! Successful batches: the release of results, their order, the limit of two pending batches, and
 //! cancellation.
-//!
-//! A [`Node`] runs a group commit over a map from keys to numbers. `set`, `remove` and `read_key` each run
-//! one *transition* (an atomic step on the map) immediately, and return a *ticket*: a future that yields the
-//! result once it is durable. While one batch is *in flight* to the disk, the next one is *gathering*.
-//! Batches are numbered from 1 and transitions from 0. `take_commit_events` drains the commit events so far.
-//!
-//! `block_directory_flush` keeps a batch in flight until `unblock`. `on_disk` returns the value in a key's
-//! file and the batch that wrote it, even if the file is not durable yet. `VALUE_BYTES` is the length of any
-//! value.
 
 use super::*;
 

@@ -1,10 +1,5 @@
 //! Tests a crash and a failure at each disk operation: an accepted message is never accepted again, and new
 //! messages are still accepted.
-//!
-//! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
-//! or the id of the refusal. A repeated message is refused as "replay" in the boot that accepted it, and as
-//! "floor" afterwards. `node.restart()` crashes the process and reopens the guard on the same disk.
-//! `node.issue(count)` returns the first and the last of `count` new sequences for the node's own messages.
 
 use super::*;
 
@@ -17,7 +12,6 @@ async fn the_floor_after_a_restart_is_the_highest_accepted_sequence_exactly() {
     for _ in 0..5 {
         node.restart().await;
         let restored = node.take_reports().into_iter().find_map(|event| match event {
-            // `Hold::None` means that the peer is not blocked.
             GuardEvent::Restored { peer, floor, hold, .. } => Some((peer, floor, hold)),
             _ => None,
         });

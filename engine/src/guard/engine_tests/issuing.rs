@@ -1,7 +1,6 @@
 //! Tests that a node never issues one of its own sequences twice.
 //!
 //! One write of the lease reserves a block of 1,000 sequences, and a restart skips the rest of the block.
-//! `node.issue(count)` returns the first and last sequence issued.
 
 use super::*;
 

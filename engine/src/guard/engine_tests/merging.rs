@@ -1,16 +1,11 @@
 //! Tests merging the records that earlier releases stored under several spellings of one peer's DID.
-//!
-//! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
-//! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk. The
-//! refusal "floor" means that the sequence is not above the highest stored one.
 
 use super::*;
 
-/// A node with two records of Alice: the canonical one with highest sequence 4, and an upper-case *alias*
-/// with 40. Also returns the name of the alias record.
+/// A node with two records of Alice: the canonical one with highest sequence 4, and an upper-case alias with
+/// 40. Also returns the name of the alias record.
 async fn node_with_two_spellings() -> (Node, RecordName) {
     let mut node = Node::start().await;
-    // `upper_case` respells the hex digits of the DID.
     let alias = upper_case(&ALICE.to_string());
     // Each value is the current record version (`SEMANTICS`), the regime and the highest sequence.
     node.put_record(&ALICE.to_string(), vec![SEMANTICS as u8, Regime::Unproven as u8, 4]);

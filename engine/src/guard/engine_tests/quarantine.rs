@@ -1,13 +1,4 @@
 //! Tests the quarantine of peers with unusable records, and the removal of idle peers.
-//!
-//! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
-//! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
-//! A quarantine lasts until just after `HORIZON_MS`, the longest time for which a message stays fresh. That
-//! is the maximum age plus the maximum skew.
-//! `config.semantics` is the record version that a boot writes and expects; `SEMANTICS` is the current one.
-//!
-//! `run_until_idle` lets the guard finish its writes. The refusal "floor" means that the sequence is at or
-//! below the highest one that was restored from the peer's record.
 
 use super::*;
 

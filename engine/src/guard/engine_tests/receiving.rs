@@ -1,11 +1,4 @@
 //! Tests which messages are accepted or refused, and which peer a refusal penalises.
-//!
-//! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
-//! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
-//!
-//! `node.message` builds an already verified message, which `guard.judge` takes. `guard.receive` takes a
-//! signed envelope instead. The clock starts at `START_MS`, and no message stays fresh for longer than
-//! `HORIZON_MS`.
 
 use super::*;
 use crate::guard::conduct::Violation;

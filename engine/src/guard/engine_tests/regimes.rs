@@ -1,13 +1,4 @@
 //! Tests the migration of peers from in-memory counters to durable ones.
-//!
-//! A peer's *regime* is the kind of counter that it is known to have. When a peer first declares a durable
-//! counter, its regime becomes `Migrates`, and it is quarantined until just after `HORIZON_MS`, the longest
-//! time for which a message stays fresh. The regime becomes `Durable` once a message from the new counter is
-//! accepted. After the quarantine, a message without the declaration is refused as "unproven".
-//!
-//! `receive(peer, sequence)` judges a message without the declaration, and `receive_declaring_durable` one
-//! with it. Both return "accept" or the id of the refusal, such as "floor" for a sequence that is too low.
-//! `run_until_idle` lets pending writes reach the disk, and `stored_record` decodes a peer's file.
 
 use super::*;
 use crate::guard::record::Row;

@@ -1,7 +1,4 @@
 //! Tests of the in-memory machine's timers and durability.
-//!
-//! `pass` advances its clocks by a duration. `pass_to_next` advances them to the next timer, and returns
-//! false if there is none. `crash` is a process crash, and `lose_power` is a power failure.
 
 use super::{MemoryMachine, NS_PER_MS};
 use crate::host::Host;

@@ -1,8 +1,7 @@
 //! Performs disk requests on the real file system, for [`NativeMachine`](super::NativeMachine).
 //!
-//! [`Files`] resolves each [`DiskPath`] below a base directory and keeps the table of open handles. It serves
-//! two kinds of request: a `DiskRequest` is a basic operation on a file or directory, and a `FileRequest` is
-//! an additional one for updating or reading part of a file. Every function here blocks.
+//! [`Files`] resolves each [`DiskPath`] below a base directory and keeps the table of open handles. Every
+//! function here blocks.
 //!
 //! A process locks a directory by locking a hidden *lock file* in it. The open lock file has a handle in
 //! the same table, under the directory's path. The caller that holds this handle is the directory's *owner*.

@@ -1,7 +1,6 @@
 //! A host for production, using tokio, real files and real clocks.
 //!
-//! An engine reaches clocks, tasks and files through a `Host`, which is a handle to a `Machine`. This module
-//! implements the real machine. It requires Unix, because durable renames need a directory fsync.
+//! This host requires Unix, because durable renames need a directory fsync.
 //!
 //! Disk operations run on tokio's blocking pool. Bad records, quarantines, forks, failed batches and full
 //! tables are logged through `tracing`.
@@ -58,8 +57,7 @@ impl NativeMachine {
     /// # Errors
     /// [`NativeError`].
     pub fn new(base: &Path) -> Result<Arc<Self>, NativeError> {
-        let read_only = false;
-        Self::create(base, read_only)
+        Self::create(base, false)
     }
 
     /// Creates a machine for inspecting a store. It creates nothing below `base`, not even a lock file, so it
@@ -68,8 +66,7 @@ impl NativeMachine {
     /// # Errors
     /// [`NativeError::NoRuntime`] outside a tokio runtime.
     pub fn read_only(base: &Path) -> Result<Arc<Self>, NativeError> {
-        let read_only = true;
-        Self::create(base, read_only)
+        Self::create(base, true)
     }
 
     /// Creates a machine whose disk is the tree below `base`.

@@ -1,10 +1,4 @@
 //! The events of the record store and group commit, shared by all durable engines.
-//!
-//! A *transition* is one atomic operation on an engine's in-memory tables. Transitions join the *gathering*
-//! batch, which is then closed and written. Their results are *released* to the callers once it is durable.
-//!
-//! Each event is declared as `Name = number "word" { fields }`. The number identifies it in fingerprints, and
-//! the word starts its line in a timeline.
 
 use super::{BatchNumber, RecordName, Roles, Step, TransitionNumber};
 use std::fmt;

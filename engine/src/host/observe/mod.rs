@@ -5,10 +5,6 @@
 //!
 //! An engine's behaviour never depends on whether it is observed. All durable engines report
 //! [`CommitEvent`]s, and each protection's own events implement [`Reported`].
-//!
-//! The record store keeps one file per *record*, and beside it a *presence marker* by which it detects the
-//! loss of that file. Group commit writes records in *batches*, and *releases* the results of operations to
-//! their callers once their batch is durable.
 
 mod alert;
 mod commit;

@@ -1,12 +1,4 @@
 //! Tests which frames are acknowledged, and when.
-//!
-//! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
-//! `take_frame` delivers a frame directly, and `deliver_reply` does so for one attempt of Alice's reply.
-//! `world.events(kinds)` lists events as `(time in ms, kind, attempt number)`.
-//!
-//! The receiver reports `Answered` when it writes a receipt, and the sender reports `Acknowledged` when one
-//! arrives in time. An `Opening` and a `Reply` are *introductions*, which establish who the sender is. A
-//! `Bound` sender is authenticated, and a `Claimed` one is not.
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted, Recorded};

@@ -1,13 +1,5 @@
 //! Tests each injected bug against the correct engine. Bugs confined to one table are tested in that table's
 //! module.
-//!
-//! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
-//! `take_frame` delivers a frame directly, and `deliver_reply` does so for one attempt of Alice's reply.
-//! `world.events(kinds)` lists events as `(time in ms, kind, attempt number)`.
-//!
-//! The receiver reports `Answered` when it writes a receipt, and the sender reports `Acknowledged` when one
-//! arrives in time. A `Reply` is part of an *introduction*, which establishes identity, so its sender may be
-//! `Claimed` (unproven). An `Ordinary` message needs a `Bound` (authenticated) sender.
 
 use super::*;
 use crate::bugs::{Bug, Bugs};

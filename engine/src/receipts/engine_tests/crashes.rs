@@ -92,7 +92,6 @@ async fn start_bob(world: &World, crash_point: CrashPoint) -> ReceiptsConfig {
     let handlers = NonZeroU32::new(handler_slots).unwrap();
     let config = ReceiptsConfig { handlers, ..ReceiptsConfig::DEFAULT };
     let bob = world.add_device(BOB, config, move |_, run| async move {
-        // `run` counts Bob's handler runs from 1, and the blocker arrives first.
         let is_blocker = run == 1;
         let never_ends = is_blocker || crash_point == CrashPoint::DuringHandler;
         if never_ends { std::future::pending().await } else { Handled::NotYet }

@@ -1,11 +1,4 @@
 //! Tests of messages that are deferred while their sender's introduction is in flight.
-//!
-//! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
-//! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
-//! `(time in ms, kind, attempt number)`.
-//!
-//! A device that gives up a message asks its application for an *audit* record. `world.callbacks()` lists
-//! those requests. `Sender::Bound` is a sender whose identity the connection has established.
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted};

@@ -1,9 +1,4 @@
 //! Tests handlers that are slow, fail, panic or hang, run serially or concurrently.
-//!
-//! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
-//! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
-//! `(time in ms, kind, attempt number)`. `Answered` is the event of writing a receipt. The second argument of
-//! a handler, `run`, counts the handler runs of its device from 1.
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted};

@@ -1,7 +1,7 @@
 //! Tests of devices connected by an in-memory wire, on tokio's paused clock.
 //!
 //! This file holds what the test modules share: a `World` of devices that records their events, and a wire
-//! whose policy decides the fate of each frame. A *device* is one node of the receipts protection.
+//! whose policy decides the fate of each frame.
 
 mod answers;
 #[cfg(feature = "bugs")]
@@ -66,7 +66,7 @@ struct World {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Callback {
-    /// A peer claims to have received this *opening*, the first message of an introduction.
+    /// A peer claims to have received this opening.
     OpeningArrived(MessageId),
     /// The device abandoned a message after it had sent the receipt, and asked for an audit record.
     GaveUp(GaveUp),

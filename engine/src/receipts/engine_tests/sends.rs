@@ -1,14 +1,7 @@
 //! Tests the results and retries of sends.
 //!
-//! `message(kind, id)` builds a message. `world.events(kinds)` lists events as `(time in ms, kind, attempt
-//! number)`. An introduction `Reply` waits 10 s for each receipt, and an ordinary message 5 s. The two
-//! retries follow after 2 s and 5 s, each with up to 0.2 s of jitter.
-//!
-//! An *introduction* establishes identity on first contact, with an `Opening` and then a `Reply`. The *wire
-//! policy* decides what happens to each frame. With `Loses` the write succeeds but nothing arrives, with
-//! `Fails` it returns an error, and with `Stalls` it never completes.
-//!
-//! `Delivery::Sent` is the result of an unproven send: the message was written, but no receipt was awaited.
+//! An introduction `Reply` waits 10 s for each receipt, and an ordinary message 5 s. The two retries follow
+//! after 2 s and 5 s, each with up to 0.2 s of jitter.
 
 use super::*;
 use crate::receipts::waits::NoPlace;

@@ -1,11 +1,4 @@
 //! Tests that each injected bug of the wait table shows its symptom, and that the correct table does not.
-//!
-//! A message is named by one byte. `begin` adds its send, and `waits.receipt` returns that byte if the
-//! receipt ends the send. `waits.due` closes a send's window or begins its next attempt. Without a receipt,
-//! the first window closes at 10 s, the second attempt begins at 12 s, and the send fails at 37 s.
-//!
-//! `receipt_for(message, attempt)` builds a receipt. `ONE_SLOT` is the capacity of a table that holds one
-//! send. `run_unanswered` runs a send that gets no receipt for at most 5 attempts, and returns its schedule.
 
 use super::{DEADLINES_MS, MESSAGE, ONE_SLOT, UNTIL_SECOND_ATTEMPT_MS};
 use super::{at_ms, begin, key, receipt_for, run_unanswered};

@@ -2,10 +2,6 @@
 //!
 //! Times are in milliseconds, and a message is named by one byte. The table stores a handle with each send,
 //! and `receipt` returns it if the receipt ends the wait. Here the handle is the same byte.
-//!
-//! Each attempt has a *window*, the time for which it waits for its receipt. `waits.due` advances a send at
-//! its deadline: it closes the window or begins the next attempt. `Jitter` holds one number for each of the
-//! two retries, which adds from nothing (0) to 200 ms (`u16::MAX`) to its delay.
 
 #[cfg(feature = "bugs")]
 mod bugs;
@@ -63,7 +59,6 @@ fn run_unanswered(jitter: Jitter, bugs: Bugs) -> Schedule {
     while attempts.len() < 5 {
         assert_eq!(waits.due(key(MESSAGE), MonotonicNs(deadline.0 - 1)), None, "nothing is due early");
         match waits.due(key(MESSAGE), deadline).expect("it is due") {
-            // `next` is when the next attempt begins, or `None` after the last one.
             Due::TimedOut { next: Some(next), .. } => deadline = next,
             Due::TimedOut { next: None, .. } => {
                 return Schedule { attempts, ended_ms: Some(deadline.0 / 1_000_000) };
@@ -155,7 +150,6 @@ fn a_full_table_refuses_new_sends_and_keeps_existing_ones() {
 fn a_finished_or_cancelled_send_frees_its_slot() {
     let mut waits = Waits::new(ONE_SLOT, Bugs::NONE);
     begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
-    // `give_up` cancels a send, and returns whether it was waiting.
     assert!(waits.give_up(key(MESSAGE)));
     assert!(!waits.give_up(key(MESSAGE)));
     // A second message takes the slot until its last deadline, and then a third one can.

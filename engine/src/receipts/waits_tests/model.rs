@@ -1,7 +1,5 @@
 //! A property test that applies random actions to the wait table, and compares it with a model that knows
 //! only the current attempt of each send.
-//!
-//! A message is named by one byte, which `waits.receipt` returns if the receipt ends its send.
 
 use super::{WINDOW, at_ms, begin, key, receipt_for};
 use crate::bugs::Bugs;

@@ -1,12 +1,5 @@
 //! Tests that each injected bug of the registry shows its symptom, and that the correct engine does not. Test
 //! names describe the symptom.
-//!
-//! Each test starts at the Unix second `START_S`. `message(id)` is a submission that has expired once
-//! `PAST_EXPIRY_MS` (61 s) have passed, and whose handler accepts it at once. Each submission uses a new
-//! connection. The registry *reserves* a message's id before it calls the handler.
-//!
-//! An *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
-//! finish.
 
 use super::{Handler, PAST_EXPIRY_MS, START_S, Server, Submission, message};
 use crate::bugs::{Bug, Bugs};

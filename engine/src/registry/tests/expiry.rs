@@ -1,11 +1,4 @@
 //! Tests that a message and its id expire at the same instant.
-//!
-//! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
-//! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
-//! finish.
-//!
-//! Each test starts at the second `START_S`. After `PAST_EXPIRY_MS`, which is 61 s, a `message` has expired.
-//! `submit_as` gives a submission a name, under which `take_answers` and `handled` list it.
 
 use super::*;
 

@@ -1,8 +1,4 @@
 //! Tests of the registry's capacity.
-//!
-//! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
-//! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
-//! finish.
 
 use super::*;
 
@@ -30,7 +26,6 @@ fn a_full_registry_refuses_new_ids_and_still_detects_duplicates() {
 fn zero_selects_the_default_limit_and_a_negative_limit_refuses_everything() {
     let default = server_with_capacity(0);
     let negative = server_with_capacity(-1);
-    // `submit_numbered` submits a valid message whose id is this number.
     for number in 0..DEFAULT_MAX_ENTRIES {
         assert_eq!(default.submit_numbered(number), Ok(()), "{number}");
     }

@@ -1,10 +1,4 @@
 //! Tests that only one delivery of an unexpired id reaches the handler.
-//!
-//! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
-//! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
-//! finish. `submit_as` gives a submission a name, and `handled` lists the names that reached the handler.
-//!
-//! Each test starts at the second `START_S`. After `PAST_EXPIRY_MS`, which is 61 s, a `message` has expired.
 
 use super::*;
 

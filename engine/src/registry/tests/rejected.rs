@@ -1,8 +1,4 @@
 //! Tests whether an id stays reserved after its handler rejects the message.
-//!
-//! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
-//! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
-//! finish.
 
 use super::*;
 

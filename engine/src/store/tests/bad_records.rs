@@ -1,10 +1,6 @@
 //! Each kind of bad record is reported, kept and never served, and other records are unaffected.
 //!
-//! Each test creates a store on real files, damages a record's file or its marker, and opens the store
-//! again. The marker is the empty file beside a record that reveals if the record is lost.
-//!
-//! Opening returns a `Scan`, which lists the restored and the bad records. A record's file name is derived
-//! from its key, and the file holds the key too. A record is *misfiled* if it is intact but the two differ.
+//! Each test creates a store on real files, damages a record's file or its marker, and opens the store again.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;
@@ -23,17 +19,15 @@ async fn reopen_expecting_bad(disk: &RealDisk, damaged: &str) -> Scan {
     assert_eq!(scan.bad.len(), 1);
     assert_eq!(scan.bad[0].name, record_name(damaged));
 
-    let no_removals = &[];
     // The batch numbers are arbitrary, but above those of the existing records.
-    let refused =
-        store.write_batch(BatchNumber(9), &[put(damaged, b"new"), put("d", b"new")], no_removals).await;
+    let refused = store.write_batch(BatchNumber(9), &[put(damaged, b"new"), put("d", b"new")], &[]).await;
     let record = record_name(damaged);
     let refused = refused.expect_err("a bad record is not overwritten");
     assert_eq!(refused.source, StoreError::RecordUnavailable { record });
     assert!(!refused.landed, "no file was changed");
     // The callers damage "b". These values are unchanged, so that a later open still finds `RECORDS`.
     store
-        .write_batch(BatchNumber(10), &[put("a", b"one"), put("c", b"three")], no_removals)
+        .write_batch(BatchNumber(10), &[put("a", b"one"), put("c", b"three")], &[])
         .await
         .expect("other records can be written");
     // Every durable batch ends with this call, which updates the markers.

@@ -1,9 +1,5 @@
 //! The budget limits the total length of the record files. A write or an open that exceeds it fails, and
 //! nothing is evicted.
-//!
-//! `write_batch` takes a batch number, the records to write and the records to remove. `finish_batch` then
-//! creates the markers and unlinks the removed files. `with_records` writes its records as batch 1, and
-//! `try_open` takes the budget in bytes.
 
 use super::*;
 use crate::store::StoreError;

@@ -1,9 +1,5 @@
 //! The operator tools: `read_contents` changes nothing, and `clear` removes exactly one record with its
 //! marker.
-//!
-//! The marker is the empty file beside a record that reveals if the record is lost. `RealDisk` is a
-//! temporary directory with a store at `root()`. A *scan* lists the records that an open restores, and the
-//! `bad` ones that it cannot.
 
 use super::*;
 use crate::host::native::NativeMachine;
@@ -48,7 +44,6 @@ async fn read_contents_reports_what_an_open_would_find_and_changes_nothing() {
 #[tokio::test]
 async fn a_clear_removes_the_record_and_its_marker_and_leaves_the_others() {
     let disk = RealDisk::with_records(RECORDS).await;
-    // `Cleared` reports which of the two files existed.
     let cleared = clear(&disk.host, &root(), record_name("b")).await.expect("cleared");
     assert_eq!(cleared, Cleared { record: true, marker: true });
     fs::remove_file(disk.record_file("a")).expect("lost");

@@ -1,8 +1,4 @@
 //! Tests of the store on real files, and the helpers that the submodules share.
-//!
-//! A store keeps each record in a file, with an empty *marker* file beside it. `write_batch` takes a batch
-//! number, the records to write and the records to remove. `finish_batch` then creates the new markers and
-//! unlinks the removed records. An open returns a [`Scan`] of the valid and the bad records.
 
 mod bad_records;
 mod budget;

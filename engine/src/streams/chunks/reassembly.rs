@@ -4,11 +4,7 @@
 //! peer that delivered it. The last missing chunk returns the whole message and frees its buffers.
 //!
 //! Memory is counted as *cost*: a chunk's length plus a fixed overhead, so that tiny chunks are not almost
-//! free. A completed message leaves a *tombstone*, its key and expiry time, by which later copies of its
-//! chunks are recognised and dropped. Incomplete messages and tombstones expire with the message's lifetime.
-//!
-//! Each chunk arrives in an `Envelope`, the signed transaction that carries it. All envelopes of one message
-//! have the same `MessageKey`: their signer and the id of the chunked transaction.
+//! free. Incomplete messages and tombstones expire with the message's lifetime.
 
 use super::{CHUNK_DATA_MAX_BYTES, CHUNKS_MAX, Chunk, Envelope, MESSAGE_MAX_BYTES, MessageKey};
 use crate::identity::Did;

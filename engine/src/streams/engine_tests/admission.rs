@@ -1,13 +1,4 @@
 //! Tests of admission: its verdicts, when it returns them, what survives a restart, and fork evidence.
-//!
-//! `transaction_from(origin, sequence)` signs an application message, and `conflicting_from` signs a
-//! different one with the same sequence. `verdict` admits a transaction and returns the id of the result.
-//! `admit` only starts the admission.
-//!
-//! `sign(origin, destination, class, sequence, content, validity)` gives full control over a transaction.
-//! `signer_of` returns an origin's signer, and all origins delegate to the same key, `DELEGATEE`.
-//! `reserve(count)` reserves sequences of one outgoing stream. `state_digest` hashes the tables, to show
-//! whether they changed.
 
 use super::*;
 use crate::streams::evidence::EvidenceError;
@@ -147,7 +138,6 @@ async fn calls_are_reported_in_order_with_their_decision_and_whether_they_wrote(
         .take_events()
         .into_iter()
         .filter_map(|event| match event {
-            // `staged` is the batch that writes the call's record, if it changed one.
             EngineEvent::Transition { transition, decision, staged, .. } => {
                 Some(CallReport { number: transition.0, decision, writes_record: staged.is_some() })
             }

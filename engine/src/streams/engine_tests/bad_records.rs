@@ -2,9 +2,6 @@
 //!
 //! Each test starts with a node that has admitted one transaction each from Alice and Bob. It then alters the
 //! store's files, usually Alice's record, and restarts the node.
-//!
-//! `verdict` admits a transaction and returns the id of the result. `unrestorable` lists the bad records and
-//! their reasons. `machine.content`, `put` and `delete` read, replace and remove a file on the test disk.
 
 use super::*;
 use crate::host::observe::BatchNumber;
@@ -125,8 +122,8 @@ async fn a_valid_file_with_an_invalid_value_is_refused_with_the_right_reason() {
     let receiver_value =
         |origin| record::encode_receiver(&stream_from(origin), &window, &[], Introducer::Own, NOW);
     let valid = receiver_value(ALICE);
-    // A value ends with its *charge*: the introducer and the spent time, which take five bytes here. Earlier
-    // builds did not write them, and such a value is rejected as `WithoutCharge`.
+    // A value ends with its charge, which takes five bytes here. Earlier builds did not write it, and such a
+    // value is rejected as `WithoutCharge`.
     let charge_bytes = 5;
     let undecodable_length = 50;
     let cases = [

@@ -1,9 +1,4 @@
 //! Each injected bug of streams has its described effect, so these tests assert wrong behaviour.
-//!
-//! `reserve_range(n)` reserves `n` sequences and returns them. `verdict` admits a transaction and returns the
-//! id of the result. `now_or_never` returns `None` if a call still waits for the disk.
-//!
-//! `transaction_from` takes an origin and a sequence. `ALICE` normally signs through the key `DELEGATEE`.
 
 use super::*;
 

@@ -1,8 +1,4 @@
 //! The counters of [`Streams`] match the results that callers receive.
-//!
-//! `transaction_from(origin, sequence)` signs an application message, and `conflicting_from` signs a
-//! different one with the same sequence. `verdict` admits a transaction and returns the id of the result.
-//! `admit` only starts the admission.
 
 use super::*;
 

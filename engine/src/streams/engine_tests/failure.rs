@@ -1,12 +1,7 @@
 //! Tests of what a failed batch undoes, and what it leaves in place.
 //!
 //! When a batch fails, its calls and those of the batch gathering behind it return the error `persistence`,
-//! and their changes are rolled back in memory. `state_digest` hashes the tables in memory, so it shows
-//! whether a rollback was complete.
-//!
-//! `admit` and `reserve` only start a call. `verdict` and `reserve_range` also wait for its result.
-//! `transaction_from` takes an origin and a sequence, and `reserve` takes a number of sequences.
-//! `block_commits` holds each batch at its directory flush until `unblock_commits`.
+//! and their changes are rolled back in memory.
 
 use super::*;
 use crate::streams::record;
@@ -96,8 +91,7 @@ impl Model {
             let sample = transaction_from(*origin, 0);
             let key = stream_of(&sample);
             let window = window.as_ref().expect("a window");
-            let custody = [];
-            digest.add(&record::encode_receiver(&key, window, &custody, DEFAULT_INTRODUCER, spent(&sample)));
+            digest.add(&record::encode_receiver(&key, window, &[], DEFAULT_INTRODUCER, spent(&sample)));
         }
         for (origin, counter) in &self.leases {
             let origin = signer_of(*origin).account();
@@ -174,7 +168,6 @@ async fn check_result(model: &mut Model, started: StartedCall) -> Result<(), Tes
             }
             let digest = transaction(&signer_of(origin), sequence, content).digest();
             let window = model.windows.entry(origin).or_default();
-            // `observe` checks the transaction against the window, and records it if new.
             let (expected, _) = observe(window, Sequence(sequence), &digest);
             prop_assert_eq!(actual, expected.kind().id());
         }

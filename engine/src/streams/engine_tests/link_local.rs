@@ -1,12 +1,10 @@
 //! Tests of link-local admissions: disk writes, quota charges and the lifetime of their windows.
 //!
-//! The node declares one application namespace that has its own replay protection. A transaction of that
-//! namespace is *link-local* if it arrives on its origin's own connection (its *link*). It is then checked
-//! only by that connection's in-memory window. The limit on messages is *delegated* to the namespace, so the
-//! transaction is charged only for its bytes.
+//! The node declares one application namespace that has its own replay protection. The limit on messages is
+//! delegated to it, so its link-local transactions are charged only for their bytes.
 //!
-//! `verdict_on` and `admit_on` admit over a connection. `TestNode::verdict` and `TestNode::admit` admit
-//! without one, so they always use the *durable window*: the stream's ordinary one, which is stored on disk.
+//! `TestNode::verdict` and `TestNode::admit` admit without a connection, so they always use the stream's
+//! durable window.
 
 use super::*;
 use crate::streams::fixtures::{CRYPTO, NETWORK, NOW};
@@ -26,8 +24,7 @@ const CLASS_COUNT: usize = 4;
 
 /// A sender in its first boot (`incarnation`). It gives each payload of the namespace a new number.
 fn namespace_sender() -> ReferenceSender {
-    let incarnation = 0;
-    ReferenceSender::open(NAMESPACE, incarnation).unwrap()
+    ReferenceSender::open(NAMESPACE, 0).unwrap()
 }
 
 fn namespaces() -> Namespaces {

@@ -204,8 +204,7 @@ impl TestNode {
 
     /// Makes the next disk operation of this kind, such as `rename`, fail with an I/O error.
     fn fail_next_disk_operation(&self, operation: &'static str) {
-        let any_path = "";
-        self.machine.fail(operation, any_path, DiskErrorKind::Io);
+        self.machine.fail(operation, "", DiskErrorKind::Io);
     }
 
     /// Removes the injected failures that have not fired.
@@ -234,7 +233,6 @@ impl TestNode {
 
     /// Starts an admission. `link` is the open connection that delivered the transaction, if any.
     fn admit_over(&self, link: Option<&Link>, introducer: Introducer, transaction: Transaction) -> Admitting {
-        // The witness signs the evidence of any fork. `receiver()` is the test node's own signer.
         let arrival = Arrival { introducer, link, witness: &receiver() };
         self.streams.admit(&fixtures::verified(transaction, self.config.bugs), arrival)
     }

@@ -1,8 +1,4 @@
-//! Tests of streams on real files, across restarts. `outcome_id` gives the id of an admission's verdict or
-//! error, and `state_digest` hashes the tables in memory.
-//!
-//! `CONTENT` and `OTHER_CONTENT` are two different message bodies. `receiver()` is the signer of the node
-//! under test.
+//! Tests of streams on real files, across restarts.
 
 use super::*;
 use crate::host::Machine;
@@ -42,8 +38,7 @@ impl NativeNode {
         // Alice signs as the last hop, regardless of the origin.
         let payload = Payload::sign(transaction, &signer_of(ALICE), fixtures::NETWORK, fixtures::CRYPTO);
         let mut verifier = Verifier::new(fixtures::NETWORK, fixtures::CRYPTO, Bugs::NONE);
-        // The transaction uses no connection, so its stream is charged to the node's own share. The `witness`
-        // is the key that signs the evidence of a fork.
+        // The transaction uses no connection, so its stream is charged to the node's own share.
         let arrival = Arrival { introducer: Introducer::Own, link: None, witness: &receiver() };
         self.streams.admit(&verifier.verify(payload, now).unwrap(), arrival)
     }

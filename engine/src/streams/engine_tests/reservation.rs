@@ -1,8 +1,6 @@
 //! Tests of reserving sequence numbers: leases, restarts and limits.
 //!
-//! One write makes a *lease* of 64 sequences durable, and a restart skips what remains of it. `reserve(n)`
-//! starts a reservation of `n` sequences, and `reserve_range(n)` also waits and returns them. `now_or_never`
-//! returns `None` if a call still waits for the disk.
+//! One write makes a lease of 64 sequences durable, and a restart skips what remains of it.
 
 use super::*;
 
@@ -49,7 +47,6 @@ async fn a_reservation_inside_a_lease_that_is_not_durable_waits_and_depends_on_i
     node.unblock_commits();
     assert_eq!(within_lease.await.unwrap().first, Sequence(1));
     assert_eq!(opens_lease.await.unwrap().first, Sequence(0));
-    // A `Released` event reports that a call has returned, with the writes that it had to wait for.
     let dependencies: Vec<_> = node
         .take_commit_events()
         .into_iter()
@@ -119,7 +116,6 @@ async fn a_full_sender_table_refuses_new_streams_but_serves_existing_ones() {
 #[tokio::test]
 async fn a_new_delegatee_continues_the_same_sequence() {
     let node = TestNode::start().await;
-    // A delegatee is the key through which an account signs. `DELEGATEE` is the seed of one such key.
     let reserve =
         async |delegatee, class| node.reserve_as(&signer(ALICE, delegatee), class, 1).await.unwrap().first.0;
     let new_delegatee = DELEGATEE + 1;

@@ -79,7 +79,7 @@ fn a_carrier_at_its_budget_refuses_new_mail_and_evicts_nothing() {
     assert_eq!(carrier.hold(BOB, digest(2), &mail_of_length(401), WallMs(0)), Err(refused));
     assert_eq!(carrier.hold(BOB, digest(2), &mail_of_length(400), WallMs(0)), Ok(vec![]));
     assert_eq!((stored_numbers(&carrier, ALICE), stored_numbers(&carrier, BOB)), (vec![1], vec![2]));
-    // `lose` discards a whole inbox and returns the digests of its mail. That frees its bytes.
+    // Losing the inbox frees its bytes.
     assert_eq!(carrier.lose(ALICE), vec![digest(1)]);
     assert_eq!((carrier.used_bytes(), carrier.lose(ALICE)), (400, vec![]));
 }

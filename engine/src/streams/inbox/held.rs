@@ -1,9 +1,9 @@
 //! The signed format in which a carrier stores mail for an absent node.
 //!
-//! A message may expire while its destination is absent. The *holder*, the node that accepts it as mail,
-//! therefore signs the whole payload together with the current time, the *hold time*. The destination
-//! verifies the mail as of that time with [`HeldMail::witness`]. It delivers the mail only if three *proofs*,
-//! each a signature with its delegation, were valid then: the origin's, the last hop's and the holder's.
+//! A message may expire while its destination is absent. Its holder therefore signs the whole payload
+//! together with the current time, the *hold time*. The destination verifies the mail as of that time with
+//! [`HeldMail::witness`]. It delivers the mail only if three proofs were valid then: the origin's, the last
+//! hop's and the holder's.
 //!
 //! The encoding is [`HELD_MAIL_MARKER`], the length-prefixed payload, the hold time and the holder's proof.
 
@@ -130,7 +130,6 @@ impl HeldMail {
         verifier: &mut Verifier,
     ) -> Result<Verified, WitnessError> {
         let transaction = &self.payload.transaction;
-        // `Custom` is the kind of the application's own messages.
         if transaction.kind() != MessageKind::Custom {
             return Err(WitnessError::NotMail { kind: transaction.kind() });
         }

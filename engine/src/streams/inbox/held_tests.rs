@@ -1,7 +1,4 @@
 //! Tests of encoding and verifying held mail.
-//!
-//! The *holder* signs a payload together with the *hold time*, at which it accepted the mail. The destination
-//! verifies all signatures and lifetimes as of that time, however late it fetches the mail.
 
 use super::*;
 use crate::bugs::Bugs;
@@ -51,7 +48,6 @@ fn held_by(holder: &Signer, hold_time: WallMs) -> HeldMail {
 /// Verifies the mail at the receiver, whose clock reads `now`.
 fn verify_mail(mail: HeldMail, now: WallMs) -> Result<Verified, WitnessError> {
     let mut verifier = Verifier::new(NETWORK, CRYPTO, Bugs::NONE);
-    // `witness` checks the holder's proof and the message inside it.
     mail.witness(receiver().account(), now, &mut verifier)
 }
 

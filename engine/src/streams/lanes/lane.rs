@@ -1,11 +1,10 @@
 //! The send state of one traffic class on one connection. [`Outbound`](super::Outbound) has four such lanes.
 //!
-//! A lane queues *transfers*, which are messages of one or more frames, and numbers them from 0. It sends
-//! them in order, within two limits:
+//! A lane queues transfers and numbers them from 0. It sends them in order, within two limits:
 //!
 //! - A transfer starts only if its number is less than `window` above the oldest undelivered one. Deliveries
 //!   may be reported in any order, so a bitmap tracks those that are ahead of the oldest.
-//! - Each frame uses one unit of *credit*, which the receiver returns once it has handled the frame.
+//! - Each frame uses one unit of credit.
 
 use super::{LaneError, Outgoing, TransferId};
 use crate::streams::key::Class;

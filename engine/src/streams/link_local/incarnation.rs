@@ -1,7 +1,7 @@
 //! A durable boot counter, from which a namespace can derive an epoch that never repeats.
 //!
-//! A *namespace* is an application with its own replay protection. Its *epoch* distinguishes one boot of its
-//! node from all others. The counter's value is called the *incarnation*.
+//! A namespace's *epoch* distinguishes one boot of its node from all others. The counter's value is called
+//! the *incarnation*.
 //!
 //! The file `epoch` holds the counter as eight big-endian bytes, followed by a CRC-32. Each boot replaces the
 //! file atomically, by writing a temporary file and renaming it.

@@ -3,10 +3,9 @@
 //! It acts on a payload at most once, even if copies arrive on different connections, in different
 //! transactions or after a restart.
 //!
-//! Each incarnation (boot) of the receiving application has a new *epoch*. A payload names the epoch that it
-//! is for, so payloads for earlier incarnations are refused without any record of them. This file stores
-//! nothing on disk, because the caller supplies the epoch. It can derive one from `next_incarnation` in
-//! `incarnation.rs`, which is a durable boot counter with a checksum.
+//! Each incarnation of the receiving application has a new epoch. A payload names the epoch that it is for,
+//! so payloads for earlier incarnations are refused without any record of them. This file stores nothing on
+//! disk, because the caller supplies the epoch, which it can derive from `next_incarnation`.
 //!
 //! Within an epoch, a payload is identified by its origin, its sender's incarnation and its number in that
 //! incarnation. For each origin, the receiver keeps the highest incarnation and a window of

@@ -14,8 +14,7 @@
 //!   the lookup again to forward it. It signs the new chunks for itself, so the header decides.
 //!
 //! A frame's *tag* is the transport's own data about it. *Releasing* the tag returns it to the transport,
-//! once the node has finished with the frame. Branches that test `is_injected` implement injected bugs, and
-//! never run in production.
+//! once the node has finished with the frame.
 
 use super::{Application, Frame, Node, ReceiveError, Route, Step, Transport};
 use crate::bugs::Bug;
@@ -203,7 +202,6 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         };
         self.application.observe(tag, step);
         match result? {
-            // `open` decodes the message, and checks that it matches the envelope.
             Reassembled::Complete(bytes) => Ok(Some(envelope.open(bytes)?)),
             Reassembled::Waits | Reassembled::Duplicate | Reassembled::AlreadyComplete => Ok(None),
         }

@@ -126,7 +126,6 @@ impl Node {
             Err(AdmitError::Replay { .. } | AdmitError::Fork { .. } | AdmitError::Stale { .. }) => {
                 Disposition::Discard
             }
-            // `Unscheduled` means that the host is shutting down and cannot start the commit task.
             Err(AdmitError::Refused(
                 Refusal::RelayCustodyFull { .. }
                 | Refusal::Unscheduled(_)
@@ -157,7 +156,6 @@ impl Node {
         let now = self.streams.host.wall_now();
         // The processor time to charge. The argument is the number of signatures to create.
         let decoding_work = held.work(0);
-        // `witness` checks the mail's kind, destination and signatures.
         Ok(self.with_verifier(decoding_work, |verifier| held.witness(account, now, verifier)).await?)
     }
 }

@@ -1,8 +1,7 @@
 //! The send path: reserve a sequence number, sign, and split into frames.
 //!
-//! The origin signs a *transaction*. Each hop, starting with the origin, wraps that in a signed *payload*. A
-//! payload that exceeds the chunk size is cut into chunks, each sent in a signed transaction of its own, an
-//! *envelope*. The processor cost of all this is summed in a [`Work`] and charged to the host.
+//! A payload that exceeds the chunk size is cut into chunks, each sent in an envelope. The processor cost of
+//! signing and splitting is summed in a [`Work`] and charged to the host.
 
 use super::{Node, add_work};
 use crate::host::Work;

@@ -1,12 +1,8 @@
 //! Tests of the node's public interface, driven by a scripted transport.
 //!
 //! A test signs frames on a sending node, and feeds them to the node under test, which normally signs as
-//! `receiver()`. Each frame comes with the [`Route`] that its routing header would specify: deliver it here
-//! (`Local`), relay it (`Forward`), or keep it as mail for an absent node (`Hold`). The test then checks the
-//! [`Script`]'s log, which has one entry per outcome: `dispatched`, `forwarded`, `held`, `timed-out` or the
-//! id of an error.
-//!
-//! A *lookup* is a message whose unsigned routing header, not its signed destination, decides where it ends.
+//! `receiver()`. The test then checks the [`Script`]'s log, which has one entry per outcome: `dispatched`,
+//! `forwarded`, `held`, `timed-out` or the id of an error.
 
 use super::*;
 use crate::bugs::Bugs;
@@ -253,9 +249,8 @@ async fn a_failed_write_prevents_dispatch() {
     let frames = application_frames(receiver().account(), SHORT_BYTES).await;
     let machine = TestMachine::new();
     let node = boot(&machine, receiver()).await;
-    let any_path = "";
     // Only the next write fails. Its admission is rolled back, so the same frame is then not a replay.
-    machine.fail("write", any_path, DiskErrorKind::NoSpace);
+    machine.fail("write", "", DiskErrorKind::NoSpace);
     assert_eq!(receive(&node, Route::Local, &frames).await, ["persistence"]);
     assert_eq!(receive(&node, Route::Local, &frames).await, ["dispatched"]);
 }
@@ -287,8 +282,7 @@ async fn drain(node: &Node, message: &Verified, stored_digest: [u8; 32]) -> Vec<
 
 #[tokio::test]
 async fn mail_is_dispatched_once_per_incarnation_until_it_is_taken() {
-    let sequence = 0;
-    let message = fixtures::verified(fixtures::transaction(&origin(), sequence, CONTENT), Bugs::NONE);
+    let message = fixtures::verified(fixtures::transaction(&origin(), 0, CONTENT), Bugs::NONE);
     let digest = *message.digest();
     let machine = TestMachine::new();
     let node = boot(&machine, receiver()).await;

@@ -1,7 +1,6 @@
 //! The token buckets of the quota, in one bounded table per lane (traffic class).
 //!
-//! A stream's *record* in such a table is its pair of buckets: one for messages and one for bytes. The
-//! buckets are refilled lazily, when they are next charged.
+//! A record's two buckets are refilled lazily, when they are next charged.
 //!
 //! A record is evicted only if both buckets are full, because it is then identical to a new one. Among those
 //! records, the least recently refilled goes first, and ties go to the lowest key. Every change can be undone
@@ -86,8 +85,7 @@ pub(super) struct Lane {
     pub(super) buckets: IndexMap<StreamKey, Buckets, FxBuildHasher>,
 }
 
-/// What is needed to undo one *reservation*, which is a call of [`OriginQuota::reserve`] that charges a
-/// message.
+/// What is needed to undo one call of [`OriginQuota::reserve`].
 #[must_use = "the reservation must be rolled back if its message is not admitted"]
 #[derive(Debug)]
 pub struct QuotaUndo {

@@ -3,21 +3,18 @@
 //! The receiver rebuilds the original payload byte for byte, so digests and signatures do not depend on how a
 //! delegation was sent.
 //!
-//! A payload is signed by its origin and by its *hop*, the node that sends it over this link. The hop is the
-//! origin itself or a relay.
+//! A payload is signed by its origin and by its hop, which is the origin itself or a relay.
 //!
 //! A link frame has these fields, in order:
 //! 1. [`LINK_FRAME_MARKER`].
 //! 2. Two [`Slot`]s, for the delegations of the origin and the hop. Each holds the delegation or its digest.
-//! 3. The length-prefixed *head*: the encoded transaction without its seal (its delegation and signature).
+//! 3. The length-prefixed *head*: the encoded transaction without its seal.
 //! 4. The origin's signature and the hop's.
 //!
-//! The receiver returns an [`Answer`] for each delegation that is sent in full (*inline*), from which the
-//! sender learns whether it may use a reference next time. A reference *misses* if the receiver does not have
-//! its delegation.
+//! The receiver returns an [`Answer`] for each inline delegation, from which the sender learns whether it may
+//! use a reference next time.
 //!
-//! A `Slot` here is a field of the frame, and is unrelated to connection slots. An inline delegation comes
-//! with a *stamp*: its send time, which the receiver echoes in its answer.
+//! A `Slot` here is a field of the frame, and is unrelated to connection slots.
 
 use super::{Answer, DelegationDigest, Miss, ReceivedReferences, SentReferences, Slot};
 use crate::identity::delegation::Delegation;
@@ -103,8 +100,6 @@ impl ReceivedReferences {
         now: MonotonicNs,
         answers: &mut SmallVec<[Answer; 2]>,
     ) -> Result<Payload, FrameError> {
-        // `proof` names the delegation in an error: `Transaction` is the origin's, and `Payload` is the
-        // hop's.
         let mut resolve = |proof, slot| {
             let resolved = self.resolve(slot, now);
             let (delegation, answer) = resolved.map_err(|miss| FrameError::ReferenceMiss { proof, miss })?;
@@ -162,7 +157,6 @@ fn put_slot(out: &mut Vec<u8>, slot: &Slot) {
 }
 
 fn read_slot(reader: &mut Reader<'_>) -> Result<Slot, WireError> {
-    // `is_some` reads one byte, and returns false for 0 (`INLINE_TAG`) and true for 1 (`REFERENCE_TAG`).
     let is_reference = reader.is_some("reference")?;
     if is_reference {
         return Ok(Slot::Reference(DelegationDigest(reader.array("reference")?)));

@@ -1,7 +1,8 @@
-//! Delegation references: a delegation is sent inline over a link once, and afterwards as its digest.
+//! Delegation references: a delegation is sent in full (*inline*) over a link once, and afterwards as its
+//! digest.
 //!
-//! A *delegation* lets another key sign for an account. A frame carries two: one for its transaction's
-//! signature, and one for the signature of the hop that sends it.
+//! A frame carries two delegations: one for its transaction's signature, and one for the signature of the hop
+//! that sends it.
 //!
 //! The *delivery bound* is the longest time that the transport takes to deliver a frame. A reference
 //! *resolves* if the receiver still has its delegation, and *misses* otherwise.

@@ -1,12 +1,8 @@
 //! The receiver's table of the delegations that its peer may send by reference, as a digest.
 //!
-//! The table stores each delegation that arrives in full (*inline*), and answers `Known` with the sender's
-//! time *stamp*. That permits references for a limited time. An entry can be evicted only after its
-//! *retention time* without use, when no such reference can still be in flight. If there is no room, the
-//! table *disclaims* the new delegation, and the sender keeps sending it inline.
-//!
-//! A `Slot` here is the field of a frame that holds a delegation or a reference. It is unrelated to the slot
-//! of a connection.
+//! The table stores each inline delegation, and answers `Known` with the sender's stamp. An entry can be
+//! evicted only after its *retention time* without use, when no reference to it can still be in flight. If
+//! there is no room, the table disclaims the new delegation.
 
 use super::{Answer, DelegationDigest, RETENTION_NS, Slot};
 use crate::bugs::{Bug, Bugs};

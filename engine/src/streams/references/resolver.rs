@@ -1,17 +1,10 @@
 //! Resolves the delegation references in the frames that a node receives, with one table per connection.
 //!
-//! A payload holds two delegations: the origin's and the last hop's. To save space, a peer can send it as a
-//! *link frame*, in which each of the two is either *inline* (in full) or a *reference* (only its digest).
-//! The type `Slot` is that choice, and is unrelated to connection slots.
-//!
 //! The resolver turns a link frame back into the payload. It stores each inline delegation in the table, and
-//! returns an [`Answer`] that tells the peer whether it may send a reference next time. If a reference is not
-//! in the table, it *misses* and the frame is dropped.
+//! returns an [`Answer`] that tells the peer whether it may send a reference next time. If a reference
+//! misses, the frame is dropped.
 //!
 //! A *generation* numbers the successive connections to one peer.
-//!
-//! The code that holds frames back or resolves them late implements injected bugs, and never runs in
-//! production.
 
 use super::{Answer, FrameError, ReceivedReferences, Slot};
 use crate::bugs::{Bug, Bugs};

@@ -1,10 +1,8 @@
 //! The sender's table of delegations that it may send by reference, as a digest.
 //!
-//! The sender may use a reference only while it is sure that the receiver still has the delegation. A
-//! delegation is first sent in full (*inline*), with the current time as its *stamp*. If the receiver stores
-//! it, its answer echoes the stamp. That grants a *lease*: the sender may use references until [`LEASE_NS`]
-//! after the stamp. If the receiver has no room, it *disclaims* the delegation, which ends any lease. This
-//! lease is unrelated to a sender's lease of sequences.
+//! The sender may use a reference only while it is sure that the receiver still has the delegation: until
+//! [`LEASE_NS`] after a stamp that the receiver has echoed. If the receiver disclaims the delegation, that
+//! ends any lease.
 
 use super::{Answer, DelegationDigest, LEASE_NS, Slot};
 use crate::identity::delegation::Delegation;

@@ -1,11 +1,10 @@
-//! Counts the streams of each introducer, and checks whether it may have another. A stream's *introducer* is
-//! the source through which it entered the table, and to which it is *charged*.
+//! Counts the streams of each introducer, and checks whether it may have another.
 //!
 //! Each update takes constant time. The counts depend only on the current set of streams, not on the order of
 //! updates.
 //!
-//! A slot may always have its *floor* of streams. Streams above the floors come from a shared *pool*, of
-//! which each slot may use its *fair claim*: the pool divided by the number of slots above their floor.
+//! A slot may always have its floor of streams. Streams above the floors come from the pool, of which each
+//! slot may use its *fair claim*: the pool divided by the number of slots above their floor.
 //!
 //! Some senders have no slot, such as a peer that hands over mail. Together they count as one slot with a
 //! floor of zero. The inbox and the node itself have fixed shares instead of a floor and a claim.

@@ -1,14 +1,4 @@
 //! Tests of each limit on new streams at its boundary, and a comparison with a model that recounts.
-//!
-//! Each stream is *charged* to its introducer, which is usually the slot of a connection. A slot may always
-//! have its *floor* of streams, and takes any more from a shared *pool*. Its *claim* is the most that it may
-//! take from the pool: ceil(pool / n) if n slots are above their floors.
-//!
-//! In [`Charges`], `of` counts an introducer's streams, `pooled` counts the streams above the floors, and
-//! `over_floor` counts the slots that have such streams.
-//!
-//! `room_for` returns the limit that refuses one more stream, if any. `Introducer::Own` is the node's own
-//! signalling, whose limit is `self_share`. `Introducer::Slotless` represents all senders without a slot.
 
 use super::*;
 use crate::streams::slots::{DEFAULT_SUCCESSORS, SlotIndex};
@@ -168,7 +158,6 @@ fn a_slot_that_does_not_exist_keeps_its_charges_and_gets_no_more() {
     add_streams(&mut charges, slot(SLOTS), 100);
     let another_missing_slot = slot(SLOTS + 12);
     charges.add(another_missing_slot);
-    // `streams_without_slot` adds up the streams of all missing slots.
     assert_eq!((charges.streams_without_slot(), charges.pooled(), charges.over_floor()), (101, 0, 0));
     assert_eq!(charges.room_for(slot(SLOTS)), Err(CapacityLimit::Floor { floor: 0 }));
     assert!(charges.slots().iter().all(|charged| *charged == 0));

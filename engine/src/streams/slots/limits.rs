@@ -3,8 +3,6 @@
 //! The number of slots follows from the node's neighbours in a Chord ring, such as its fingers (routing
 //! entries) and its successors.
 //!
-//! Each new stream is charged to its *introducer*: a slot, the relay inbox or the node itself. A slot is
-//! guaranteed a *floor* of streams. Above that it may use its *fair claim*, an even share of a common *pool*.
 //! This file only computes the limits. The tables enforce them, and name a `CapacityLimit` in each refusal.
 
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,4 @@
 //! Tests of the index of spent streams, and a comparison with a model that searches all streams.
-//!
-//! A stream can be retired after its *spent time*. The index lists it under its *indexed time*, which may be
-//! earlier, and asks a callback for the actual spent time when it needs it.
 
 use super::SpentIndex;
 use crate::identity::Did;

@@ -12,14 +12,7 @@
 //! 8. Charge the quota.
 //! 9. Stage the record.
 //!
-//! A record is *bad* if it is damaged or missing.
-//!
-//! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
-//! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
-//! `stage_unwritten` does that for a change to memory alone. A refusal calls `depend_on`, so that it is not
-//! returned before the record that justifies it is durable.
-//!
-//! Branches that test `bugs.has(..)` implement injected bugs, and never run in production.
+//! A refusal is not returned before the record that justifies it is durable.
 
 use super::state::Undo;
 use super::{ReceiverStream, RecordId, RecordKey, Tables, TransitionOutcome, error_outcome, refusal_outcome};
@@ -183,7 +176,6 @@ impl Tables {
         let record_id = RecordId::new(Table::Receiver, stream);
         let key = record_id.key;
         if let Err(limit) = self.check_room_for_new_stream(introducer, arriving.now) {
-            // `at` selects the counter of the limit that was reached.
             self.increment_counter(move |counters| counters.stream_capacity_exceeded.at(limit), staging);
             // The refusal waits until the streams that fill the table are durable, because a failed batch
             // could remove them.
@@ -249,7 +241,6 @@ impl Tables {
         let payer = StreamKey { destination: self.config.account, ..*stream };
         let (result, undo) = quota.reserve(&payer, data_bytes, limit, monotonic_now);
         if let Err(error) = result {
-            // `of` selects the counter for this class and kind of error.
             self.increment_counter(move |counters| counters.quota.of(payer.class, &error), staging);
         }
         if let Some(undo) = undo
@@ -304,7 +295,6 @@ impl Tables {
         let limits = self.config.slots;
         let correct_result = charges.room_for(introducer);
         let has_no_slot = !matches!(introducer, Introducer::Slot(_));
-        // `of` returns the number of streams that are charged to an introducer.
         let inbox_and_own = charges.of(Introducer::Inbox) + charges.of(Introducer::Own);
         match correct_result {
             _ if self.config.bugs.has(Bug::LimitPerTableOnly) => Ok(()),

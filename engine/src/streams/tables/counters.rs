@@ -112,7 +112,6 @@ impl Tables {
         if stream_changes == 0 && previous_custody_len == self.custody.len() {
             return None;
         }
-        // `charges` counts the streams that are charged to each introducer.
         let charges = &self.charges;
         Some(TableUse {
             streams: count(self.receivers.len()),

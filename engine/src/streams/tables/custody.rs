@@ -4,11 +4,6 @@
 //! custody index. A spent entry leaves memory at the next admission or take, and leaves its record when that
 //! is next written. An entry stays even if a pass over the relay inbox does not find its mail, because
 //! another carrier may still have it.
-//!
-//! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
-//! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
-//! `stage_unwritten` does that for a change to memory alone, and `depend_on` delays the result until a record
-//! is durable.
 
 use super::state::Undo;
 use super::{
@@ -50,7 +45,6 @@ impl Tables {
         staging: &mut Staging<'_, Self>,
     ) -> TransitionOutcome<HeldDelivery, TakeError> {
         let receiver = self.receivers.get(stream);
-        // `CustodyEntry::is` compares the sequence and the digest.
         let entry =
             receiver.and_then(|receiver| receiver.custody.iter().find(|entry| entry.is(sequence, digest)));
         if let Some(entry) = entry {

@@ -2,13 +2,11 @@
 //!
 //! This file defines [`Tables`], its entries and their shared helpers. The submodules add the operations.
 //!
-//! A *transition* is one atomic operation on the tables, such as an admission, under the lock of group
-//! commit. It either changes memory and *stages* the change for the next batch, or changes nothing. Every
+//! A transition either changes memory and stages the change for the next batch, or changes nothing. Every
 //! staged effect can be undone exactly, in case the batch fails. A transition that only reads a record
-//! declares that it *depends* on the record, so that its result waits until the record is durable.
+//! declares that it depends on the record, and its result waits until the record is durable.
 //!
-//! A *bad* or *unrestorable* record is one that was damaged or missing when the store was opened. Its stream
-//! is refused.
+//! The stream of a bad record is refused. Such a record is also called unrestorable.
 
 mod admit;
 mod counters;
@@ -62,8 +60,8 @@ impl Hash for RecordKey {
     }
 }
 
-/// A record's key, and its *storage key*: the table and stream as text, from which the record's name is
-/// hashed. Both are cached because a stream is written repeatedly.
+/// A record's key, and its storage key: the table and stream as text. Both are cached because a stream is
+/// written repeatedly.
 pub(super) struct RecordId {
     key: RecordKey,
     storage_key: Arc<str>,

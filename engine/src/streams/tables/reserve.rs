@@ -1,13 +1,8 @@
 //! Reserves sequence numbers in the sender table.
 //!
-//! A stream's record holds the end of its *lease*: the block of sequences that may be used without another
-//! write. A reservation inside the lease changes only memory. One beyond it extends the lease and writes the
-//! record. In both cases, the result is returned only when the lease that covers it is durable.
-//!
-//! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
-//! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
-//! `stage_unwritten` does that for a change to memory alone, and `depend_on` delays the result until a record
-//! is durable.
+//! A stream's record holds the end of its lease. A reservation inside the lease changes only memory. One
+//! beyond it extends the lease and writes the record. In both cases, the result is returned only when the
+//! lease that covers it is durable.
 
 use super::state::Undo;
 use super::{RecordId, RecordKey, SenderStream, Tables, TransitionOutcome, error_outcome, refusal_outcome};
@@ -54,8 +49,8 @@ impl Tables {
             return error_outcome(Some(key.name), error.id(), error);
         };
         let undo = Undo::Reserved { stream: *stream, counter_before };
-        // `writes` is true if the lease grew. Otherwise nothing is written, but the result still depends on
-        // the record, because the write of the current lease may be pending.
+        // If the lease did not grow, nothing is written. The result still depends on the record, because the
+        // write of the current lease may be pending.
         if reserved.writes {
             staging.stage(key, undo);
         } else {

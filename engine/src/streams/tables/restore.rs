@@ -1,12 +1,10 @@
-//! Rebuilds the tables from the *scan*: the list of valid and bad record files that the store read at its
-//! open.
+//! Rebuilds the tables from the store's scan.
 //!
 //! A record that cannot be restored stays on disk and is remembered as bad, so that its stream is refused
 //! instead of starting again with an empty window.
 //!
-//! A record consists of a value and a *storage key*, which is a string that names its table and stream. Its
-//! file name is a hash of that key. A record is *misfiled* if it decodes, but its file name or storage key is
-//! not that of the stream in its value.
+//! A record counts as misfiled here if it decodes, but its file name or storage key is not that of the stream
+//! in its value.
 
 use super::{ReceiverStream, RecordId, RecordKey, SenderStream, Tables};
 use crate::bugs::Bug;
@@ -132,8 +130,7 @@ impl Tables {
                     custody,
                     introducer,
                     spent,
-                    // `spent` is the time after which the stream can be retired. An index lists streams by
-                    // that time, but is updated lazily, so each stream remembers where it is listed.
+                    // The spent index is updated lazily, so each stream remembers where it is listed.
                     indexed_time: spent,
                 }));
             }

@@ -3,10 +3,8 @@
 //! Each change to the tables stages an [`Undo`]. If a batch fails, group commit applies its undos in reverse
 //! order. The [`StateDigest`] lets a checker confirm that this restored the previous state exactly.
 //!
-//! A receiver stream's *spent time* is when all its transactions are spent, so that it can be retired.
-//! Three structures are derived from the receiver streams, and must stay consistent with them: the *charges*
-//! count each introducer's streams, the *spent index* orders streams by spent time, and the *custody index*
-//! lists the mail in custody across all streams.
+//! Three structures are derived from the receiver streams, and must stay consistent with them: the charges,
+//! the spent index and the custody index.
 
 use super::counters::CounterSelector;
 use super::custody::DepartureCounter;

@@ -3,9 +3,6 @@
 //! A sweep retires at most [`SWEPT_AT_A_TIME`] spent streams: first the arriving transaction's own stream,
 //! then those of its introducer, then the earliest of all. They are removed in the admission's batch, and
 //! restored with their charges if it fails.
-//!
-//! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
-//! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
 
 use super::state::Undo;
 use super::{ArrivingTransaction, ReceiverStream, Tables};
@@ -56,9 +53,8 @@ impl Tables {
         if self.receivers.get(stream).is_some_and(|receiver| now > receiver.spent) {
             return Some(*stream);
         }
-        // `spent_index` orders the streams by spent time. It is updated lazily, so it may list a stream under
-        // an earlier time than its actual one. `first_spent` therefore calls `reindex` to get the actual
-        // time, and lists the stream under that time.
+        // The index may list a stream under an earlier time than its actual one. `first_spent` therefore
+        // calls `reindex` to get the actual time, and lists the stream under that time.
         let receivers = &mut self.receivers;
         let mut reindex = |stream: &StreamKey| {
             let receiver = receivers.get_mut(stream).expect("an indexed stream is in the table");
@@ -67,7 +63,6 @@ impl Tables {
         };
         let index = &mut self.spent_index;
         let from_same_introducer = index.first_spent(Some(introducer), now, &mut reindex);
-        let any_introducer = None;
-        from_same_introducer.or_else(|| index.first_spent(any_introducer, now, &mut reindex))
+        from_same_introducer.or_else(|| index.first_spent(None, now, &mut reindex))
     }
 }

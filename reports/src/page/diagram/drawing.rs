@@ -1,8 +1,5 @@
 //! Draws the SVG in one row of a sequence diagram: a slice of each node's lifeline, and the step's marker or
 //! arrow.
-//!
-//! A step's [`Place`] is `At` one node, `Between` two as an arrow, or `Across` all columns. `Broken` is a
-//! violated invariant.
 
 use crate::sequence_diagram::{Mark, Place, Step};
 use groundhog_sim::units::NodeId;

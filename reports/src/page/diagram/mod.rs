@@ -6,9 +6,6 @@
 //! it keeps. Among the other classes, `story` is the table, `lives` its column of lifelines, and `breach` the
 //! row of a violation.
 //!
-//! A step's `Place` is where it is drawn: `At` one node, `Between` two as an arrow, or `Across` all columns.
-//! `Broken` is a violated invariant.
-//!
 //! An `Entry` is one event, with its step. A *detail* is an internal step, which is shown only on request and
 //! is not counted as an event. A `Fold` is a run of consecutive entries that are hidden by default.
 
@@ -36,8 +33,7 @@ pub(super) fn timeline(timeline: &Timeline) -> Markup {
     let table = Table::new(timeline);
     let columns = &timeline.diagram.nodes;
     let has_details = entries(timeline).any(|entry| entry.is_detail);
-    // The time of the last shown row, so that a repeated time can be dimmed. `replace` hands it to the next
-    // row and stores that row's time.
+    // The time of the last shown row, so that a repeated time can be dimmed.
     let mut previous_time = None;
     html! {
         div.timeline {

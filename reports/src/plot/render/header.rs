@@ -1,8 +1,7 @@
 //! Lays out and draws what is above the plotting area of a chart: the title, the legend and the fault labels.
 //! The built-in legend of plotters is not used, because it would cover data.
 //!
-//! A [`Line`] is one data series: its `points` are connected, and its `dots` are drawn as separate markers.
-//! A [`Band`] is a filled rectangle behind the series. All sizes are in pixels unless stated otherwise.
+//! All sizes are in pixels unless stated otherwise.
 
 use super::{
     CHARACTER_WIDTH, Canvas, DrawResult, FAULT_LABEL_HEIGHT, HorizontalLayout, Layout, MARGIN, MARKER_RADIUS,

@@ -171,7 +171,6 @@ impl HorizontalLayout {
 /// The axis with the most labels that fit side by side.
 fn horizontal_axis(plot: &Plot, plot_width: i32) -> Axis {
     let labels_fit = |axis: &Axis| {
-        // `map` converts a coordinate of the axis to a position in the given range of pixels.
         let pixel_of = |coordinate: f64| axis.map(&coordinate, (0, plot_width));
         axis.ticks.iter().zip(axis.ticks.iter().skip(1)).all(|(tick, next)| {
             let distance = pixel_of(next.coordinate) - pixel_of(tick.coordinate);

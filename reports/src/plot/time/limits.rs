@@ -1,7 +1,6 @@
 //! Charts of how much of each limit was in use over simulated time.
 //!
-//! A run records the peak use in each *slice*, a fixed interval of time. The vertical coordinate is in
-//! millionths of the limit. A `figure` is a metric, and its `Shape` holds its values.
+//! The vertical coordinate is in millionths of the limit.
 
 use super::{TimeWindow, has_data, staircase};
 use crate::plot::theme::{FAILED, SERIES};

@@ -2,10 +2,6 @@
 //!
 //! A run records each time series as one value per *slice*, a fixed interval of `Outcome::slice_ns`. The
 //! horizontal coordinate is in nanoseconds.
-//!
-//! A `Figure` is a metric, and its `Shape` holds its values. The time series are `Rates` (a count per slice),
-//! `Longest` (a maximum per slice) and `Limit` (the peak use of a limit per slice). A `Run` is a pair of a
-//! plan and its outcome.
 
 mod limits;
 mod rates;

@@ -1,7 +1,6 @@
 //! Charts of event rates over simulated time.
 //!
-//! A run records a count for each *slice*, a fixed interval of time. A slice may hold too few events for a
-//! meaningful rate, so a chart combines several slices into a *step*.
+//! A slice may hold too few events for a meaningful rate, so a chart combines several slices into a *step*.
 
 use super::{NS_PER_S, TimeWindow, staircase};
 use crate::format::{decimal, round_duration};

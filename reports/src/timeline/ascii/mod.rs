@@ -160,7 +160,6 @@ impl<'n> Canvas<'n> {
         };
         let time = self.time_column(step.at);
         let lifeline = if step.down.contains(&node) { ' ' } else { '|' };
-        // A crash (`Death`) ends the lifeline, and a boot starts it again. `Wrong` marks an error.
         let (marker, lifeline_below) = match mark {
             Mark::Plain => (lifeline, lifeline),
             Mark::Death => ('X', ' '),

@@ -47,9 +47,7 @@ fn picture(rows: &[Row], nodes: &[NodeId], width: usize) -> String {
     let selection =
         Selection { columns: nodes, disks: &BTreeSet::new(), focus: &BTreeSet::new(), width, height: None };
     let diagram = SequenceDiagram { nodes: nodes.to_vec(), ..SequenceDiagram::default() };
-    let no_messages = BTreeMap::new();
-    let timeline = Timeline::new(diagram, selection.parts(&rows, &no_messages), Vec::new());
-    // `story` is the diagram without the rows that were filtered out.
+    let timeline = Timeline::new(diagram, selection.parts(&rows, &BTreeMap::new()), Vec::new());
     render(timeline.story(), width)
 }
 

@@ -98,7 +98,6 @@ impl Diagram {
 
     /// Adds the next event. If `matches_filter` is false, the event is not shown but counted as omitted.
     pub fn take(&mut self, line: &Line<'_>, matches_filter: bool) {
-        // `broken` holds the violations that this event caused.
         let violations = line.broken;
         if let Some(end_time) = self.end_time {
             // The diagram has ended. Later events get no row, but may still give a name to a message.
@@ -148,7 +147,6 @@ impl Diagram {
         let shows_whole_run = self.until == Until::End;
         let causes_violation = !line.broken.is_empty();
         if ends_diagram || (shows_whole_run && causes_violation) {
-            // `subjects` is the traffic that the event concerns.
             for stream in line.subjects {
                 self.involved_nodes.extend([stream.origin, stream.destination]);
             }

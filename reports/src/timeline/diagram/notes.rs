@@ -1,8 +1,5 @@
 //! The text that accompanies a sequence diagram: the plan in words, and notes that explain the names in the
 //! diagram and what it leaves out.
-//!
-//! `Diagram` collects the events of a run, and its `rows` also hold the names of the run's messages and
-//! records. A `SequenceDiagram` is the part of the run that is finally drawn.
 
 use super::Diagram;
 use crate::format::{count, first_of};
@@ -29,7 +26,6 @@ impl Diagram {
         }
         notes.extend(node_list_note("Disk operations not shown", hidden_disks));
         notes.extend(node_list_note("Nodes not shown", nodes_without_column));
-        // `events_added` counts the events up to the end of the diagram.
         let later_events = outcome.events.saturating_sub(self.events_added);
         if later_events > 0 {
             notes.push(format!("Events after this point: {}.", count(later_events)));

@@ -1,13 +1,4 @@
 //! Chooses the [`Caption`] of each event: its text, its place in the diagram and its [`Role`].
-//!
-//! A caption becomes one row of the sequence diagram, and its role says how important that row is. A
-//! `Landmark` is a crash, a boot, a fault or a violation. A `Step` is an ordinary event, and `Disk` is an
-//! operation that changes or flushes the disk. A function that returns `None` makes the event a *detail*, a
-//! row that is hidden by default.
-//!
-//! A caption's [`Mark`] is the symbol on the node's lifeline, and `Mark::Wrong` marks an error. A `Line` is
-//! an event with its time, node and description, and `Caption::verbatim` shows that description unchanged.
-//! `spaced` replaces the hyphens of an id with spaces.
 
 use super::{FIRST_BOOT, Frame, Role, Rows};
 use crate::sequence_diagram::{Mark, Place};
@@ -24,7 +15,6 @@ const SYSTEM_CALL: &str = "call";
 impl Rows {
     /// Chooses the caption of any event, or returns `None` if the event is a detail.
     pub(super) fn caption(&mut self, line: &Line<'_>) -> Option<Caption> {
-        // `Seen` is an event observed outside the engine, and `Engine` is one that the engine reports.
         match (line.event, self.describer) {
             (Event::Seen { .. }, _) if self.is_external && line.event.word() == SYSTEM_CALL => {
                 Some(Caption::new(line, Mark::Plain, line.description().to_owned()).with_role(Role::Disk))
@@ -49,7 +39,7 @@ impl Rows {
     fn simulator_caption(&mut self, line: &Line<'_>, event: &Event<'_>) -> Option<Caption> {
         match *event {
             Event::DiskAnswered { .. } => self.disk_caption(line),
-            // These are routine. `Intended` is the workload's decision to send a message.
+            // These are routine.
             Event::Booted { life: FIRST_BOOT, .. } | Event::Ready { .. } | Event::Intended { .. } => None,
             Event::Booted { life: boot, .. } => {
                 Some(Caption::new(line, Mark::Boot, format!("starts boot {}", boot.0)))
@@ -115,7 +105,6 @@ impl Rows {
     /// Finds the message that an attacker's frame replays, from the names in the event's text. Adds the
     /// message to `replays`, so that the description of the plan's action can name it.
     fn replayed_message(&mut self, line: &Line<'_>, attacker: NodeId) -> Option<MessageId> {
-        // `rename` rewrites the names in a text, and also returns the messages that they refer to.
         let message = self.names.rename(None, line.description()).messages.pop_first()?;
         self.replays.insert((line.at.as_us(), attacker), message);
         Some(message)

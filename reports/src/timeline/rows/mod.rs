@@ -2,9 +2,6 @@
 //!
 //! [`Rows`] receives each event as a [`Line`]. The module `captions` chooses the row's `Place`, text and
 //! [`Role`]. An event without a caption becomes a *detail*, a row that is hidden by default.
-//!
-//! A [`Place`] is a node's column, an arrow between two columns, or the whole width. `Place::Broken` is the
-//! row of a violated invariant. An *alias* is another name by which a node's code refers to a message.
 
 mod captions;
 

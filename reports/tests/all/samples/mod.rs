@@ -1,7 +1,6 @@
 //! Realistic sample plans and outcomes for the tests, built without running a simulation.
 //!
-//! The values are arbitrary but fixed for each seed. Together they fill every part of a report. A *slice* is
-//! one interval of a metric over time.
+//! The values are arbitrary but fixed for each seed. Together they fill every part of a report.
 
 use groundhog_engine::streams::key::Class;
 use groundhog_reports::{Failure, Report, ReportError, ScenarioFacts, Totals, exit, write};
@@ -317,14 +316,12 @@ pub fn scenario_facts(totals: Totals, coverage: BTreeMap<String, u64>) -> Scenar
 
 /// The totals of one run that did not fail the determinism check.
 pub fn run_totals(plan: &Plan, outcome: &Outcome) -> Totals {
-    let is_nondeterministic = false;
-    Totals::of_run(plan, outcome, is_nondeterministic)
+    Totals::of_run(plan, outcome, false)
 }
 
 /// Writes all files of a finished report, and returns the path of its HTML page.
 pub fn write_final(folder: &Path, report: &Report<'_>) -> Result<PathBuf, ReportError> {
-    let is_running = false;
-    write(folder, report, is_running)
+    write(folder, report, false)
 }
 
 /// Builds the report of one run that took 412 ms, and passes it to `render`.

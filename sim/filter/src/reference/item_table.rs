@@ -1,5 +1,4 @@
-//! What the reference model remembers about each item. An *offer* is one call of the filter with an item.
-//! Offers are numbered from 1.
+//! What the reference model remembers about each item. Offers are numbered from 1.
 
 use crate::item::hash64;
 use crate::Item;

@@ -1,12 +1,11 @@
-//! The reference model, which derives the answer that a filter must give from its *promise* (the user's
-//! description of the filter) and from the earlier calls.
+//! The reference model, which derives the answer that a filter must give from its promise and from the
+//! earlier calls.
 //!
 //! An *offer* is one call of the filter with one item. For each offer, the caller asks
 //! [`Reference::expected`] for the required answer, calls the filter, and passes the actual answer to
 //! [`Reference::record`]. If correct filters can differ, the model allows either answer.
 //!
-//! A sender starts a new *epoch* whenever it restarts its numbering. An item's *position* is its sequence
-//! number within the epoch, without wrapping. An item is *authentic* if its signature is valid.
+//! An item is authentic if its signature is valid.
 //!
 //! A filter remembers items either in a *window* of recent positions, or in a *log* of individual items. A
 //! log with a capacity either forgets old items or refuses new ones when it is full. A promise can also state

@@ -1,5 +1,5 @@
-//! Turns positions (sequence numbers that never wrap) into the steps of a sequence. The caller sets the
-//! builder's sender, epoch and clock, which apply to the items that it offers next.
+//! Turns positions into the steps of a sequence. The caller sets the builder's sender, epoch and clock, which
+//! apply to the items that it offers next.
 
 use crate::promise::{Memory, Promise};
 use crate::run::Step;

@@ -1,4 +1,4 @@
-//! Systematic sequences for a *log*: a filter that remembers a fixed number of individual items.
+//! Systematic sequences for a log.
 
 use super::pattern::{variations, Pattern, Variation};
 use super::positions::reversed;
@@ -17,8 +17,7 @@ pub(super) fn log_patterns(promise: &Promise, capacity: u64) -> Vec<Pattern> {
         vec![1, capacity - 1, capacity, capacity + 1, 2 * capacity]
     };
     for count in single_batch_counts {
-        let no_second_batch = 0;
-        patterns.extend(both_replay_orders(promise, count, no_second_batch, Variation::Plain));
+        patterns.extend(both_replay_orders(promise, count, 0, Variation::Plain));
     }
     let full_count = capacity.min(MAX_FILLED);
     for variation in variations(promise) {

@@ -1,11 +1,7 @@
-//! Generates the test sequences for a [`Promise`], which states what a filter guarantees. Systematic
-//! sequences come first, then random ones from fixed seeds.
+//! Generates the test sequences for a [`Promise`]. Systematic sequences come first, then random ones from
+//! fixed seeds.
 //!
-//! A filter remembers either a *window* of sequence numbers or a *log* of a fixed number of individual items.
-//! Each kind has its own systematic patterns.
-//!
-//! Sequences are written in *positions*: sequence numbers that keep growing where the number on the wire
-//! wraps around. A promise's valid numbers are `first..=last`.
+//! Windows and logs each have their own systematic patterns.
 
 mod builder;
 mod log;
@@ -31,8 +27,7 @@ pub(crate) fn sequences(promise: &Promise) -> impl Iterator<Item = Vec<Step>> + 
         Memory::Capacity(capacity, _) => log_patterns(promise, capacity),
     };
     let systematic = patterns.into_iter().map(move |pattern| pattern.steps(promise));
-    let only_sender = 0;
-    let single_sender = (0..RANDOM_SEQUENCES).map(move |seed| random_sequence(promise, seed, only_sender));
+    let single_sender = (0..RANDOM_SEQUENCES).map(move |seed| random_sequence(promise, seed, 0));
     // A filter with several senders also gets half as many random sequences that mix the senders' items.
     let interleaved_count = if promise.senders > 1 { RANDOM_SEQUENCES / 2 } else { 0 };
     let several_senders = (0..interleaved_count).map(move |seed| interleaved(promise, seed));

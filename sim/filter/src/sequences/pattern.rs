@@ -1,5 +1,5 @@
-//! The outline that all systematic sequences share: four phases of positions (sequence numbers that never
-//! wrap). A variation adds a restart, forgeries, a new epoch or waits, if the promise covers them.
+//! The outline that all systematic sequences share: four phases of positions. A variation adds a restart,
+//! forgeries, a new epoch or waits, if the promise covers them.
 
 use super::builder::{round_down, SequenceBuilder};
 use crate::promise::{Lifetime, Promise};
@@ -8,8 +8,7 @@ use crate::run::Step;
 /// The outline of a systematic sequence.
 pub(super) struct Pattern {
     /// The positions to offer in each phase. If the filter is a sliding window, the phases fill it, jump, and
-    /// scan it twice. If it is a *log*, which remembers a number of single items, they offer a batch, replay
-    /// it, offer a second batch, and replay both.
+    /// scan it twice. If it is a log, they offer a batch, replay it, offer a second batch, and replay both.
     pub phases: [Vec<u64>; 4],
     pub variation: Variation,
     /// The index of the phase that the restart follows, if the variation is a restart.

@@ -1,7 +1,7 @@
 //! Chooses the starting points and distances at which filters tend to fail.
 //!
-//! A *position* is a sequence number that never wraps. A *jump* is the distance from the highest position so
-//! far to a higher one, and a *word* is 64 bits of a filter's bitmap.
+//! A *jump* is the distance from the highest position so far to a higher one, and a *word* is 64 bits of a
+//! filter's bitmap.
 
 use super::pattern::Variation;
 use crate::promise::Promise;

@@ -1,8 +1,4 @@
 //! Random sequences from fixed seeds, for one sender or for several.
-//!
-//! The *promise* is what the filter under test guarantees. If it has *epochs*, the numbering restarts in each
-//! one. Its `restart_keeps` is set if the filter survives restarts. A *position* is a sequence number that
-//! never wraps.
 
 use super::builder::{round_down, SequenceBuilder, Signature};
 use super::pattern::Variation;
@@ -23,8 +19,7 @@ pub(super) fn random_sequence(promise: &Promise, seed: u64, sender: u32) -> Vec<
     let boundaries = boundary_distances(size);
     // Reuse the starting positions of the systematic patterns. Each is at the first number, or at most 64
     // numbers below a boundary such as the last number, so that the random steps can reach that boundary.
-    let no_jump = 0;
-    let start = rng.pick(&start_positions(promise, WORD_BITS, no_jump, Variation::Plain));
+    let start = rng.pick(&start_positions(promise, WORD_BITS, 0, Variation::Plain));
     let mut builder = SequenceBuilder::new(promise);
     builder.sender = sender;
     // If a sender may not begin at `start`, approach it in the longest jumps that the promise allows.

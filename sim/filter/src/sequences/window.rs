@@ -2,10 +2,7 @@
 //!
 //! Each is a `Pattern` of four phases: fill the window, jump to a higher position, and *scan* the new window
 //! once in each direction. A scan offers the positions in the window and just below it, so the second scan
-//! replays the first. A pattern's *variation* adds something to the phases, such as a restart.
-//!
-//! A *position* is a sequence number that never wraps, and a *word* is 64 bits of a filter's bitmap. The
-//! *promise* is what the filter under test guarantees.
+//! replays the first.
 
 use super::builder::round_down;
 use super::pattern::{variations, Pattern};

@@ -1,4 +1,4 @@
-//! Correct filters of many designs, which must always pass. `check` panics if it finds a violation.
+//! Correct filters of many designs, which must always pass.
 
 use crate::filters::{
     BitmaskWindow, Bloom, Bug::None as NoBug, Log, RingWindow, SavedCounter, WrappingWindow,
@@ -157,8 +157,8 @@ fn a_two_generation_cache_passes() {
     });
 }
 
-/// A window of 64 numbers that saves only a *lease*: a bound up to 32 above the highest accepted number.
-/// After a restart it refuses everything below that bound.
+/// A window of 64 numbers that saves only a lease: a bound up to 32 above the highest accepted number. After
+/// a restart it refuses everything below that bound.
 struct LeasedWindow {
     seen: BTreeSet<u64>,
     highest: u64,

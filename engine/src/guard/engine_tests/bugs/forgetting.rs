@@ -1,12 +1,4 @@
 //! Injected bugs in discarding old state: removing idle peers, and rotating the filter of accepted sequences.
-//!
-//! `assert_symptom` runs a closure with and without one bug, and checks both results.
-//! `node.receive(peer, sequence)` judges a fresh message, and returns "accept" or the id of the refusal.
-//! `verdict` converts the result of a direct call to the guard to the same strings.
-//! `receive_declaring_durable` is like `receive`, but the connection declares a durable counter. A peer's
-//! first such message starts a *migration*, which quarantines the peer. `config.semantics` is the record
-//! version that a boot writes and expects; `SEMANTICS` is the current one. The *horizon* is the longest time
-//! for which a message stays fresh: the maximum age plus the maximum skew.
 
 use super::*;
 use crate::guard::window::Window;

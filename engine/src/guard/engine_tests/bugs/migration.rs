@@ -1,11 +1,4 @@
 //! Injected bugs in a peer's migration from an in-memory counter to a durable one.
-//!
-//! `node.receive(peer, sequence)` judges a fresh message, and returns "accept" or the id of the refusal.
-//! `receive_declaring_durable` is like `receive`, but the connection declares a durable counter. A peer's
-//! first such message starts a *migration*, which quarantines the peer. `HORIZON_MS` is the longest time for
-//! which a message stays fresh, and a quarantine lasts 1 ms longer.
-//!
-//! `assert_symptom` runs a closure with the bug and without it, and checks both results.
 
 use super::*;
 

@@ -1,10 +1,4 @@
 //! Injected bugs in the handling of a damaged, legacy or unknown record.
-//!
-//! `node.receive(peer, sequence)` judges a fresh message, and returns "accept" or the id of the refusal.
-//! `verdict` converts the result of a direct call to the guard to the same strings. `node.restart()` crashes
-//! the process and reopens the guard on the same disk. `HORIZON_MS` is the longest time for which a message
-//! stays fresh, and a quarantine lasts 1 ms longer. `config.semantics` is the record version that a boot
-//! writes and expects; `SEMANTICS` is the current one.
 
 use super::*;
 

@@ -1,9 +1,4 @@
 //! Injected bugs in the state with which a guard starts: its floors and its own counter.
-//!
-//! `node.receive(peer, sequence)` judges a fresh message, and returns "accept" or the id of the refusal.
-//! `verdict` converts the result of a direct call to the guard to the same strings. `node.restart()` crashes
-//! the process and reopens the guard on the same disk. `node.issue(count)` returns the first and last
-//! sequence issued. A lease covers 1,000 sequences.
 
 use super::*;
 
@@ -48,7 +43,7 @@ async fn first_sequence_zero_starts_the_counter_too_low() {
     assert_symptom(Bug::FirstSequenceZero, first_issued, Expected { with_bug: 0, without_bug: 1 }).await;
 }
 
-/// The bug adds a *barrier*: after a restart, it refuses messages with a timestamp before the restart. But
+/// The bug adds a barrier: after a restart, it refuses messages with a timestamp before the restart. But
 /// comparing two nodes' clocks cannot distinguish an old message from a new one.
 #[tokio::test]
 async fn a_wall_clock_barrier_refuses_a_peer_with_a_slow_clock() {

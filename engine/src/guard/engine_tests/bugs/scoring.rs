@@ -1,8 +1,4 @@
 //! Injected bugs that lower an innocent peer's reputation.
-//!
-//! `node.receive(peer, sequence)` judges a fresh message, and returns "accept" or the id of the refusal.
-//! `node.restart()` crashes the process and reopens the guard on the same disk. The clock stays at
-//! `START_MS`.
 
 use super::*;
 

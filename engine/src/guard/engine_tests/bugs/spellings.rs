@@ -1,15 +1,5 @@
 //! Injected bugs in identifying a sender, and in merging the records that earlier releases stored under
-//! several spellings of its DID, which is its account name.
-//!
-//! `node.receive(peer, sequence)` judges a fresh message, and returns "accept" or the id of the refusal, such
-//! as "floor" for a sequence at or below the highest stored one. `verdict` converts the result of a direct
-//! call to the guard to the same strings.
-//!
-//! The guard *quarantines* a peer whose floor it cannot trust: it refuses the peer until all earlier messages
-//! are stale, which takes `HORIZON_MS + 1`. One cause is a *migration*, in which the peer replaces its
-//! in-memory counter with a durable one whose sequences are unrelated.
-//!
-//! `config.semantics` is the record version that a boot writes and expects. `SEMANTICS` is the current one.
+//! several spellings of its DID.
 
 use super::*;
 

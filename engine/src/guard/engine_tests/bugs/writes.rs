@@ -1,12 +1,5 @@
 //! Tests the injected bugs that affect how records become durable: a write stays in a buffer of the process,
-//! a failed write is mishandled, or peers do not share a flush. `assert_symptom` runs a scenario with and
-//! without a bug, and checks both results.
-//!
-//! `node.receive(peer, sequence)` judges a fresh message, and returns "accept" or the id of the refusal.
-//! After a restart, a replay is refused as "floor", because it is not above the highest stored sequence.
-//!
-//! `node.restart()` crashes the process and reopens the guard on the same disk. `node.issue(count)` returns
-//! the first and last sequence issued. A lease covers 1,000 sequences.
+//! a failed write is mishandled, or peers do not share a flush.
 
 use super::*;
 

@@ -1,17 +1,7 @@
 //! The order of a batch's disk operations, and the repairs that follow a failed one.
 //!
-//! `write_batch` makes a batch durable. `finish_batch` then creates the markers of new records and unlinks
-//! the removed records, which the next directory flush makes durable.
-//!
-//! In the log, `a` is the record with key "a", `a.2.tmp` is its temporary file in batch 2, and `a.p` is its
-//! marker. `root` is the store's directory, `data` is its parent, and a rename shows its destination.
-//!
-//! `store_with_a_and_b` has written "one" to `a` and "two" to `b` in batch 1. `write_and_finish` takes a
-//! batch number, the records to write and the records to remove. `machine.fail(operation, text, error)`
-//! fails the next such operation on a path that contains `text`.
-//!
 //! After a failed directory flush, a retry can succeed without writing the same name changes. The store
-//! therefore *renews* the affected markers: it creates each under a temporary name and renames it into place,
+//! therefore renews the affected markers: it creates each under a temporary name and renames it into place,
 //! so that the next directory flush is certain to write it.
 
 use super::{ANY_PATH, store_with_a_and_b, take_log_by_key, write_and_finish};

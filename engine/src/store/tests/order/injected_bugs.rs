@@ -1,17 +1,4 @@
 //! Each test enables one injected bug of the store, and checks that it has the intended effect.
-//!
-//! A correct batch writes each record to a temporary file, flushes and renames it, and then flushes the
-//! directory. A *marker* reveals that its record was lost, so it must never exist without the record: it is
-//! created after that directory flush, and removed before the record. A correct open flushes the store's
-//! directory and those above it, and only then creates missing markers.
-//!
-//! The tests read the log of disk operations. In it, `a` is the record with key "a", `a.2.tmp` is its
-//! temporary file in batch 2, and `a.p` is its marker. `root` is the store's directory, `data` is its parent,
-//! and a rename shows its destination.
-//!
-//! `store_with_a_and_b` has written "one" to `a` and "two" to `b` in batch 1. `write_and_finish` takes a
-//! batch number, the records to write and the records to remove. `machine.fail(operation, text, error)` fails
-//! the next such operation on a path that contains `text`.
 
 use super::{ANY_PATH, open, store_with_a_and_b, take_log_by_key, write_and_finish};
 use crate::bugs::{Bug, Bugs};

@@ -1,6 +1,8 @@
 //! Helpers for the tests of the order of disk operations, on which crash safety depends.
 //!
-//! The tests run a store on a `TestMachine`, which logs each disk operation and can make one fail.
+//! The tests run a store on a `TestMachine`, which logs each disk operation and can make one fail. In the
+//! log, `a` is the record with key "a", `a.2.tmp` is its temporary file in batch 2, and `a.p` is its marker.
+//! `root` is the store's directory, `data` is its parent, and a rename shows its destination.
 
 mod batches;
 #[cfg(feature = "bugs")]

@@ -1,14 +1,4 @@
 //! The order of the disk operations that open a store, and the effect of an error in one of them.
-//!
-//! In the log, `a` is the record with key "a", `a.2.tmp` is its temporary file in batch 2, and `a.p` is its
-//! marker. `root` is the store's directory, `data` is its parent, and a rename shows its destination.
-//!
-//! `store_with_a_and_b` has written "one" to `a` and "two" to `b` in batch 1. `write_and_finish` takes a
-//! batch number, the records to write and the records to remove. `machine.fail(operation, text, error)`
-//! fails the next such operation on a path that contains `text`.
-//!
-//! To *renew* a marker is to create it under a temporary name and rename it into place, so that the next
-//! directory flush is certain to write it.
 
 use super::{ANY_PATH, open, store_with_a_and_b, take_log_by_key, write_and_finish};
 use crate::bugs::Bugs;

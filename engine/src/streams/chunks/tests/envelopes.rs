@@ -1,9 +1,4 @@
-//! Tests of splitting a message (`cut`), and of the *envelopes*: the signed transactions that carry chunks.
-//!
-//! `Envelope::open` decodes a reassembled message and checks that it matches the envelope.
-//!
-//! `draft` takes a transaction's id, sequence and data. `chunked_message` takes an id, a data length and a
-//! chunk size, and returns a payload with sequence `MESSAGE_SEQUENCE` and the envelopes of its chunks.
+//! Tests of splitting a message (`cut`), and of envelopes.
 
 use super::{
     ANY_SEQUENCE, CHUNK_BYTES, ID, MESSAGE_SEQUENCE, chunked_message, draft, parse_envelope, signed,

@@ -1,7 +1,4 @@
 //! Tests of the chunks that `Reassembly::take` rejects, and of its memory limits.
-//!
-//! A `TestChunk` has `bytes` bytes of data, each equal to its `id`. Its envelope has the origin
-//! `Did([1; 20])` and the sequence `ANY_SEQUENCE`, is issued at `NOW`, and is valid for `LIFETIME_MS`.
 
 use super::{ANY_SEQUENCE, ID, LIFETIME_MS, OTHER_PEER, PEER, TestChunk};
 use crate::identity::Did;
@@ -129,7 +126,6 @@ fn memory_is_bounded_for_each_peer_and_for_all_and_expired_messages_make_room() 
     let issued = NOW.plus_ms(LIFETIME_MS + 1);
     let later = Envelope { issued, ..TestChunk { id: 0, position: 0, total, bytes: 200 }.envelope() };
     assert_eq!(take(carol, &later, issued), ("taken", 300), "the other peers' chunks have expired");
-    // `sweep` removes whatever has expired by the given time.
     reassembly.sweep(issued.plus_ms(LIFETIME_MS));
     assert_eq!((reassembly.cost_bytes(), reassembly.counters().expired), (300, 4), "Carol's is still valid");
     reassembly.sweep(issued.plus_ms(LIFETIME_MS + 1));

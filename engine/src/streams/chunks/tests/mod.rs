@@ -1,7 +1,7 @@
 //! The messages and chunks that the tests of chunking share.
 //!
-//! An *envelope* is the signed transaction that carries one chunk. Tests of whole messages use real envelopes
-//! from `chunked_message`. Tests of the limits use unsigned ones from `TestChunk`.
+//! Tests of whole messages use real envelopes from `chunked_message`. Tests of the limits use unsigned ones
+//! from `TestChunk`.
 
 mod envelopes;
 mod limits;

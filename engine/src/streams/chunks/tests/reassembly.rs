@@ -1,8 +1,4 @@
 //! Reassembly yields the original message or nothing, even if chunks are reordered, repeated or lost.
-//!
-//! `chunked_message` takes an id, a data length and a chunk size. It returns a payload and its *envelopes*,
-//! the signed transactions that carry its chunks. `Reassembly::take` buffers one chunk, and `Envelope::open`
-//! decodes the completed message and checks that it matches the envelope.
 
 use super::{CHUNK_BYTES, ID, PEER, chunked_message};
 use crate::streams::chunks::{Reassembled, Reassembly, ReassemblyCounters, ReassemblyLimits};

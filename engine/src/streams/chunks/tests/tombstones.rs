@@ -1,7 +1,4 @@
-//! Tests of *tombstones*, which remember completed messages so that later copies of their chunks are dropped.
-//!
-//! `single_chunk` and `TestChunk` give envelopes that are issued at `NOW` and valid for `LIFETIME_MS`.
-//! `chunked_message` takes an id, a data length and a chunk size, and returns a payload and its envelopes.
+//! Tests that tombstones drop later copies of the chunks of a completed message.
 
 use super::{CHUNK_BYTES, ID, LIFETIME_MS, PEER, TestChunk, chunked_message, single_chunk};
 use crate::bugs::Bugs;
@@ -53,7 +50,6 @@ fn a_retransmission_without_a_tombstone_is_refused_by_the_replay_window() {
                 // Both messages have the same sequence, so only the first is passed to the window.
                 if id == ID {
                     let sequence = reassembled.transaction().sequence;
-                    // `observe` checks a transaction against the window, and records it if it is new.
                     let (verdict, _undo) = observe(&mut window, sequence, reassembled.digest());
                     verdicts.push(verdict.kind().id());
                 }

@@ -1,7 +1,4 @@
 //! Each injected bug of custody has its described effect, so these tests assert wrong behaviour.
-//!
-//! `mail(origin, sequence)` signs a message. `deliver` admits it from the relay inbox, and `take` removes it
-//! from custody. Both wait, and return the id of the result.
 
 use super::mail;
 use crate::bugs::{Bug, Bugs};

@@ -1,8 +1,4 @@
 //! Custody holds at most 64 mails, and the relay inbox may open only its share of streams.
-//!
-//! `mail(origin, sequence)` signs a message. `deliver` admits it from the relay inbox, and `take` removes it
-//! from custody. Both wait, and return the id of the result. `verdict` admits a message from a connection
-//! instead. `with_full_custody` starts a node that holds Alice's mails 0 to 63.
 
 use super::{DAVE, INBOX, LONG_MS, MEDIUM_MS, SHORT_MS, conflicting_mail, mail, mail_with_lifetime};
 use crate::bugs::Bugs;

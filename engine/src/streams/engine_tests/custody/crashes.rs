@@ -1,10 +1,7 @@
 //! Tests that crash a take or a delivery after each of its disk operations. Mail must not be taken twice, and
 //! an interrupted delivery must succeed when it is repeated.
 //!
-//! `mail(origin, sequence)` signs a message. `deliver` admits it from the relay inbox, and `take` removes it
-//! from custody. Both wait, and return the name of the result, such as `redelivered`.
-//!
-//! Each test first counts the disk operations of an uninterrupted call. `take_disk_log` resets that count.
+//! Each test first counts the disk operations of an uninterrupted call.
 
 use super::{INBOX, mail, take_outcome_id};
 use crate::streams::engine::tests::{ALICE, TestNode, outcome_id, run_until_idle};

@@ -1,9 +1,5 @@
 //! Changes to custody are durable before they are returned, and are undone if their batch fails. The calls of
 //! a failed batch return "persistence".
-//!
-//! `mail(origin, sequence)` signs a message. `deliver` admits it from the relay inbox, and `take` removes it
-//! from custody. Both wait, and return the id of the result. `start_take` and `admit_via` do not wait.
-//! `run_until_idle` lets the node finish its writes.
 
 use super::{DAVE, INBOX, SHORT_MS, mail, mail_with_lifetime, take_outcome_id};
 use crate::streams::engine::tests::{ALICE, BOB, TestNode, outcome_id, run_until_idle};

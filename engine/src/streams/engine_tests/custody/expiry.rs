@@ -1,9 +1,4 @@
-//! Mail leaves custody once it is spent. `spent(&mail)` is the last instant at which a copy of it can be
-//! valid.
-//!
-//! `mail(origin, sequence)` signs a message. `deliver` admits it from the relay inbox, and `take` removes it
-//! from custody. Both wait, and return the id of the result. `verdict` admits a message from a connection
-//! instead.
+//! Mail leaves custody once it is spent.
 
 use super::{CONNECTION, LONG_MS, MEDIUM_MS, SHORT_MS, mail, mail_with_lifetime};
 use crate::streams::engine::tests::{ALICE, TestNode};

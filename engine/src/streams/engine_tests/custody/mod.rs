@@ -1,7 +1,4 @@
 //! Tests of custody. This file has the helpers that they share.
-//!
-//! Mail that is admitted from the relay inbox stays in custody until the application takes it or it is spent.
-//! Until then, it is dispatched again whenever it is redelivered. Custody holds 64 mails.
 
 #[cfg(feature = "bugs")]
 mod bugs;

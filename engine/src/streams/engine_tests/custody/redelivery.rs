@@ -1,8 +1,4 @@
 //! Mail in custody is dispatched again at each delivery, until the application takes it.
-//!
-//! `mail(origin, sequence)` signs a message. `deliver` admits it from the relay inbox, and `take` removes it
-//! from custody. `verdict` admits a message from a connection instead. All three wait for the result, and
-//! return its name, such as "first" or "replay".
 
 use super::{CONNECTION, INBOX, conflicting_mail, mail};
 use crate::bugs::Bugs;
@@ -24,7 +20,6 @@ async fn mail_is_delivered_again_until_it_is_taken_and_never_after() {
     assert_eq!(node.take(&mail(ALICE, 5)).await, "not-in-custody");
     let counters = node.streams.counters();
     let custody = counters.custody;
-    // `taken_in` counts mail that entered custody, and `taken` mail that the application took.
     assert_eq!((custody.taken_in, custody.redelivered), (1, 3));
     assert_eq!((custody.taken, custody.not_in_custody), (1, 1));
     assert_eq!((counters.replay, node.streams.custody_len()), (1, 0));

@@ -1,12 +1,4 @@
 //! Which admissions are charged to the quota, and what a refusal by the quota leaves behind.
-//!
-//! `transaction_from(origin, sequence)` signs an application message. `verdict` admits a transaction and
-//! returns the id of the result. `SMALL_QUOTA` allows bursts of 2 messages and 100 bytes, refills 1 message
-//! and 10 bytes per second, and tracks at most 2 origins.
-//!
-//! An `Arrival` names the introducer that a new stream is charged to, and the `witness` key that would sign
-//! fork evidence. Its `link` matters only for link-local traffic. A `Slotless` introducer is a sender without
-//! a connection slot.
 
 use super::{DATA_BYTES, NS_PER_MS, SMALL_QUOTA, config_with_quota, set_monotonic_ms};
 use crate::bugs::Bugs;

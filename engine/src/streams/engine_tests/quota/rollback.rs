@@ -1,8 +1,4 @@
 //! A failed batch refunds its quota charges. Its calls return "persistence".
-//!
-//! `transaction_from(origin, sequence)` signs an application message. `verdict` admits a transaction and
-//! returns the id of the result. `SMALL_QUOTA` allows bursts of 2 messages and 100 bytes, refills 1 message
-//! and 10 bytes per second, and tracks at most 2 origins.
 
 use super::{DATA_BYTES, NS_PER_MS, SMALL_QUOTA, config_with_quota, set_monotonic_ms};
 use crate::streams::Admitting;

@@ -1,7 +1,4 @@
 //! Each injected bug of retirement has its described effect, so these tests assert wrong behaviour.
-//!
-//! `short_lived(origin, sequence)` signs a transaction that is spent after the instant `SPENT`, and a
-//! `long_lived` one is valid for longer. `verdict` admits a transaction and returns the id of the result.
 
 use super::{SHORT_MS, after_spent, short_lived};
 use crate::bugs::{Bug, Bugs};

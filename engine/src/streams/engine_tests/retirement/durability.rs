@@ -1,10 +1,5 @@
 //! Retirement is safe if its batch fails or the node crashes. The calls of a failed batch return
 //! "persistence".
-//!
-//! `short_lived(origin, sequence)` signs a transaction that is spent after the instant `SPENT`, and a
-//! `long_lived` one is valid for longer. `verdict` admits a transaction and returns the id of the result.
-//! `retire_spent_streams` admits a *trigger* transaction on a stream of its own, because only admissions
-//! retire streams.
 
 use super::{BOTH_FILES, DAVE, ERIN, after_spent, long_lived, record_of, retirement_trigger, short_lived};
 use crate::streams::engine::tests::{ALICE, TestNode, outcome_id, run_until_idle, slot};

@@ -1,8 +1,6 @@
 //! Tests of retiring spent streams. This file has the helpers that they share.
 //!
-//! A stream is *spent* once no copy of any of its transactions can be valid. Each admission first *retires*
-//! up to 64 spent streams, which removes their windows, records and markers. The wall clock starts at 0, so
-//! nothing is spent until a test advances it.
+//! The wall clock starts at 0, so nothing is spent until a test advances it.
 
 #[cfg(feature = "bugs")]
 mod bugs;
@@ -26,7 +24,6 @@ const CLOCK_TOLERANCE_MS: u64 = 3_000;
 /// The spent time of a [`short_lived`] transaction: the last instant at which a copy of it can be valid.
 const SPENT: WallMs = WallMs(NOW.0 + SHORT_MS + CLOCK_TOLERANCE_MS);
 
-// A test names an origin account by the number that `signer_of` turns into its signer. `ALICE` is 1.
 const DAVE: u8 = 2;
 const ERIN: u8 = 9;
 const FRANK: u8 = 90;

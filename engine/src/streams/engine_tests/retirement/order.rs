@@ -1,9 +1,5 @@
 //! An admission retires at most 64 streams: first its own, then those of its introducer, and then those that
 //! were spent earliest.
-//!
-//! `short_lived(origin, sequence)` signs a transaction that is spent after the instant `SPENT`, and a
-//! `long_lived` one is valid for longer. `verdict` admits a transaction and returns the id of the result.
-//! `verdict_via` also names the introducer.
 
 use super::{FRANK, GRACE, SHORT_MS, after_spent, long_lived, record_of, short_lived, with_lifetime};
 use crate::streams::engine::tests::{TestNode, slot};

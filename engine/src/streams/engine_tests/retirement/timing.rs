@@ -1,11 +1,4 @@
 //! A stream is retired once all its transactions are spent, and no earlier.
-//!
-//! `short_lived(origin, sequence)` signs a transaction that is spent after the instant `SPENT`, and a
-//! `long_lived` one is spent 8 seconds later. `after_spent(ms)` is `SPENT` plus that many milliseconds.
-//!
-//! `verdict` admits a transaction and returns the id of the result. Only admissions retire streams, so
-//! `retire_spent_streams` admits a *trigger* transaction on a stream of its own. `files_of` returns whether
-//! a stream's record and marker exist.
 
 use super::{
     BOTH_FILES, DAVE, ERIN, NO_FILES, SHORT_MS, SPENT, after_spent, long_lived, short_lived, with_lifetime,

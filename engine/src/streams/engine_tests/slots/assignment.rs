@@ -1,9 +1,4 @@
-//! A new connection gets the least used free slot. `connected` assigns the slot, which stays taken until the
-//! returned `SlotLease` is dropped.
-//!
-//! `first_from(origin)` is the transaction that opens the only stream of a numbered origin. `verdict_via`
-//! admits a transaction through an introducer, and returns the id of the result. `small_config` has three
-//! slots with a floor of 2 each, a pool of 3, and shares of 2 for the inbox and 1 for signalling (`Own`).
+//! A new connection gets the least used free slot.
 
 use super::{LONG_MS, PEER, first_from, small_config, with_lifetime};
 use crate::identity::Did;

@@ -1,8 +1,4 @@
 //! A stream is charged to the introducer that opened it, and the node reports how full its table is.
-//!
-//! `first_from(origin)` is the transaction that opens the only stream of a numbered origin. `verdict_via`
-//! admits a transaction through an introducer, and returns the id of the result. `small_config` has three
-//! slots with a floor of 2 each, a pool of 3, and shares of 2 for the inbox and 1 for signalling (`Own`).
 
 use super::{SMALL_LIMITS, first_from, later_from, small_config, stream_from};
 use crate::streams::TableUse;

@@ -1,9 +1,5 @@
 //! Tests of slots and of the other limits on new streams. This file has the helpers that they share.
 //!
-//! A new stream is charged to its *introducer*: a connection's slot, the relay inbox (`Inbox`), or the node's
-//! own signalling (`Own`). Each slot is guaranteed a *floor* of streams. Above that, it may *claim* an even
-//! share of a common *pool*. A sender without a slot (`Slotless`) has no floor, and uses only the pool.
-//!
 //! Origins are numbered, and each has one stream.
 
 mod assignment;

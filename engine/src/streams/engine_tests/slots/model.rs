@@ -101,7 +101,6 @@ impl Model {
         if introducer == Introducer::Inbox && stream.custody.contains(&digest) {
             return "redelivered";
         }
-        // `observe` checks the transaction against the window, and records it if it is new.
         let (verdict, _undo) = observe(&mut stream.window, Sequence(sequence), &digest);
         let verdict = verdict.kind();
         if verdict.admits() {

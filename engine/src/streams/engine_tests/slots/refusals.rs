@@ -1,12 +1,4 @@
 //! Each limit on new streams refuses with an error, a counter and an event that name it.
-//!
-//! `first_from(origin)` is the transaction that opens the only stream of a numbered origin, and
-//! `later_from(origin, sequence)` continues that stream. `verdict_via` admits a transaction through an
-//! introducer, and returns the id of the result.
-//!
-//! `small_config` has three slots with a floor of 2 each, a pool of 3, and shares of 2 for the inbox and 1
-//! for signalling (`Own`). A slot's *claim* is its share of the pool, which is divided between the slots that
-//! are above their floor (`over_floor`).
 
 use super::{SMALL_LIMITS, first_from, later_from, small_config, stream_from};
 use crate::streams::engine::tests::{TestNode, slot};

@@ -1,14 +1,6 @@
 //! Tests of the outbound scheduler, which decides which traffic class sends the next frame on a connection.
 //!
-//! A *transfer* is one message of one or more frames. A lane may have 8 transfers in flight (its *window*)
-//! and 16 frames that the receiver has not handled (its *credit*). The frames in these tests are just
-//! numbers.
-//!
-//! While other classes wait, control may send a *burst* of four frames in a row. Each lane is pinned to one
-//! of the connection's `pool_channels` channels.
-//!
-//! `delivered` reports that a transfer has arrived, which can advance the window. `credit` returns credit for
-//! a number of frames.
+//! A lane may have 8 transfers in flight and 16 frames of credit. The frames in these tests are just numbers.
 
 mod model;
 

@@ -1,7 +1,4 @@
 //! Checks the scheduler's frame order, window, credit and fairness against a model, under random actions.
-//!
-//! A *transfer* is one message of one or more frames. A lane is *runnable* if it has a frame that both its
-//! window of transfers in flight and its credit allow it to send.
 
 use super::config;
 use crate::streams::key::Class;

@@ -17,7 +17,6 @@ use proptest::prelude::*;
 const PEER: Did = Did([1; 20]);
 const OTHER: Did = Did([2; 20]);
 
-// `Delegates` lists the checks that a namespace takes over from the engine.
 const BOTH: Delegates = Delegates { replay: true, message_limit: true };
 const LIMIT_ONLY: Delegates = Delegates { replay: false, message_limit: true };
 const REPLAY_ONLY: Delegates = Delegates { replay: true, message_limit: false };
@@ -44,7 +43,6 @@ fn data(kind: MessageKind, name: &str) -> Vec<u8> {
 
 #[test]
 fn link_local_needs_the_origins_link_and_a_declared_namespace() {
-    // `Custom` is the kind of application messages, and `StreamFrame` belongs to another class.
     use MessageKind::{Custom, StreamFrame};
     let direct = Link::authenticated(PEER);
     let relay = Link::authenticated(OTHER);

@@ -1,8 +1,4 @@
 //! Tests of the reference namespace, which acts on each payload at most once.
-//!
-//! It identifies a payload by its *epoch*, which names a boot of the receiver, and by its origin, its
-//! sender's boot (*incarnation*, or `life`) and its number. `act` returns a payload's content the first time,
-//! and an error for any copy. `PEER` and `OTHER` are two origins.
 
 use super::{OTHER, PEER};
 use crate::identity::Did;

@@ -1,13 +1,7 @@
 //! Tests of the token buckets: their limits, their refill, and eviction from a full table.
 //!
 //! The default quota of a stream is 8 messages per second (one per 125 ms) with a burst of 32, and 4 MiB per
-//! second with a burst of 64 MiB. Each class, or *lane*, has a table of up to 1,024 records, and a record
-//! holds the two buckets of one stream. A full table may evict only a record that has refilled completely.
-//!
-//! `OriginQuota::reserve` charges one message. It also returns a way to undo that, which this file ignores.
-//!
-//! A *delegated* message belongs to a namespace that limits its own message rate. It needs no message token,
-//! but pays a minimum number of bytes.
+//! second with a burst of 64 MiB.
 
 mod model;
 
@@ -241,7 +235,6 @@ fn refusals_are_counted_by_lane_and_reason() {
         QuotaError::TableCapacityExhausted { lane: Class::Storage, capacity: 1_024 },
         QuotaError::ClockRegressed { last_refill, now },
     ] {
-        // `of` returns the counter for this lane and this kind of error.
         *counters.of(Class::Storage, &error) += 1;
     }
     // Storage is the second lane. A clock that went back counts as an arithmetic failure.

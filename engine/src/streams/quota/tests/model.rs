@@ -1,7 +1,4 @@
 //! Compares the quota with a simple model, under random reservations, undos and clock changes.
-//!
-//! `OriginQuota::reserve` charges a message, and returns the result and a value that undoes the charge.
-//! `encoded` returns the state of every record, which is one stream's pair of buckets.
 
 use super::{Origin, SECOND_NS, config, stream};
 use crate::streams::key::{Class, StreamKey};

@@ -1,7 +1,4 @@
-//! Tests of link frames, which carry a payload's two delegations either *inline* (in full) or by reference.
-//!
-//! The sender uses a reference once the receiver has answered `Known` for that delegation. A reference
-//! *misses* if the receiver does not have its delegation.
+//! Tests of link frames, which carry a payload's two delegations either inline or by reference.
 
 use super::at_ms;
 use crate::streams::fixtures::{CRYPTO, NETWORK, hop_signer, origin_signer, transaction};
@@ -96,8 +93,7 @@ fn a_miss_drops_the_frame_but_the_other_delegation_is_learned() {
     let payload = relayed_payload();
     let origin = payload.transaction.seal.delegation;
     let mut sender = SentReferences::default();
-    // Make the sender use a reference for the origin's delegation, which the receiver has never seen. `slot`
-    // records the delegation as sent inline, and the test then fakes the receiver's answer.
+    // Make the sender use a reference for the origin's delegation, which the receiver has never seen.
     sender.slot(&origin, at_ms(1));
     sender.answered(&Answer::Known { digest: DelegationDigest::of(&origin), stamp: at_ms(1) }, at_ms(1));
     let mut receiver = ReceivedReferences::default();

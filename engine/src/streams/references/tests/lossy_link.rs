@@ -1,9 +1,4 @@
-//! Checks that no reference *misses* (names a delegation that the receiver has evicted) on a link that
-//! delays, reorders and loses frames and answers.
-//!
-//! The receiver's answer to a delegation grants a *lease* for referring to it. The receiver keeps an unused
-//! delegation for a *retention* time: one lease plus twice the *delivery bound* of 25 s. If it has no room
-//! for a new delegation, it *disclaims* it. A `Slot` is a frame's field for a delegation or a reference.
+//! Checks that no reference misses on a link that delays, reorders and loses frames and answers.
 
 use super::{TWO_DELIVERY_BOUNDS_MS, at_ms, delegation};
 use crate::streams::references::{

@@ -1,13 +1,4 @@
 //! Tests of the sender's and the receiver's table of delegations: leases, retention and eviction.
-//!
-//! A sender first sends a delegation *inline*, with a time *stamp*. The receiver either stores it and answers
-//! `Known`, which grants a *lease* for sending only its digest, or *disclaims* it for lack of room. A
-//! reference *misses* if the receiver no longer has the delegation. To prevent that, the receiver keeps each
-//! entry for a *retention* time: one lease plus twice the *delivery bound*, the longest time that a frame is
-//! in flight.
-//!
-//! A [`Slot`] is a frame's field for one delegation. `sender.slot` fills it, `receiver.resolve` reads it, and
-//! `sender.answered` applies the receiver's answer. `delegation(n)` is a different delegation for each `n`.
 
 use super::{TWO_DELIVERY_BOUNDS_MS, at_ms, delegation};
 use crate::bugs::Bugs;
