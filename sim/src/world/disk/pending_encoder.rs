@@ -5,8 +5,8 @@
 //! therefore have the same encoding only if a power failure can leave the same states on both. The encoding
 //! is never decoded. To let the sweep skip as much as possible, it omits what the next boot cannot notice:
 //!
-//! - It covers only the entries that can affect that boot. `Scope` lists them. It leaves out most names that a
-//!   boot deletes without reading them, such as temporary files.
+//! - It covers only the entries that can affect that boot. `Scope` lists them. It leaves out most names that
+//!   a boot deletes without reading them, such as temporary files.
 //! - It has no operation numbers, and inodes are renumbered in order of first appearance.
 //!
 //! A letter marks each item: `n` for a name change, `e` for an entry, and `d` or `f` for the inode of a
