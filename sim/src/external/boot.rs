@@ -73,7 +73,6 @@ impl Boot {
                 with_world(&self.peer, |world| image.copy_to(world.disk_mut(self.peer.id())));
             }
         }
-        // These are the files on the simulated disk, which the process will find in its working directory.
         let contents = self.mirror.start();
         let now = self.now();
         // Only a server needs its random bytes seeded. A program gets a seed in its `open` request.
@@ -96,8 +95,7 @@ impl Boot {
         Ok(())
     }
 
-    /// Ends the boot. `Peer::exit_and_restart` restarts the node after a delay, and `Self::abort` ends the
-    /// whole run.
+    /// Ends the boot.
     pub fn end(&self, stop: Stop) {
         match stop {
             Stop::Aborted(cause) if self.role == Role::Server => {
@@ -137,7 +135,6 @@ impl Boot {
         self.with_session(|session| action(session.process.as_mut().ok_or("the program is not running")?))
     }
 
-    /// Records an event of this boot.
     pub fn report(&self, step: Step) {
         self.peer.record_event(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
     }

@@ -10,8 +10,7 @@
 //!
 //! Many violations are a repeated action, such as accepting a message twice. Of the two requests to the
 //! external program that performed it, the earlier one is the *first request*. A lost write of that request
-//! is the best evidence. The simulated disk numbers its operations, so a loss can be matched with its
-//! request.
+//! is the best evidence.
 
 use super::diagnosis::Diagnosis;
 use super::directory::Directory;
@@ -22,11 +21,8 @@ use crate::units::{NodeId, SimTime};
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-/// The number of crashes that the summary shows.
 const MAX_CRASHES: usize = 2;
-/// The number of losses that the summary shows for each crash.
 const MAX_LOSSES: usize = 4;
-/// The number of interrupted operations that the summary shows for each crash.
 const MAX_OPERATIONS: usize = 3;
 
 /// The end of one boot.
@@ -229,8 +225,7 @@ mod tests {
             is_mapped: false,
             is_unavoidable: false,
         };
-        let is_fault = true;
-        let crash = Crash::new(NodeId(1), SimTime(0), Death::Power, is_fault, Vec::new());
+        let crash = Crash::new(NodeId(1), SimTime(0), Death::Power, true, Vec::new());
         Crash { losses: undone.iter().map(loss).collect(), ..crash }
     }
 

@@ -143,7 +143,6 @@ impl ExternalProgram {
         let user = self.user.clone();
         INSTALLED.set(self).expect("a process tests one external program");
         let root = workspace::open()?;
-        // Write the C library that gives the program its node's clocks.
         clock::install_library(&root)?;
         user.map_or(Ok(()), |user| user.check_access(&root)).map_err(SetupError::User)
     }

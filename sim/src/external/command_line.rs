@@ -9,7 +9,6 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
 
-/// An executable and its arguments, with existing paths made absolute.
 #[derive(Clone, Debug)]
 pub(super) struct CommandLine {
     pub executable: PathBuf,
@@ -27,7 +26,7 @@ impl CommandLine {
         })
     }
 
-    /// Whether an argument contains `{port}`, the placeholder for a free loopback port.
+    /// Whether an argument contains `{port}`.
     pub fn has_port(&self) -> bool {
         self.arguments
             .iter()
@@ -50,10 +49,9 @@ impl CommandLine {
     }
 }
 
-/// A *shim* is a script with which a version manager, such as pyenv, selects an interpreter. Returns the
-/// executable that `shim` selects in the current directory, or `None` if it is no known shim. The shim itself
-/// is unsuitable: in the node's directory it could select another version, and under strace it takes several
-/// times as long as the interpreter to start.
+/// Returns the executable that a version manager's shim selects in the current directory, or `None` if `shim`
+/// is no known shim. The shim itself is unsuitable: in the node's directory it could select another version,
+/// and under strace it takes several times as long as the interpreter to start.
 fn shim_target(shim: &Path) -> Option<PathBuf> {
     // A shim has a path such as `~/.pyenv/shims/python3`.
     let root = shim.parent().filter(|directory| directory.ends_with("shims"))?.parent()?;

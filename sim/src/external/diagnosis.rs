@@ -3,8 +3,8 @@
 //! An [`Investigation`] reads the timeline of a run, one [`Line`] per event, and keeps a [`History`] for each
 //! node. At the first violation, it asks the history of the violating node for a [`Diagnosis`].
 //!
-//! A *replica* is a node that keeps its state on a shared server. Only a crash of the server can lose that
-//! state, so the acceptances of all replicas are also added to the server's history, which explains them.
+//! Only a crash of a shared server can lose the state of its replicas, so their acceptances are also added to
+//! the server's history, which explains them.
 
 use super::directory::Directory;
 use super::history::History;
@@ -55,9 +55,7 @@ impl Diagnosis {
 pub struct Investigation {
     invariant: String,
     histories: SortedMap<NodeId, History>,
-    /// Describes the second packet of a message that is accepted twice.
     repetitions: Repetitions,
-    /// Follows the calls of replicas, if the run has a shared server.
     server_use: ServerUse,
     /// The diagnosis of the first violation, once that has happened.
     first_diagnosis: Option<Diagnosis>,
@@ -89,7 +87,6 @@ impl Investigation {
         if let Some(acceptance) = &replica_acceptance {
             self.record_at_server(acceptance);
         }
-        // `broken` holds the violations that this event caused.
         for violation in line.broken {
             if violation.invariant == self.invariant {
                 self.record_violation(violation, replica_acceptance.as_ref(), repetition.as_deref());

@@ -1,9 +1,9 @@
 //! The contents of the working directory of an external program, which `groundhog exec` runs in a real
 //! process. Paths are [encoded](super::file_name) and relative to that directory.
 //!
-//! The *trace* is the list of the program's file operations. Its recorder applies each one to a
-//! [`Directory`], and so knows what the real directory should contain at each point. A `Directory` also
-//! carries the files of the simulated disk into the real directory at a boot.
+//! The trace recorder applies each file operation to a [`Directory`], and so knows what the real directory
+//! should contain at each point. A `Directory` also carries the files of the simulated disk into the real
+//! directory at a boot.
 
 use super::file_name;
 use super::operation::{Operation, UNNAMED};
@@ -154,8 +154,7 @@ impl Directory {
 
     /// The first path that is missing, unexpected or different in the real directory `root`.
     pub fn first_difference(&self, root: &Path) -> Option<String> {
-        // A file opened with `O_TMPFILE` has no real path to compare, only a placeholder that starts with
-        // `UNNAMED`.
+        // A file opened with `O_TMPFILE` has no real path to compare.
         let mut named_paths = self.paths().into_iter().filter(|path| !path.starts_with(UNNAMED));
         named_paths.find_map(|path| self.difference_at(root, path))
     }

@@ -2,8 +2,6 @@
 //!
 //! They appear in the timeline and in the sequence diagram. The invariants of `exec` and the diagnosis of a
 //! failure read them.
-//!
-//! With `--server`, one node runs a server, such as Redis. The nodes that run the program are its *replicas*.
 
 use super::directory::Directory;
 use super::losses::{Loss, RequestWork};
@@ -120,7 +118,6 @@ impl observe::Event for ProgramEvent {
 }
 
 impl Reported for ProgramEvent {
-    /// Writes the text that follows the event's word in the timeline, such as `the program` after `start`.
     fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         match &self.step {
             Step::Started(_) => out.write_str("the program"),
@@ -145,12 +142,10 @@ impl Reported for ProgramEvent {
 }
 
 impl Observation for ProgramEvent {
-    /// The node and the boot that the event belongs to.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         (Some(self.node), Some(self.life))
     }
 
-    /// How the sequence diagram treats the event: as an arrow to this node, as a fault, or as routine.
     fn diagram_step(&self) -> Option<DiagramStep<'_>> {
         match &self.step {
             Step::Called { from, text } | Step::Replied { from, text } => {

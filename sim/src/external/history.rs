@@ -1,9 +1,6 @@
 //! Follows the crashes of one node and the actions that it must not repeat, and selects the crashes that can
 //! explain a violation. [`cause`] turns those crashes into sentences.
 //!
-//! The program under test is driven by *requests*, such as one to decide a packet, and gives an *answer* to
-//! each. If it is *traced*, its file operations are known.
-//!
 //! The usual violation is a repetition, such as accepting a message twice. The request that performed the
 //! action first should have stored that fact, so the suspects are the crashes between the two occurrences.
 //!
@@ -78,7 +75,6 @@ impl History {
             }
             Event::Died { death: kind, fault, .. } => {
                 let interrupted = std::mem::take(&mut self.unanswered);
-                // Without a fault, the program ended by itself.
                 let is_fault = fault.is_some();
                 self.crashes.push(Crash::new(node, line.at, kind, is_fault, interrupted));
             }
@@ -167,7 +163,6 @@ impl History {
     /// no replica had accepted the message before.
     pub fn diagnose_replica_acceptance(&self, acceptance: &Acceptance, invariant: &str) -> Option<Diagnosis> {
         let earlier = self.repeated.as_ref()?;
-        // The field `crashes` holds the sentences of the cause, even if no crash is involved.
         let diagnosis_with = |sentences| Some(Diagnosis { crashes: sentences, ..Diagnosis::default() });
         // The replicas' calls may already explain the repetition, for example by a race.
         if !acceptance.causes.is_empty() {

@@ -30,13 +30,11 @@ impl Judge for NumberOnce {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some((node, Step::Numbered { to, number })) = ProgramEvent::node_and_step(event) else { return };
-        // Count this number as a case that the invariant has checked.
         found.checked();
         let previous_use = self.last_used_at.insert(PacketNumber { from: node, to, number }, found.at);
         if let Some(first_at) = previous_use {
-            // The subject is what the report explains in its `cause` lines. Two things may explain the reuse:
-            // what faults did to the sender's files (the *effects*), and its latest crash. Both count only if
-            // they came after the first use.
+            // What faults did to the sender's files, and its latest crash, can explain the reuse only if they
+            // came after the first use.
             let since_first_boot = Life(0);
             let mut effects = found.view.effects(node, since_first_boot);
             effects.retain(|effect| effect.at >= first_at);
@@ -60,7 +58,7 @@ impl Judge for NoExit {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         match ProgramEvent::node_and_step(event) {
             Some((_, Step::Started(_))) => self.starts += 1,
-            // `found.view` knows what faults did to each node. A program may exit if its data is corrupt.
+            // A program may exit if its data is corrupt.
             Some((node, Step::Exited { status, was_ready: true, .. }))
                 if !has_read_corruption(found.view, node) =>
             {

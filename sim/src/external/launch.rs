@@ -22,11 +22,8 @@ const SCRATCH: &str = "tmp";
 /// What to start, and where.
 pub struct Launch<'a> {
     pub program: &'a ExternalProgram,
-    /// Whether this is the program under test or the shared server.
     pub role: Role,
-    /// The real directory that holds the files of this node.
     pub home: &'a NodeDirectory,
-    /// The value that replaces the placeholder `{port}` in the command line.
     pub port: Option<u16>,
     /// The node's clocks at the start.
     pub now: ClockReading,
@@ -56,8 +53,6 @@ impl Launch<'_> {
         let command_line = program.command_line(role).map_err(io::Error::other)?;
         self.create_directories(contents)?;
         let disk = home.join(DISK);
-        // A library that is preloaded into the process supplies the simulated clocks and the seeded random
-        // bytes. It is configured through environment variables.
         let clock = program.has_simulated_clock().then(|| SharedClock::new(home, now)).transpose()?;
         let generator =
             random_seed.map(|seed| SharedGenerator::new(home, seed, program.user(role))).transpose()?;
@@ -106,7 +101,6 @@ impl Launch<'_> {
         stdout: &PipeWriter,
         generator: Option<SharedGenerator>,
     ) -> io::Result<Recorder> {
-        // The paths outside the working directory that the program may write to.
         let mut allowed = AllowedPaths { listed: self.program.allowed.to_vec() };
         allowed.listed.push(self.home.join(SCRATCH));
         // The process shares the state of its random generator through a file.

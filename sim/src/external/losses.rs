@@ -1,11 +1,7 @@
 //! Describes what faults did to a program's files between two boots, to explain the cause of a failure.
 //!
-//! The world records an [`Effect`] for each file that a fault changed, with its cause. The simulated disk
-//! numbers its operations, and lists those that a power failure undid. This module combines both into
+//! This module combines the [`Effect`]s of faults with the operations that a power failure undid into
 //! [`Loss`]es. An undone operation that left no difference in any file is not a loss.
-//!
-//! The simulator sends the program *requests*, such as a packet to decide on, and the program *answers* each.
-//! A *mapping* is a memory-mapped file.
 
 use super::operation::{Operation, parent};
 use crate::ledger::effects::{Effect, EffectCause};

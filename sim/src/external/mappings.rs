@@ -1,8 +1,7 @@
 //! Finds writes through shared memory mappings, which make no system call.
 //!
-//! An external program runs in a real directory, and a *trace* of its system calls shows what it writes
-//! there. Each time that the program answers a request, every mapped file is compared with the contents that
-//! the trace implies. A difference becomes one unflushed write on the simulated disk.
+//! Each time that the program answers a request, every mapped file is compared with the contents that the
+//! trace implies. A difference becomes one unflushed write on the simulated disk.
 
 use super::directory::{Directory, FileId, real_path};
 use super::operation::{Operation, UNNAMED};
@@ -44,8 +43,7 @@ impl Mappings {
     pub fn changes(&mut self, root: &Path, expected: &Directory) -> Result<Vec<Operation>, String> {
         let mut writes = Vec::new();
         for (file, MappedFile { is_changed, is_flushed }) in self.files.iter_mut() {
-            // Skip files without a name. Those opened with `O_TMPFILE` have a placeholder that starts with
-            // `UNNAMED`.
+            // Skip files without a name, including those opened with `O_TMPFILE`.
             let Some(path) = expected.name(*file).filter(|path| !path.starts_with(UNNAMED)) else { continue };
             // The program may have removed the file after its answer. The trace will show that next.
             let actual = std::fs::read(real_path(root, path)).unwrap_or_default();

@@ -3,11 +3,6 @@
 //! At a boot, a [`Mirror`] reads the files that the program starts on from the simulated disk. It then
 //! repeats each traced operation on that disk, where the operation takes simulated time and a crash can undo
 //! it.
-//!
-//! The simulator sends the program *requests*, and the program gives an *answer* to each. The program runs in
-//! *turns*, each until it answers, exits, times out or blocks. A `Batch` holds the operations that were
-//! traced in one turn. The node's *session* outlives its boots, and `session.losses` follows the operations
-//! in order to describe what a crash has lost.
 
 use super::boot::with_world;
 use super::directory::{Directory, FileId};
@@ -87,7 +82,6 @@ impl Mirror {
     /// request's work is reported.
     pub async fn apply(&mut self, batch: &Batch, is_answered: bool) -> Result<(), String> {
         let node = self.peer.id();
-        // The program has used a server that Groundhog did not start. Report that this server is not tested.
         if let Some(socket) = &batch.outside_server {
             outside_server::record(socket);
             self.peer.observe(&TopicReport::Unavailable(Topic::OutsideServer));
@@ -95,7 +89,6 @@ impl Mirror {
         // The program may have done some operations in the background before it read the request. If the
         // trace does not show that read, all operations count as work for the request.
         let background_count = batch.before_request.unwrap_or(0);
-        // The disk numbers its operations. A report uses the numbers to tell which request's work was lost.
         let mut last_number = self.peer.inspect_disk(Disk::operations);
         let mut last_number_before_request = last_number;
         let mut changed_by_request = SortedSet::new();
@@ -131,7 +124,6 @@ impl Mirror {
         self.peer.life().0
     }
 
-    /// Records an event of this boot.
     fn report(&self, step: Step) {
         self.peer.record_event(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
     }

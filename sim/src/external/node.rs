@@ -1,13 +1,8 @@
 //! Runs one boot of a node whose code is an external program. It turns the simulator's work into requests,
 //! and the program's answers into decisions. [`protocol`](super::protocol) defines the requests and answers.
 //!
-//! The node starts the process and sends it `open`. The answer holds the program's *declarations*, such as
-//! `sends`, which means that it numbers its own packets. The node then handles one piece of [`Work`] at a
-//! time: a message to send, or a packet to accept or refuse. A node's *session* is the state that Groundhog
-//! keeps for it across boots.
-//!
-//! If the run has a shared server, each node is a *replica*. It reaches the server through a *gate*, a port
-//! on which Groundhog listens in order to carry the traffic over the simulated network.
+//! The node starts the process and sends it `open`. It then handles one piece of [`Work`] at a time: a
+//! message to send, or a packet to accept or refuse.
 
 use super::ExternalProgram;
 use super::boot::{Boot, SEED_PURPOSE, Stop};
@@ -42,16 +37,13 @@ const NO_PACKET: Option<MessageId> = None;
 
 /// A node that runs the program, during one boot.
 struct ProgramNode {
-    /// Controls the real process. Its `mirror` repeats the process's file operations on the simulated disk.
     boot: Boot,
-    /// The node's handle to the simulation.
     peer: Peer,
     config: Config,
     /// Its side of the gate, if the run has a server.
     replica: Option<Replica>,
 }
 
-/// Runs one boot, until the program stops or a simulated crash drops this future.
 pub async fn run(peer: Peer, has_server: bool) {
     let boot = Boot::new(peer.clone(), Role::Program);
     let mut node = ProgramNode { boot, config: peer.config(), peer, replica: None };
@@ -62,7 +54,6 @@ pub async fn run(peer: Peer, has_server: bool) {
 impl ProgramNode {
     /// Starts the program and handles its work until it stops.
     async fn serve(&mut self, has_server: bool) -> Result<Infallible, Stop> {
-        // The port stays reserved for as long as this value exists.
         let _own_port = self.start(has_server).await?;
         let declarations = self.open().await?;
         if !declarations.ready {
@@ -154,7 +145,6 @@ impl ProgramNode {
         if message.skip_to().is_some_and(|skip_to| number < skip_to) {
             message = message.without_skip();
         }
-        // The packet as it travels on the simulated network.
         let wire = Wire {
             from,
             to: message.to.0,
@@ -170,7 +160,6 @@ impl ProgramNode {
         };
         let is_original = message.copy == 0;
         if is_original {
-            // Failure reports then call the message by the name that the program knows.
             self.peer.name_message(message.id, &wire.message_name());
         }
         self.peer.send(&message, wire.encode(message.bytes));
@@ -285,7 +274,6 @@ impl ProgramNode {
             match end {
                 TurnEnd::Answered(line) => Ok((batch, Ok(line))),
                 TurnEnd::Exited(status) => Ok((batch, Err(Stop::Exited(status)))),
-                // `Asleep` means that all its threads are blocked.
                 TurnEnd::Asleep | TurnEnd::TimedOut => {
                     Err(format!("{}; {NO_ANSWER_ADVICE}", process.timeout_message(request)))
                 }

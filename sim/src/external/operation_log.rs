@@ -1,8 +1,7 @@
 //! Compares the file operations of two runs of one plan, so that a report can name the file at which a
 //! nondeterministic program first behaved differently.
 //!
-//! The log also holds each *answer* of the program to a request, so that it shows if an operation moves to
-//! another request.
+//! The log also holds the program's answers, so that it shows if an operation moves to another request.
 
 use super::event::{ProgramEvent, Step};
 use super::operation::Operation;

@@ -1,8 +1,8 @@
 //! One boot of a program or a server: real processes that Groundhog drives and observes.
 //!
-//! The program runs in *turns*. Groundhog gives it some input, and reads its output and its *trace*, the log
-//! of its system calls. The turn ends when the program answers, exits, times out or is *asleep*, which means
-//! that all of its threads are blocked. A [`Turn`] holds the file operations up to that point.
+//! The program runs in *turns*. Groundhog gives it some input, and reads its output and its trace. The turn
+//! ends when the program answers, exits, times out or is *asleep*, which means that all of its threads are
+//! blocked. A [`Turn`] holds the file operations up to that point.
 //!
 //! There are two ways to run a turn. `wait_for_answer` keeps waiting while the program is asleep, and
 //! advances its clocks so that its timers fire. `take_turn` returns as soon as it is asleep. That is needed
@@ -48,7 +48,6 @@ pub enum TurnEnd {
 
 /// What the program did in one turn, and why the turn ended.
 pub struct Turn {
-    /// The file operations.
     pub batch: Batch,
     pub end: TurnEnd,
 }
@@ -153,7 +152,6 @@ impl Process {
     fn wait_while(&mut self, should_wait: impl Fn(&Self) -> bool) -> Result<Turn, String> {
         let mut steps = WaitSteps::default();
         loop {
-            // `step` is how far the program's clocks advance before the next wait.
             let step = match self.await_turn_end_within(BUSY_LIMIT)? {
                 Some(TurnEnd::Asleep) if should_wait(self) => {
                     let step = steps.next_step();
@@ -191,8 +189,7 @@ impl Process {
         self.time_left -= length;
     }
 
-    /// The number of attempts since the previous call to connect to the port that replaces `{port}` in the
-    /// command.
+    /// The number of attempts to connect to `{port}` since the previous call.
     pub fn take_connection_attempts(&mut self) -> u64 {
         self.output.take_connection_attempts()
     }

@@ -1,11 +1,8 @@
 //! Reads the three pipes of a running program: its standard output, its standard error and its trace.
 //!
-//! The *trace* is the output of strace. A [`Recorder`] turns it into file operations, and also extracts the
-//! program's writes to standard output. With tracing, answers are taken from those writes and not from the
-//! pipe, because only the trace shows which file operations preceded an answer.
-//!
-//! The program keeps its files in a *real directory* on the host, and the recorded operations must account
-//! for every change to it. `{port}` is the placeholder in a command line for the port of a shared server.
+//! A [`Recorder`] turns the trace into file operations, and also extracts the program's writes to standard
+//! output. With tracing, answers are taken from those writes and not from the pipe, because only the trace
+//! shows which file operations preceded an answer.
 
 use super::pipe::{self, Deadline, Lines, Pipe};
 use super::protocol::{MAX_ANSWER_BYTES, excerpt, extra_output};

@@ -3,9 +3,6 @@
 //! It has two layers. [`Proxy`] is a [`Program`], so it gets the workload, the attacks and the invariants
 //! that every program has. [`Supervised`] wraps the result to add what real processes and a shared server
 //! need.
-//!
-//! If the nodes share a server, their connections to it pass through the *gate*, which can inject faults. A
-//! *session* holds the running processes of one node.
 
 use super::boot::with_world;
 use super::gate::generate::{self, ServerKeys};
@@ -31,7 +28,6 @@ use std::sync::Arc;
 /// The protection `exec`, whose nodes run the [installed](super::ExternalProgram::install) program.
 pub fn protection() -> Protected {
     let inner = protected(Proxy);
-    // The vocabulary includes the sections that a scenario may have. Add `[server]` to them.
     let mut vocabulary = inner.vocabulary().clone();
     vocabulary.sections.push(ServerKeys::SECTION);
     Supervised { inner, vocabulary }.into()
@@ -56,12 +52,10 @@ impl Program for Proxy {
         wire::altered(packet)
     }
 
-    /// Finds a scenario key that cannot work with an external program, and returns it with the reason.
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         restrictions::conflict(scenario)
     }
 
-    /// Runs one boot of a node, as the server or as the program.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         match with_world(&peer, |world| PlanFields::of(&world.plan).server) {
             Some(server) if server == peer.id() => Box::pin(server::run(peer)),
@@ -93,7 +87,6 @@ impl Protection for Supervised {
         true
     }
 
-    /// Generates the nodes, actions and faults of a plan.
     fn draw(&self, draft: &mut Draft) {
         if settings::has_server() {
             generate::add_server(draft);
@@ -101,11 +94,9 @@ impl Protection for Supervised {
         self.inner.draw(draft);
         generate::add_attacks_and_faults(draft);
         replays::generate(draft);
-        // Move crashes into their nodes' traffic, or most would strike before the program stores anything.
         crash_times::spread(draft);
         let timed_boots: u8 = settings::sample(draft, &TIMING.timed_boots);
         // Unless the scenario gives boots a duration, the load and the faults wait until a node is ready.
-        // `own` holds the fields that a protection adds to a plan.
         draft.own.change(|fields: &mut PlanFields| fields.instant_boots = timed_boots == 0);
     }
 
@@ -120,12 +111,10 @@ impl Protection for Supervised {
         PlanFields::of(plan).server
     }
 
-    /// Describes a fault for reports. `json` holds the fields that only the protection interprets.
     fn told_fault(&self, plan: &Plan, fault: &Fault, json: &Entry) -> FaultDescription {
         faults::describe(plan, json).unwrap_or_else(|| self.inner.told_fault(plan, fault, json))
     }
 
-    /// Activates a fault of the gate.
     fn begin_fault(&self, world: &mut World, index: usize) -> bool {
         faults::begin(world, index);
         // Returning true asks the world to call `end_fault` at the fault's planned end.

@@ -50,8 +50,6 @@ impl Request<'_> {
 }
 
 /// The fields of a packet. A replay repeats them, except that it may change `unsigned`.
-///
-/// Some are present only if a program has *declared* a feature in its answer to `open`; see `Opened`.
 #[derive(Serialize)]
 pub struct Header {
     pub from: u16,

@@ -37,12 +37,10 @@ impl Repetitions {
     /// accepted before.
     pub fn describe_repetition(&mut self, event: &Event<'_>) -> Option<String> {
         match *event {
-            // The workload hands a message to its sender.
             Event::Intended { message, node, .. } => _ = self.senders.insert(message, node),
             Event::FrameSent { message: Some(message), copy: 1.., .. } => _ = self.retried.insert(message),
             _ => {}
         }
-        // `Acted` is the event of a node that accepts a message.
         let NodeEvent::Acted { message, node, copy, .. } = event.seen::<NodeEvent>()? else { return None };
         let sender = *self.senders.get(&message)?;
         let accepted_counts = self.accepted_counts.entry(node).or_default();
@@ -52,7 +50,6 @@ impl Repetitions {
             from_sender: accepted_counts[&sender],
             from_anyone: accepted_counts.values().sum(),
         };
-        // Return here if this is the node's first acceptance of the message.
         let previous = self.latest.insert((node, message), current)?;
         let packet = self.describe_second_packet(message, previous, current);
         // Count the acceptances strictly between the two.

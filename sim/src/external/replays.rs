@@ -1,11 +1,5 @@
 //! Adds replay attacks to a plan, aimed at the packets that a program is most likely to forget after a crash
 //! or an expiry. Real processes run too slowly for random replays to find those packets.
-//!
-//! A [`ReplaySelection`] chooses among the packets that a node has accepted: the `latest` N of each sender,
-//! optionally also `older` ones, and optionally `altered` in a field that no signature covers.
-//!
-//! The *horizon* is `guarantee.horizon_ms`, the time for which a program promises to refuse replays. A
-//! horizon of 0 means for ever.
 
 use super::settings::{EXEC, sample};
 use crate::plan::check::MAX_RUN_US;

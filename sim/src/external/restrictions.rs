@@ -1,8 +1,7 @@
 //! Rejects the scenario keys and the plans that cannot work with an external program.
 //!
-//! Some faults never work, such as disk errors. Others need *tracing*, which means running the program under
-//! strace so that its file operations reach the simulated disk. The faults of the *gate*, the proxy between
-//! the replicas and their shared server, need `--server`.
+//! Some faults never work, such as disk errors. Others need tracing, because the simulated disk is not used
+//! without it. The faults of the gate need `--server`.
 
 use super::gate::faults;
 use super::settings::{can_be_positive, has_server, is_traced};
@@ -73,7 +72,6 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
 /// Otherwise returns the plan without those faults, because the inner protection checks it next and does not
 /// know them.
 pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
-    // `own` holds the fields that a protection adds to a plan.
     let PlanFields { server, call_latency_us, .. } =
         plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
     let Some(server) = server else {
@@ -118,7 +116,6 @@ pub fn check(plan: &Plan) -> Result<(), PlanError> {
         }
         ensure(is_traced() || !uses_disk(plan, fault), subject, NEEDS_TRACE)?;
     }
-    // `PutBack` restores a disk from an earlier copy.
     let restores_disk = || plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Act::PutBack(_))));
     ensure(is_traced() || !restores_disk(), "put-back", NEEDS_TRACE)
 }

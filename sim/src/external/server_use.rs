@@ -3,9 +3,6 @@
 //! It finds the causes that need no crash of the server: a race, or a replica that accepted without a reply.
 //! For the other cases, it gives [`history`](super::history) the server's file operations for each
 //! acceptance.
-//!
-//! A *request* is what the simulator asks of a replica, such as to decide one packet or to `open` at a boot.
-//! A *call* is what the replica sends to the server while it handles a request.
 
 use super::event::{ProgramEvent, Step};
 use super::losses::RequestWork;

@@ -47,7 +47,7 @@ pub fn take_all() -> impl Iterator<Item = Session> {
 }
 
 impl Session {
-    /// Starts the process on the files in `contents`. [`Launch`] describes the other arguments.
+    /// Starts the process on the files in `contents`.
     pub fn start(
         &mut self,
         program: &ExternalProgram,

@@ -47,7 +47,6 @@ pub fn has_server() -> bool {
 
 /// Samples a key that has one value per plan. Every call returns the same value.
 pub fn sample<T: TryFrom<i64>>(draft: &Draft, key: &Key) -> T {
-    // Each call starts the key's own seeded random stream from the beginning.
     let mut random_stream = draft.dice(key.path, 0);
     draft.roll(key, &mut random_stream)
 }

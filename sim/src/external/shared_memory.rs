@@ -97,7 +97,6 @@ impl Drop for SharedMemory {
     fn drop(&mut self) {
         for object in &self.owned {
             object.remove();
-            // The workspace tracks the claims of all nodes, and must forget this one.
             workspace::release(object);
         }
     }

@@ -18,14 +18,14 @@ pub struct Wire {
     pub to: u16,
     /// The packet's sequence number.
     pub number: u64,
-    /// Whether the program chose the number itself, because it declared `sends` at its start.
+    /// Whether the program chose the number itself, because it declared `sends`.
     pub sends: bool,
     /// The sender's wall clock when it sent the packet.
     pub stamp_ms: u64,
     /// The token of the challenge that this packet answers.
     pub token: Option<u64>,
-    /// The *stable id* of its message, which stays the same when the sender retries the message in a new
-    /// packet. `None` unless the program declared `retries` at its start.
+    /// The id of its message, which stays the same when the sender retries the message in a new packet.
+    /// `None` unless the program declared `retries` at its start.
     pub message: Option<u64>,
     /// The field that no signature covers. It is 0 unless an attacker has altered it.
     pub unsigned: u8,

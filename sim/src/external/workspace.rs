@@ -3,9 +3,6 @@
 //!
 //! All parallel runs share one [`Workspace`]. It also keeps the [`Watchdog`] informed, which cleans up if
 //! this process is killed.
-//!
-//! The child processes are the external programs that `groundhog exec` tests. They run under strace, whose
-//! *trace* lists their file operations. "The command" is this Groundhog process.
 
 use super::shared_memory::SharedObject;
 use super::watchdog::Watchdog;
@@ -26,7 +23,7 @@ struct Workspace {
     directory_count: u64,
     /// The process groups of the running programs.
     groups: Vec<Pid>,
-    /// The shared memory that existed before the command, which it must not remove.
+    /// The shared memory that existed before Groundhog started, which it must not remove.
     preexisting: SortedSet<SharedObject>,
     /// The shared memory that belongs to running nodes.
     claimed: SortedSet<SharedObject>,
@@ -72,7 +69,7 @@ pub(super) fn open() -> io::Result<PathBuf> {
 }
 
 /// Registers a file in `/dev/shm` or a System V object for removal, because it would outlive its process.
-/// Returns false if the object is older than the command, or another node has claimed it.
+/// Returns false if the object existed before Groundhog started, or another node has claimed it.
 pub(super) fn claim(object: &SharedObject) -> bool {
     let claimed = with_workspace(|workspace| {
         let is_new = !workspace.preexisting.contains(object) && workspace.claimed.insert(object.clone());

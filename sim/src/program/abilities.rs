@@ -67,8 +67,7 @@ impl Abilities {
         self.expected_refusals.contains(&reason) || (reason == WITHHELD && self.number_bits.is_some())
     }
 
-    /// The kinds of attack (topics) that cannot be tested, because the program has not made the declaration
-    /// that they need.
+    /// The topics that cannot be tested, because the program has not made the declaration that they need.
     pub(super) fn undeclared_topics(&self) -> impl Iterator<Item = Topic> {
         let topics = [
             (Topic::Forgeries, self.forge.is_some()),

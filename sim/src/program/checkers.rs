@@ -22,8 +22,8 @@ use std::sync::Arc;
 pub(super) struct ProgramMonitor {
     plan: Arc<Plan>,
     checkers: Checkers<Box<dyn Invariant>>,
-    /// Violations found in observations, which are values that a node shows to the invariants without
-    /// recording an event. They are reported with the next event, which gives them a line in the timeline.
+    /// Violations found in observations. They are reported with the next event, which gives them a line in
+    /// the timeline.
     unreported: Vec<Violation>,
     totals: RunTotals,
     /// Whether each message has been delivered, or why it was lost.
@@ -35,7 +35,7 @@ pub(super) struct ProgramMonitor {
     refusals_by_reason: BTreeMap<&'static str, u64>,
     /// The latency of each message's first delivery.
     latency: Latency,
-    /// Counts the kinds of attack and fault (*topics*) that reached the program, if the run reports them.
+    /// `None` unless the run reports its topics.
     tested_topics: Option<TestedTopics>,
 }
 
@@ -70,7 +70,6 @@ impl ProgramMonitor {
         match event.seen::<NodeEvent>() {
             Some(NodeEvent::Acted { message, intended_ns, sent_ns, .. }) => {
                 self.totals.arrived += 1;
-                // `dispatch` marks the message as delivered, and returns false if it already was.
                 let is_first_delivery = self.statuses.get_mut(message).is_some_and(DeliveryStatus::dispatch);
                 if is_first_delivery {
                     let SimTime(now_ns) = at;
@@ -108,7 +107,6 @@ impl Monitor for ProgramMonitor {
             tested_topics.event(event);
         }
         match *event {
-            // The workload requests a message, which is `Unexplained` until it is delivered or lost.
             Event::Intended { message, .. } => *self.statuses.entry(message) = DeliveryStatus::Unexplained,
             Event::NotSent { message, cause, .. }
             | Event::FrameLost { message: Some(message), cause, .. } => self.record_loss(message, cause),
@@ -121,7 +119,6 @@ impl Monitor for ProgramMonitor {
     }
 
     fn observation(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
-        // A `TopicReport` is for `tested_topics` if the run has them. Any other value goes to the invariants.
         match (&mut self.tested_topics, value.downcast_ref::<TopicReport>()) {
             (Some(tested_topics), Some(report)) => tested_topics.report(node, report),
             _ => self.checkers.observe(&(node, value), &(at, view), &mut self.unreported),

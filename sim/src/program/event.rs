@@ -1,8 +1,5 @@
 //! [`NodeEvent`], which records what a program decided about a packet. `Peer` emits these events, and
 //! invariants read them with `event.seen::<NodeEvent>()`.
-//!
-//! In the `events!` declaration, each variant has the number that identifies it in fingerprints and its word
-//! in timelines.
 
 use crate::ledger::event::{Copy as CopyLabel, Event, Observation};
 use crate::ledger::names::Names;
@@ -12,13 +9,11 @@ use crate::units::{Lane, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::{NodeLookup, Reported};
 use std::fmt;
 
-/// The note that a packet was handed to the program. A guarantee may have a *horizon*: a limited time for
-/// which a message must not be acted on again. The checker needs this note to know when the horizon starts,
-/// so it is recorded only for such a guarantee.
+/// The note that a packet was handed to the program. It starts the horizon of a guarantee, so it is recorded
+/// only if there is one.
 pub(super) const TAKEN: &str = "packet-taken";
 
-/// The note that a *challenge* has asked the sender for a retry. A challenge refuses a packet and sends a
-/// token, which the retry must echo.
+/// The note that a challenge has asked the sender for a retry.
 pub(super) const RETRY_REQUESTED: &str = "challenge-awaits-retry";
 
 groundhog_engine::events! {
@@ -61,13 +56,11 @@ impl NodeEvent {
 }
 
 impl Observation for NodeEvent {
-    /// The node and the boot in which the event occurred.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         let EventContext { node, life, .. } = self.context();
         (Some(node), Some(life))
     }
 
-    /// The message that the event delivers to the application, if any.
     fn dispatched(&self) -> Option<MessageId> {
         let Self::Acted { message, .. } = *self else { return None };
         Some(message)
@@ -75,7 +68,6 @@ impl Observation for NodeEvent {
 }
 
 impl Reported for NodeEvent {
-    /// Writes the text that follows the event's word in a timeline.
     fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         let EventContext { message, copy, .. } = self.context();
         let copy = CopyLabel(copy);
@@ -101,7 +93,7 @@ impl Subjects for MessageRoutes {
     /// The route of the event's message, or an empty slice if it concerns none.
     fn of(&mut self, _: SimTime, event: &Event<'_>, _: &Names) -> &[Subject] {
         let message = match *event {
-            // The workload requests a message. This is always the message's first event.
+            // This is always the message's first event.
             Event::Intended { message, node, to, .. } => {
                 // Programs have no lanes, so every route uses lane 0.
                 self.routes.insert(message, Subject { origin: node, destination: to, lane: Lane(0) });

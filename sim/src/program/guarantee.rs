@@ -78,7 +78,7 @@ pub(super) enum HorizonStart {
 pub(super) enum NewPackets {
     /// It must accept the packet.
     Accept,
-    /// After a boot it may *challenge* the packet: ask the sender to retry with a token.
+    /// It may challenge the packet after a boot.
     Challenge,
     /// It may refuse the packet.
     MayRefuse,
@@ -121,12 +121,10 @@ impl Guarantee {
     /// Samples the keys in `section` and stores the result in the plan, unless it is the default.
     pub fn generate(draft: &mut Draft, section: &Section) -> Self {
         let guarantee = Self::from_keys(|key| {
-            // `roll` samples the key, from a random stream named after it.
             if has_key(section, key) { draft.roll(key, &mut draft.dice(key.path, 0)) } else { key.default }
         });
         if guarantee != Self::default() {
             draft.check_dependencies(DEPENDENCIES);
-            // `own` is the protection's part of the plan, which is stored as JSON.
             draft.own = Entry::of(&PlanFields { guarantee, ..PlanFields::default() });
         }
         guarantee

@@ -1,9 +1,8 @@
 //! The trait for writing a program's invariants.
 //!
-//! A [`Judge`] reads the events of a run and reports through a [`Found`]: violations, and the *cases* that it
-//! checked or had to skip. [`judged`] wraps it as an [`Invariant`], which keeps the counts on its behalf. The
-//! wrapper also stores what the nodes have declared: their names for messages, and their `Abilities`, which
-//! list the reasons for which they may rightly refuse a new message.
+//! A [`Judge`] reads the events of a run and reports through a [`Found`]: violations, and the cases that it
+//! checked or had to skip. [`judged`] wraps it as an [`Invariant`], which keeps the counts and what the nodes
+//! have declared.
 
 use super::Abilities;
 use super::prelude::*;
@@ -272,7 +271,6 @@ impl<J: Judge> Invariant for Judged<J> {
         view: &dyn View,
         violations: &mut Vec<Violation>,
     ) {
-        // Declarations are stored for `Found`. All other observations go to the judge.
         if let Some(abilities) = value.downcast_ref::<Abilities>() {
             self.declarations.abilities.insert(node, abilities.clone());
         } else if let Some(MessageName { message, name }) = value.downcast_ref() {

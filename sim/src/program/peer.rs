@@ -1,8 +1,6 @@
 //! [`Peer`], a program's handle to its node.
 //!
-//! It wraps the simulator's [`Node`] and forwards sends and decisions to the `transport` module. Two calls
-//! reach the simulated [`World`]: `shared().with(..)` always runs its closure, and `alive(..)` does nothing
-//! and returns `None` once this boot has crashed. `World::record_event` records an event.
+//! It wraps the simulator's [`Node`] and forwards sends and decisions to the `transport` module.
 
 use super::attacks::forgeries::{Forgery, ForgeryStage};
 use super::attacks::retries;
@@ -92,8 +90,7 @@ impl Peer {
     /// This node's signing key, which is the same in every boot.
     pub fn key_pair(&self) -> KeyPair {
         let seed = self.node.shared().with(|world| world.plan.seed);
-        let account_key_number = 0;
-        key_pair(seed, self.id(), account_key_number)
+        key_pair(seed, self.id(), 0)
     }
 
     /// The public identity (DID) that belongs to a node's [`key_pair`](Self::key_pair).

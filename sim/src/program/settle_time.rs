@@ -14,12 +14,10 @@ const VERIFICATIONS_PER_MESSAGE: u64 = 2;
 /// Bytes that a packet has in addition to its payload, such as names, numbers and a signature.
 const OVERHEAD_BYTES: u64 = 1_024;
 
-/// All bursts of the plan. A burst is `count` packets to one node, `every_us` apart. A replay, forgery, retry
-/// or race counts as a burst of one packet.
+/// All bursts of the plan. A replay, forgery, retry or race counts as a burst of one packet.
 fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
     plan.actions.iter().filter_map(|action| match ParsedAction::parse(&action.act).ok()? {
         ParsedAction::Send(burst) => Some((action, burst)),
-        // A burst of messages whose packet numbers skip ahead.
         ParsedAction::NumberGaps { to, count, every_us } => {
             Some((action, Burst { to, count, every_us, bytes: 0 }))
         }

@@ -1,9 +1,8 @@
 //! Counts the attacks and faults that really reached a program, for the `not tested` line of a pass.
 //!
-//! A [`Topic`] is one kind of attack or fault, such as a replay after a crash. Planning it is not enough:
-//! most topics count only when a node decides a packet that exercises them. To tell what a replay exercises,
-//! the node's [`NodeHistory`] is compared with the one saved when it accepted the original. A topic is *ruled
-//! out* if this run cannot test it. A node *decides* a packet when it accepts or refuses it.
+//! Planning a [`Topic`] is not enough: most count only when a node decides a packet that exercises them. To
+//! tell what a replay exercises, the node's [`NodeHistory`] is compared with the one saved when it accepted
+//! the original.
 
 use super::CHALLENGE;
 use super::guarantee::Guarantee;
@@ -68,8 +67,8 @@ impl TestedTopics {
         if server.is_some() {
             tested.rule_out(Topic::ClientTimeouts);
         }
-        // The horizon is how long the program must refuse replays, and 0 means forever. An external program
-        // with a finite horizon may expire old messages on a real timer, which the simulation cannot trigger.
+        // An external program with a finite horizon may expire old messages on a real timer, which the
+        // simulation cannot trigger.
         if plan.protection.is_external() && Guarantee::of(plan).horizon_ms > 0 {
             tested.rule_out(Topic::RealTimers);
         }
@@ -165,12 +164,10 @@ impl TestedTopics {
     fn count_genuine(&mut self, node: NodeId, packet: &Packet) {
         let message = packet.sent.message;
         let first_sender = *self.first_senders.entry(node).or_insert(packet.sent.sender);
-        // Copy 0 is the original.
         self.nodes[node.index()].new_packets += u64::from(packet.copy == 0);
         self.count_if(Topic::SeveralSenders, packet.sent.sender != first_sender);
         self.count_if(Topic::Reordering, !packet.in_order && !message.is_repeat);
         self.count_if(Topic::Retries, message.is_repeat && self.accepted.contains_key(&(node, message.id)));
-        // `skip_to` is set if the sender's numbering jumps ahead at this message.
         self.count_if(Topic::NumberGaps, message.skip_to.is_some());
     }
 
@@ -196,7 +193,6 @@ impl TestedTopics {
     /// Counts the disk faults of all boots, and adds the counts to the outcome.
     pub fn finish(mut self, view: &dyn View, outcome: &mut Outcome) {
         for node in (0..).map(NodeId).take(self.nodes.len()) {
-            // `Life(0)` selects all effects since the node's first boot.
             for effect in view.damage_read(node, Life(0)) {
                 self.count_if(Topic::Corruption, effect.cause == EffectCause::FlippedBit);
             }

@@ -3,9 +3,6 @@
 //! A [`Message`] is the workload's request to send something. The program encodes it as bytes, which arrive
 //! as a [`Packet`]. The simulator passes a [`Sent`] record alongside the bytes, so it can tell which message
 //! a packet holds without parsing it.
-//!
-//! A program *challenges* a packet by returning a token instead of deciding. The sender then retries the
-//! message with that token.
 
 use crate::units::{FrameNumber, Life, MessageId, NodeId, SimTime};
 use crate::world::network::REPLAYED;

@@ -1,5 +1,4 @@
-//! The [`Host`] of a second engine that a node runs only to probe it, that is, to call it directly with
-//! edge-case input.
+//! The [`Host`] of a second engine that a node runs only to probe it.
 //!
 //! The second engine shares the node's clocks, tasks and disk. Only its reports are treated differently.
 

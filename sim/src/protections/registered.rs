@@ -60,8 +60,7 @@ pub fn all() -> &'static [Protected] {
     *lock_list()
 }
 
-/// Concatenates what `select` returns for each protection's [`Vocabulary`] (its keys, invariants and bugs),
-/// without duplicates.
+/// Concatenates what `select` returns for each protection's [`Vocabulary`], without duplicates.
 fn union<T: PartialEq>(select: impl Fn(&Vocabulary) -> Vec<T>) -> Vec<T> {
     let mut items = Vec::new();
     for item in all().iter().flat_map(|protection| select(protection.vocabulary())) {

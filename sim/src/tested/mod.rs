@@ -1,10 +1,9 @@
 //! Finds the attacks and faults that a passing run left untested, for the `not tested` line of reports.
 //!
-//! A [`Topic`] is something that a run may leave untested, and its *remedy* is the advice on how to test it.
-//! Most topics are a kind of attack or fault. A run counts how often each of these really reached the
-//! program, and marks it as *unavailable* if the program, or the way in which it is run, rules it out. The
-//! counts are metrics, so reports add them up over seeds, and [`Tested::untested`] lists the topics that no
-//! seed tried.
+//! A [`Topic`] is something that a run may leave untested. Most topics are a kind of attack or fault. A run
+//! counts how often each of these really reached the program, and marks it as unavailable if the program, or
+//! the way in which it is run, rules it out. The counts are metrics, so reports add them up over seeds, and
+//! [`Tested::untested`] lists the topics that no seed tried.
 //!
 //! A *caveat* is a topic that no run can try, such as a clock that is not simulated. Only certain programs
 //! have it, so it has no count, and is listed only if a run has marked it as unavailable.
@@ -136,7 +135,6 @@ impl Tested {
     pub fn untested(&self, caller: Caller) -> Vec<Untested> {
         let mut untested = Vec::new();
         for &topic in Topic::ALL {
-            // `Topic::Sweep` is a crash at every file operation, which the `sweep` command itself tests.
             let is_tested_by_caller = caller == Caller::Sweep && topic == Topic::Sweep;
             if self.is_untried(topic) && !is_tested_by_caller {
                 let remedy = self.remedy(topic, caller);

@@ -1,9 +1,8 @@
-//! Writes the remedies in the `not tested` line of a summary. That line lists each [`Topic`] (an attack or a
-//! fault) that no run tried, and a *remedy* tells the user how to enable one.
+//! Writes the remedies in the `not tested` line of a summary, which tell the user how to enable a [`Topic`]
+//! that no run tried.
 //!
 //! A remedy uses the interface that the user has, such as `--set` flags or `SimTest` calls. It also depends
-//! on whether the program is external (run by `groundhog exec` in another process) or implements `Program` in
-//! Rust.
+//! on whether the program is external or written in Rust.
 
 use super::{MAX_LONG_RUN_MESSAGES, Topic};
 
@@ -126,7 +125,6 @@ pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: boo
         Topic::Sweep => "sweep SCENARIO".to_owned(),
         Topic::DiskErrors if is_external => "not supported".to_owned(),
         Topic::AlteredReplays if !is_external => format!("implement Program::altered, then {keys}"),
-        // `skip_to` is the field of a send request that asks the program to raise its counter.
         Topic::NumberGaps => format!("obey skip_to, then {keys}"),
         // The topic is replays to nodes other than the original receiver, which not every protection must
         // refuse.

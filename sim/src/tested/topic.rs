@@ -1,9 +1,4 @@
-//! The list of attacks and faults (*topics*) that the `not tested` line of a report can name.
-//!
-//! Runs count how often they try most topics, and a topic is untested while its count is 0. Two kinds are not
-//! counted. A *caveat* is a gap that only certain programs have, such as a clock that is not simulated.
-//! `LongerRuns` can never be covered, because a replay could always come later still. It is listed instead of
-//! `LongRuns` once that has been tried.
+//! The attacks and faults that the `not tested` line of a report can name.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,10 +1,7 @@
-//! The real TCP connections that one boot of a replica makes to the gate, which is the proxy in front of the
-//! shared server.
+//! The real TCP connections that one boot of a replica makes to the gate.
 //!
 //! What the replica writes to a connection is sent to the server as a [`Call`], and the server's replies are
 //! written back. Nothing here waits: [`replica`](super::replica) decides when each step happens.
-//!
-//! A *request* is what Groundhog asks of the replica, such as to decide one packet. It can take many calls.
 
 use super::socket::{Received, Socket};
 use super::{Call, ConnectionId, Gate, with_peer_gate};

@@ -1,7 +1,5 @@
 //! The faults between the replicas and their server: outages, lost replies and slow calls.
 //!
-//! The *gate* is the simulator's proxy between the replicas of an external program and their shared server.
-//!
 //! A plan stores each [`GateFault`] as JSON in a `FaultKind::Own`. The world calls [`begin`] and [`end`], and
 //! in between the [`Gate`] consults the fault for every connection, call and reply.
 
@@ -105,8 +103,7 @@ pub fn end(world: &World, index: usize) {
 pub(super) fn loses_reply(world: &mut World, replica: NodeId) -> bool {
     let Some(index) = with_gate(world, |gate| gate.count_reply(replica)) else { return false };
     // The fault has now had an effect, so it belongs in the outcome.
-    let is_without_effect = false;
-    world.set_fault_without_effect(world.plan.faults[index].id, is_without_effect);
+    world.set_fault_without_effect(world.plan.faults[index].id, false);
     world.end_fault(index);
     true
 }

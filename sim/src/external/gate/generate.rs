@@ -2,12 +2,6 @@
 //!
 //! Each attack or fault is aimed at one message of the workload, its [`Target`], so that it meets a call to
 //! the server.
-//!
-//! The [`Draft`] is the plan being generated, and its `chaos_us` is the end of the period with faults.
-//! [`Dice`] is a seeded random stream, with which `draft.roll` samples a scenario key.
-//!
-//! The *gate* carries the calls between the replicas and the server, and a `GateFault` disturbs them. The
-//! guarantee has the scope `group` if all replicas together may act on a message only once.
 
 use super::faults::GateFault;
 use crate::external::settings::{can_be_positive, sample};
@@ -62,7 +56,6 @@ struct Target {
 /// Adds the server's node. Call this first, so that the faults of disks and clocks and the crashes can be
 /// aimed at it.
 pub fn add_server(draft: &mut Draft) {
-    // `draft.more` lists the nodes that are added to the scenario's own.
     let node_count = draft.scenario.nodes as usize + draft.more.len();
     let server = NodeId(node_count as u16);
     draft.more.push(server);
@@ -79,7 +72,6 @@ pub fn add_server(draft: &mut Draft) {
 pub fn add_attacks_and_faults(draft: &mut Draft) {
     let Some(server) = draft.server else {
         let keys: Vec<&str> = ServerKeys::SECTION.keys.iter().map(|key| key.path).collect();
-        // Warns about each of these keys that the scenario has set.
         return draft.report_unused(&keys, "pass --server COMMAND");
     };
     let call_latency_us = sample(draft, &SERVER.latency_us);
@@ -151,7 +143,6 @@ fn pick_targets(draft: &Draft, key: &Key) -> Vec<(Target, Dice)> {
         let sent_us = action.at_us.saturating_add(offset_us).min(draft.chaos_us - 1);
         Some((Target { from: action.node, to: burst.to, sent_us }, dice))
     };
-    // The purpose keeps these random streams independent of those of other keys.
     let purpose = key.path;
     let count = draft.count(key, purpose);
     let random_streams = draft.random_streams(count, purpose);
@@ -173,7 +164,6 @@ fn add_race(draft: &mut Draft, Target { from, to, sent_us }: Target, dice: &mut 
 fn add_lasting_fault(draft: &mut Draft, target: Target, fault: GateFault, dice: &mut Dice) -> u64 {
     let lasts_ms = draft.roll(&SERVER.lasts_ms, dice);
     let span = draft.span_from(target.sent_us, lasts_ms);
-    // Warns if the span had to be shortened to fit into the period with faults.
     let span = draft.report_if_shortened(&SERVER.lasts_ms, lasts_ms, span);
     draft.fault_within(span, FaultKind::Own(Entry::of(&fault)));
     span.from_us

@@ -1,7 +1,6 @@
 //! A queue whose items arrive at given simulated times, for one waiting task.
 //!
-//! The [`Gate`] is the simulated network between the replicas and their shared server. It has one mailbox for
-//! the calls to the server, and one for the replies to each replica.
+//! The [`Gate`] has one mailbox for the calls to the server, and one for the replies to each replica.
 
 use super::{Gate, with_peer_gate};
 use crate::program::Peer;

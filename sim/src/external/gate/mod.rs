@@ -50,7 +50,7 @@ struct Call {
     bytes: Vec<u8>,
     /// Whether the replica has closed its side of the connection.
     is_last: bool,
-    /// The message of the packet that the replica was *deciding*, that is, about to accept or refuse.
+    /// The message of the packet that the replica was deciding.
     message: Option<MessageId>,
 }
 
@@ -75,7 +75,6 @@ enum ToReplica {
 
 /// The path between one replica and the server. Each direction keeps its order.
 struct Route {
-    /// The seeded random stream from which latencies are sampled.
     latencies: Dice,
     /// When the latest call and the latest reply arrive. Later ones must not overtake them.
     last_call_due: SimTime,
@@ -101,7 +100,7 @@ pub(super) struct Gate {
     calls: Mailbox<ToServer>,
     /// Indexed by node.
     routes: Vec<Route>,
-    /// The connections that no fault has broken.
+    /// The connections that no fault has broken, and that at least one side keeps open.
     intact: SortedSet<ConnectionId>,
     /// The number of connections so far, which numbers the next one.
     connection_count: u64,
@@ -118,7 +117,7 @@ pub(super) fn with_gate<T>(world: &World, action: impl FnOnce(&mut Gate) -> T) -
     })
 }
 
-/// Like [`with_gate`], for a node's task. A `Peer` is such a task's handle to the simulation.
+/// Like [`with_gate`], for a node's task.
 fn with_peer_gate<T>(peer: &Peer, action: impl FnOnce(&mut Gate) -> T) -> T {
     with_world(peer, |world| with_gate(world, action))
 }
@@ -183,7 +182,6 @@ impl Gate {
         if !self.intact.contains(&call.connection) {
             return;
         }
-        // `delay_ns` is the extra latency from the active faults that slow this replica's calls.
         let arrival = self.sample_arrival(replica).plus_ns(self.delay_ns(replica));
         let route = self.route(replica);
         route.calls_in_flight += 1;

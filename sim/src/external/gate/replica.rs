@@ -1,12 +1,7 @@
 //! A replica's side of the gate. While the replica waits for the server or for a timer, the rest of the
 //! simulation runs.
 //!
-//! The *gate* stands between the replicas and their shared server, and carries their traffic in simulated
-//! time. It listens on each replica's `{port}`, and keeps that replica's state in a *route*. A *request* is
-//! what the simulator asks of the replica's program, such as to decide a packet. A *call* is what the program
-//! sends to the server. A `Boot` holds the program's real process and the mirror of its files.
-//!
-//! The replica runs in *turns*, each until all of its threads are blocked ([`TurnEnd::Asleep`]). After each
+//! The replica runs in turns, each until all of its threads are blocked ([`TurnEnd::Asleep`]). After each
 //! turn, its file operations are applied to the simulated disk, and what it has written to its sockets is
 //! sent as calls. A *delivery*, which is a reply or the news of a broken connection, starts the next turn.
 //!
@@ -52,7 +47,6 @@ struct CurrentRequest {
 
 /// Schedules the turns of one boot of a replica.
 pub struct Replica {
-    /// The simulated node that runs this replica.
     peer: Peer,
     connections: Connections,
     /// The message of the packet that the replica is deciding.
@@ -243,8 +237,6 @@ impl Replica {
         loop {
             let turn = boot.with_process(Process::take_turn)?;
             let is_answered = matches!(turn.end, TurnEnd::Answered(_));
-            // Apply the turn's file operations to the simulated disk. An answer also reports the request's
-            // work on that disk.
             boot.mirror.apply(&turn.batch, is_answered).await?;
             let connection_attempts = boot.with_process(|process| Ok(process.take_connection_attempts()))?;
             if connection_attempts > 0 && !self.connections.is_listening() {

@@ -1,15 +1,10 @@
 //! One boot of the shared server.
 //!
-//! The *gate* is the proxy between the replicas and the server. It opens a real connection to the server for
-//! each connection of a replica, and passes on one *call* (the bytes of a request) at a time. The server then
-//! runs for one *turn*, until all of its threads are blocked.
+//! The gate opens a real connection to the server for each connection of a replica, and passes on one call at
+//! a time. The server then runs for one turn.
 //!
-//! The server's *trace*, the log of its system calls, gives the file operations of each turn as a `Batch`.
-//! They are repeated on the simulated disk, and a reply leaves once those that preceded it have completed.
-//! The replica thus waits for the simulated disk as it would for a real one.
-//!
-//! A connection is *intact* until a fault breaks it or both sides have closed it. On a call or a reply,
-//! `is_last` means that its sender has closed its side.
+//! The file operations of the turn are repeated on the simulated disk, and a reply leaves once those that
+//! preceded it have completed. The replica thus waits for the simulated disk as it would for a real one.
 
 use super::socket::{Received, Socket};
 use super::{Call, ConnectionId, ToReplica, ToServer, faults, mailbox, with_peer_gate};
@@ -78,7 +73,6 @@ impl Server {
                     self.take_turn().await?;
                 }
                 ToServer::Broken(_) => {}
-                // A tick lets the timers of the server run while a call is still unanswered.
                 ToServer::Tick => self.run_timers().await?,
             }
         }
@@ -136,8 +130,7 @@ impl Server {
     /// Reports that the server gets a call which `replica` made while deciding `message`.
     fn report_message_reached(&self, replica: NodeId, message: MessageId) {
         let peer = &self.boot.peer;
-        // The invariants must know that the server may now have a record of the message. `alive` skips the
-        // report if the server has crashed.
+        // The invariants must know that the server may now have a record of the message.
         peer.node.alive(|world| world.observe(replica, &ServerAccess::Reached(message)));
         if with_peer_gate(peer, |gate| gate.is_racing(replica, message)) {
             peer.observe(&TopicReport::Tried(Topic::Races));
@@ -181,15 +174,12 @@ impl Server {
         for PendingReply { position, connection, bytes, is_last } in replies {
             let operations = batch.operations.drain(..position - applied_count).collect();
             applied_count = position;
-            // `mirror` applies the operations to the simulated disk. `is_answered` tells it that a reply
-            // follows them, so that a report can name the answered request whose work a crash has lost.
             let is_answered = !bytes.is_empty();
             self.boot.mirror.apply(&Batch { operations, ..Batch::default() }, is_answered).await?;
             self.reply(connection, bytes, is_last);
         }
         // No reply follows the remaining operations.
-        let is_answered = false;
-        self.boot.mirror.apply(&batch, is_answered).await?;
+        self.boot.mirror.apply(&batch, false).await?;
         // Forget the connections that both sides have closed.
         for (connection, _) in self.upstreams.remove_matching(|_, upstream| upstream.socket.is_finished()) {
             with_peer_gate(&self.boot.peer, |gate| gate.intact.remove(&connection));

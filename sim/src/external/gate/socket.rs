@@ -1,5 +1,4 @@
-//! The gate's end of a real TCP connection. The *gate* carries the connections between replicas and their
-//! shared server.
+//! The gate's end of a real TCP connection.
 //!
 //! The socket never blocks. The process at the other end runs only while Groundhog reads its trace, so it
 //! could not end the wait.

@@ -1,6 +1,6 @@
 //! Classifies every Linux system call that can store or flush state. This table decides what strace traces
-//! and how the recorder, which turns the trace into file operations, handles each call. Tests compare it with
-//! the kernel's list of calls and with the manual.
+//! and how the recorder handles each call. Tests compare it with the kernel's list of calls and with the
+//! manual.
 
 use crate::sorted::SortedMap;
 use std::sync::LazyLock;

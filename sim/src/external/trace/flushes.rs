@@ -1,15 +1,10 @@
 //! Records `fsync`, `msync` and the other flushes.
 //!
-//! The [`Recorder`] follows the system calls of an external program. It collects the file operations between
-//! two answers of the program in a *batch* (unrelated to a group commit), for the simulated disk. These
-//! handlers turn each flush into [`Operation`]s of that batch. A call that makes nothing durable becomes an
-//! [`Operation::FalseFlush`], so that a failure report can point it out.
+//! The [`Recorder`] turns each flush into [`Operation`]s of the current batch. A call that makes nothing
+//! durable becomes an [`Operation::FalseFlush`], so that a failure report can point it out.
 //!
 //! A flush is recorded when it ends, but covers only the operations that ended before it began. If another
 //! thread changes the path meanwhile, the flush is therefore inserted before that change.
-//!
-//! A `Task` is a traced thread. `self.directory` tracks the files on the node's disk, and its `id` method
-//! returns the file at a path, or `None` for a missing path or a directory.
 
 use super::Recorder;
 use super::memory::pages;
@@ -28,7 +23,6 @@ fn file_system_id(path: &Path) -> Option<u64> {
 impl Recorder {
     /// Records a flush that has ended.
     pub(super) fn flush(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
-        // `flush_starts` holds the length that the batch had when the call began.
         let start = self.flush_starts.remove(&call.thread).unwrap_or(self.batch.operations.len());
         let flushes = match call.name {
             "msync" => self.mapped_flushes(task, call)?,
@@ -122,7 +116,6 @@ impl Recorder {
             let length = self.directory.length(name);
             // The last page can extend beyond the end of the file.
             let range = region.offsets().start.min(length)..region.offsets().end.min(length);
-            // Only a shared mapping of a file that was opened for writing `can_flush`.
             let flush = if !call.has_flag("MS_SYNC") {
                 Operation::FalseFlush { path, call: "msync without MS_SYNC" }
             } else if !region.can_flush {

@@ -1,7 +1,7 @@
 //! The handlers of the [`Recorder`] for `mmap` and `mremap`.
 //!
-//! A mapping changes no file by itself. It is recorded in the address space of the calling thread (the
-//! `Task`), so that a later msync can be traced back to a range of a file.
+//! A mapping changes no file by itself. It is recorded in the address space of the calling thread, so that a
+//! later msync can be traced back to a range of a file.
 
 use super::Recorder;
 use super::memory::{Region, pages};

@@ -1,4 +1,4 @@
-//! Observes a program's file operations and standard output with strace.
+//! Observes a program's file operations and standard output in its *trace*, the output of strace.
 //!
 //! [`calls`] lists the system calls to trace, and [`parse`] reads each line that strace prints. [`tasks`] and
 //! [`memory`] reconstruct the kernel state that the lines leave implicit. The [`Recorder`] then turns each
@@ -47,9 +47,6 @@ const FILE_FLUSHES: [&str; 2] = ["fsync", "fdatasync"];
 pub(super) fn strace(output: &Path, flushes_are_free: bool, options: &[OsString]) -> Command {
     // The `?` makes strace ignore a call that it or this architecture lacks.
     let call_set = |names: &[&str]| format!("?{}", names.join(",?"));
-    // strace prints the traced calls. These are all but the harmless ones and the `Compared` ones, whose
-    // changes are found by comparing the real directory with the trace. strace makes the refused calls fail
-    // and the skipped ones succeed, both without executing them.
     let traced = calls::names(|class| !matches!(class, Class::Compared | Class::Harmless));
     let refused = calls::names(|class| class == Class::Refused);
     let mut skipped = calls::names(|class| matches!(class, Class::Skipped | Class::Modelled(Model::Flush)));
@@ -80,11 +77,8 @@ pub(super) fn check_available() -> Result<(), String> {
     if !cfg!(target_os = "linux") {
         return Err("tracing needs Linux".to_owned());
     }
-    let flushes_are_free = false;
-    let probe = strace(Path::new("/dev/null"), flushes_are_free, &[])
-        .args(["/bin/sh", "-c", ":"])
-        .stdin(Stdio::null())
-        .output();
+    let probe =
+        strace(Path::new("/dev/null"), false, &[]).args(["/bin/sh", "-c", ":"]).stdin(Stdio::null()).output();
     let output = probe.map_err(|error| {
         format!(
             "cannot run strace: {error}. Install it with `apt-get install strace`, `dnf install strace` or `apk add strace`"

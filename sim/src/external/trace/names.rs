@@ -2,11 +2,6 @@
 //!
 //! A call within the node's disk becomes an [`Operation`]. A call elsewhere must be on an allowed path. A
 //! call that crosses the boundary cannot be modelled, and its error ends the run.
-//!
-//! The node's disk is the program's working directory. `path_on_disk` returns `None` for a path outside it,
-//! and `check_change` and `check_creation` fail unless the program may change such a path.
-//! `reject_unless_allowed` always fails here, because it is given a path on the disk. `self.directory` tracks
-//! the names on the disk. A `Task` is the traced thread that made the call.
 
 use super::Recorder;
 use super::parse::Call;

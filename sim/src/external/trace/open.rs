@@ -1,9 +1,8 @@
-//! Handles `open` and its variants for the [`Recorder`], which turns a program's strace output into
-//! operations on the simulated disk.
+//! The handler of the [`Recorder`] for `open` and its variants.
 //!
 //! Opening a file on the node's disk may create or truncate it, which becomes an [`Operation`]. For a file
-//! elsewhere, the handler only checks that the program may change it. Either way, the calling thread (the
-//! `Task`) gets a new descriptor.
+//! elsewhere, the handler only checks that the program may change it. Either way, the calling thread gets a
+//! new descriptor.
 
 use super::Recorder;
 use super::parse::{Call, Target, Value};
@@ -90,8 +89,7 @@ impl Recorder {
         Ok(None)
     }
 
-    /// Records the change, if any, that opening a file on the node's disk makes to it. `self.directory` holds
-    /// the files that exist according to the trace so far.
+    /// Records the change, if any, that opening a file on the node's disk makes to it.
     fn create_or_truncate(&mut self, path: String, flags: &OpenFlags) -> Result<(), String> {
         match self.directory.file(&path) {
             None if flags.creates || flags.is_unnamed => self.push(Operation::Create(path)),

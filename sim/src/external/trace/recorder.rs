@@ -47,7 +47,6 @@ pub struct Batch {
 /// Follows one boot of a program.
 pub struct Recorder {
     parser: Parser,
-    /// The state of each thread, such as its working directory and open descriptors.
     tasks: Tasks,
     /// The real directory that holds the node's disk.
     pub(super) root: PathBuf,
@@ -74,8 +73,7 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// `directory` holds the initial contents of `root`, and `port` is the port that replaces the placeholder
-    /// `{port}` in the program's command line.
+    /// `directory` holds the initial contents of `root`, and `port` is the value of `{port}`.
     pub fn new(
         root: PathBuf,
         directory: Directory,
@@ -118,7 +116,6 @@ impl Recorder {
 
     /// The operations since the previous call, followed by the changes made through memory mappings.
     pub fn take_operations(&mut self) -> Result<Batch, String> {
-        // Fail if the program has connected to an address that is not its own.
         self.sockets.confirm_connections()?;
         for write in self.mappings.changes(&self.root, &self.directory)? {
             self.push(write)?;
@@ -153,7 +150,6 @@ impl Recorder {
         }
         match (class, result.number()) {
             (Class::Modelled(model), Ok(number)) => self.apply_modelled(model, &task, call, result, number),
-            // The simulator has no model of this call, so the run may have to end as INCOMPLETE.
             (Class::Incomplete(condition), Ok(_)) => self.check_unmodelled(condition, &task, call),
             // Only `connect` matters when it fails. A non-blocking connection continues in the background,
             // and every attempt to reach the port that replaces `{port}` is counted.

@@ -2,9 +2,8 @@
 //! reaches state that a simulated crash cannot affect.
 //!
 //! These handlers of the [`Recorder`] remember the addresses that the node has bound, and check each
-//! destination against them. For the gate, the proxy between replicas and a shared server, they also note
-//! when the server listens on `{port}`, when a replica connects to it, and where each reply falls among the
-//! file operations. The recorder's `batch` collects those operations until its caller takes them.
+//! destination against them. For the gate, they also note when the server listens on `{port}`, when a replica
+//! connects to it, and where each reply falls among the file operations.
 
 use super::Recorder;
 use super::address::{Address, destinations, parse_port};
@@ -16,7 +15,7 @@ use std::path::PathBuf;
 /// The sockets of one boot. Each is known by its name in the trace, such as `socket:[7]`.
 #[derive(Default)]
 pub struct Sockets {
-    /// The port that replaces the placeholder `{port}` in the program's command line.
+    /// The value of `{port}`.
     reserved_port: Option<u16>,
     /// The latest address of each socket that was bound.
     bound: SortedMap<PathBuf, Address>,
@@ -105,7 +104,6 @@ impl Recorder {
         match call.name {
             "connect" => self.connect(task, call, result)?,
             "bind" => self.bind(socket, Address::parse(task, call.argument(1))?)?,
-            // A socket that was bound to port 0 has the address `Kernel` until this call shows its port.
             "getsockname" if self.sockets.bound.get(&socket) == Some(&Address::Kernel) => {
                 self.sockets.record_address(socket, Address::parse(task, call.argument(1))?);
             }

@@ -1,7 +1,7 @@
 //! The kernel state that the trace leaves implicit: each thread's working directory, descriptors, file
 //! offsets and mappings.
 //!
-//! As in Linux, a *task* is one thread. The recorder needs its state to find the file and the offset that a
+//! As in Linux, a task is one thread. The recorder needs its state to find the file and the offset that a
 //! call refers to.
 
 use super::memory::AddressSpace;
@@ -74,8 +74,6 @@ impl Task {
 
     /// The absolute path given by the directory descriptor at `index` and the argument after it.
     pub fn path_at(&self, call: &Call<'_>, index: usize) -> Result<PathBuf, String> {
-        // `target` is the path that strace prints for the descriptor. Without one, the path is resolved
-        // against the working directory.
         match call.argument(index).target() {
             Some(directory) => Ok(normalize(&directory.join(call.argument(index + 1).path()?))),
             None => self.path(call, index + 1),
@@ -84,7 +82,6 @@ impl Task {
 
     /// Applies a successful call that changes descriptors, offsets or the working directory.
     fn update(&self, call: &Call<'_>, result: u64) -> Result<(), String> {
-        // The open file, if the first argument is a known descriptor.
         let file = call.argument(0).number().ok().and_then(|descriptor| self.file(descriptor));
         match (call.name, file) {
             ("dup" | "dup2" | "dup3", file) => self.set_file(result, file),
@@ -159,8 +156,7 @@ impl Tasks {
         }
     }
 
-    /// Applies one line of the trace, and returns the task that made its call. strace splits an interrupted
-    /// call into two lines: only the first has `call.begins`, and only the second has `call.result`.
+    /// Applies one line of the trace, and returns the task that made its call.
     pub fn apply(&mut self, call: &Call<'_>) -> Result<Task, String> {
         let task = self.find_or_add(call.thread);
         let result = call.result.and_then(|result| result.number().ok());

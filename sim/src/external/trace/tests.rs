@@ -45,7 +45,6 @@ fn recorded(trace: &str) -> Result<Vec<String>, String> {
     recorder.take_operations()?;
     let mut steps = Vec::new();
     for line in trace.lines() {
-        // `record` returns the bytes that this line wrote to standard output.
         let stdout = recorder.record(&encoded(line))?;
         if !stdout.is_empty() {
             steps.extend(recorder.take_operations()?.operations.iter().map(Operation::to_string));

@@ -2,10 +2,6 @@
 //!
 //! A change to a file on the node's disk becomes an [`Operation`]. A file elsewhere is checked once, when it
 //! is opened for writing, and later writes to it are ignored.
-//!
-//! Each `Call` is a system call that strace has printed, and a `Task` is the thread or process that made it.
-//! `opened_path` gives the path on the node's disk to which a descriptor refers, or `None` for any other
-//! file.
 
 use super::parse::{Call, Value};
 use super::recorder::not_modelled;
@@ -136,7 +132,6 @@ impl Recorder {
         };
         match path {
             Some(path) => self.record_write(task, destination, path, bytes, Value::EMPTY),
-            // The destination is standard output, on which the program writes its answers.
             None => self.answers.append(&bytes),
         }
     }

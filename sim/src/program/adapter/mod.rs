@@ -3,9 +3,6 @@
 //! [`protected`] collects the program's keys, invariants and bugs in a `Vocabulary`. The callbacks then
 //! generate and validate plans, set up each run, and forward what happens in the run to the `transport`
 //! module.
-//!
-//! A `Guarantee` holds the keys of `[guarantee]`, which state what the program promises. Its `Abilities`
-//! declare what it supports, such as a way to forge its packets.
 
 mod own_keys;
 mod sections;
@@ -55,7 +52,6 @@ pub fn protected<P: Program>(program: P) -> Protected {
         // The shrinker edits a plan as JSON, so it must know which fields hold a node or a point in time.
         nodes: &["to", "from", "target", "server"],
         instants: &["taken_us"],
-        // `usual` lists the fields that the shrinker reduces towards a value other than 0.
         usual: &[("count", 1)],
         config: build_config::<P>(|key| key.default),
         // The shrinker may reset the program's own keys to their defaults, but must not reduce them.
@@ -84,7 +80,6 @@ fn all_invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn 
         if guarantee != Guarantee::default() || abilities.declares_anything() {
             *accepted = judged(AcceptedAsGuaranteed::default());
         }
-        // This bounds the share of messages that arrive but are never acted on.
         all.push(judged(RefusalBound::default()));
     }
     all.push(Box::<PerBoot<NoPanic>>::default());
@@ -110,25 +105,21 @@ fn account_of(plan: &Plan) -> AccountOf {
     Box::new(move |did| accounts.get(did).copied())
 }
 
-/// The id of the invariant that must detect an injected bug. `Detectors` can also name a second invariant,
-/// which reads the engine's reports, but `Program::BUGS` lists only one.
+/// The id of the invariant that must detect an injected bug.
 fn detected_by<P: Program>(bug: Bug) -> Detectors {
     let known = P::BUGS.iter().find(|(known, _)| *known == bug);
     (known.expect("the bug is in Program::BUGS").1, None)
 }
 
 /// Adapts a [`Program`] to the simulator's callbacks. The state of a run is a [`Transport`].
-///
-/// `draw` generates a plan, `at_rest_us` bounds the time at which its work ends, and `told` describes an
-/// action. `live` runs one boot, `act` executes an action, and `due` handles a timer.
 struct ProgramProtection<P> {
     program: Arc<P>,
     /// The keys of `[guarantee]` that the program's invariants read. There may be none.
     guarantee_keys: Section,
     /// Whether its scenarios have the common `[attacks]` section.
     has_attacks: bool,
-    /// Whether runs count the *topics*, or kinds of attack and fault, that reached the program. A pass lists
-    /// the others as `not tested`, with advice that needs the keys of `[attacks]` and `[guarantee]`.
+    /// Whether runs count the topics that reached the program. A pass lists the others as `not tested`, with
+    /// advice that needs the keys of `[attacks]` and `[guarantee]`.
     counts_topics: bool,
     vocabulary: Vocabulary,
 }
@@ -207,7 +198,6 @@ impl<P: Program> Protection for ProgramProtection<P> {
         let program = Arc::clone(&self.program);
         let alter = Box::new(move |packet: &Bytes| program.altered(packet));
         Ok(Setup {
-            // The state that outlives the crashes of nodes.
             kept: Box::new(Transport::new(
                 plan,
                 workload::parse_actions(plan)?,

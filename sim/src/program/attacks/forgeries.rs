@@ -1,10 +1,8 @@
 //! Sends a forged packet just before a genuine one, to a receiver that declares that it authenticates
-//! packets.
+//! packets. This finds a receiver that moves its replay window before it authenticates a packet, and so can
+//! be made to refuse genuine ones.
 //!
-//! Many receivers keep a window of the packet numbers that they have seen. One that moves its window before
-//! it authenticates a packet can be made to refuse genuine ones. This attack finds that bug.
-//!
-//! An action of the plan *arms* a forgery for a sender and a receiver. When the next packet between them is
+//! An action of the plan arms a forgery for a sender and a receiver. When the next packet between them is
 //! sent, the program's own `Forge` function derives the forgery from it. The forgery has invalid
 //! authentication, and its number exceeds the genuine one by `ahead`.
 
@@ -64,7 +62,6 @@ pub(in crate::program) fn send_if_armed(world: &mut World, genuine: &Sent, bytes
     let from = genuine.sender;
     let to = genuine.message.to;
     let transport = world.protection_state::<Transport>();
-    // A receiver that does not declare authentication has no `Forge` function.
     let Some(forge) = transport.abilities[to.index()].forge else { return };
     let Some(index) = transport.forgeries.iter().position(|armed| armed.from == from && armed.to == to)
     else {
@@ -81,7 +78,7 @@ pub(in crate::program) fn send_if_armed(world: &mut World, genuine: &Sent, bytes
 }
 
 impl Observation for Forgery {
-    /// The node at which the event occurred. It belongs to no particular boot.
+    /// A forgery belongs to no particular boot.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         let is_sent = matches!(self.stage, ForgeryStage::Sent { .. });
         (Some(if is_sent { self.from } else { self.to }), None)
@@ -89,7 +86,6 @@ impl Observation for Forgery {
 }
 
 impl Reported for Forgery {
-    /// Writes the text that follows the word `forgery` in a timeline.
     fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         match self.stage {
             ForgeryStage::Sent { ahead } => {
@@ -112,7 +108,6 @@ impl observe::Event for Forgery {
 }
 
 impl Encode for Forgery {
-    /// Writes the bytes that are hashed into the fingerprint: the nodes, a tag for the stage, and its field.
     fn encode(&self, out: &mut Vec<u8>) {
         (self.from.0, self.to.0).encode(out);
         match self.stage {

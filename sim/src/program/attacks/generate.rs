@@ -1,11 +1,4 @@
 //! The `[attacks]` section of a scenario, and the actions that it generates.
-//!
-//! The functions add to a [`Draft`], the plan under construction, whose period with faults ends at
-//! `chaos_us`. `draft.dice(purpose, index)` is an independent random stream, and `draft.roll` samples a key
-//! from one. To *arm* an attack is to add an action that makes it wait for the next packet between two nodes.
-//!
-//! `Abilities` are what a program declares about itself, such as that it authenticates packets. *Number gaps*
-//! are a burst in which the sender skips its message numbers ahead to each power of two.
 
 use super::{Attack, ReplaySelection, gaps};
 use crate::plan::generator::machines::MACHINES;
@@ -160,7 +153,6 @@ fn arm_at_packets(
     attack: impl Fn(NodeId, &mut Dice) -> Attack,
 ) {
     let attack_count = draft.count(key, key.path);
-    // Each attack has its own random stream.
     for mut dice in draft.random_streams(attack_count, key.path) {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
             return draft.report_unused(&[key.path], "set load.bursts");

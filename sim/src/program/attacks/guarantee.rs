@@ -1,11 +1,7 @@
 //! Generates the replays that test a stated guarantee, in addition to the workload's ordinary replays.
 //!
-//! A guarantee with *group scope* says that only one of all the nodes acts on a message. To test it, a packet
-//! is redirected to a node other than its receiver. A guarantee with a *horizon* holds only for that time. To
-//! test it, a packet is replayed to its receiver shortly before the horizon ends.
-//!
-//! The replays are added to a [`Draft`], the plan under construction, whose period with faults ends at
-//! `chaos_us`. [`Dice`] is a seeded random stream.
+//! To test group scope, a packet is redirected to a node other than its receiver. To test a horizon, a packet
+//! is replayed to its receiver shortly before the horizon ends.
 
 use super::Attack;
 use crate::plan::check::MAX_RUN_US;
@@ -21,15 +17,13 @@ use serde::Serialize;
 const RENEWING_REPLAYS: usize = 3;
 
 /// Generates replays of another `load.replays` packets. A long horizon extends the run beyond the period with
-/// faults. Each of `routes` is a sender and a receiver, with the bursts of messages between them.
+/// faults.
 pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, routes: &[RouteBursts]) {
     let horizon_us = guarantee.horizon_ms * 1_000;
     if guarantee.scope == Scope::Node && horizon_us == 0 {
         return;
     }
-    // The value of `load.replays` in this seed, after swarm scaling.
     let packet_count = draft.fault_count(&LOAD.replays, "replays");
-    // Each packet has its own random stream.
     for mut dice in draft.random_streams(packet_count, "guarantee") {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else { return };
         let ExpectedPacket { number, sent_us } = sample_packet(bursts, &mut dice);

@@ -1,7 +1,7 @@
 //! Replays the packets that a node has accepted, as soon as the node is idle.
 //!
-//! [`History`] keeps each sender's first and latest accepted packets. An action of the plan *arms* a replay
-//! of a [`ReplaySelection`] of them, which then waits until the node has no work and is connected to those
+//! [`History`] keeps each sender's first and latest accepted packets. An action of the plan arms a replay of
+//! a [`ReplaySelection`] of them, which then waits until the node has no work and is connected to those
 //! senders.
 
 use crate::program::transport::{self, Transport};

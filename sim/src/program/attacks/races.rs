@@ -1,7 +1,7 @@
 //! Hands a copy of a packet to a second node at the instant when the original arrives, so that both decide it
 //! at once. This exposes replicas that check and record a message in separate calls to their shared server.
 //!
-//! An action of the plan *arms* the race for a sender and a receiver, and the next new packet between them
+//! An action of the plan arms the race for a sender and a receiver, and the next new packet between them
 //! triggers it.
 
 use crate::program::event::NodeEvent;
@@ -31,7 +31,6 @@ pub(in crate::program) fn copy_if_armed(world: &mut World, to: NodeId, original:
         return;
     };
     let Armed { target, .. } = world.protection_state_mut::<Transport>().races.remove(index);
-    // Record the copy's arrival for the timeline. `life` is the target's boot number.
     let life = world.life(target);
     world.record_event(&NodeEvent::Noted {
         message: original.id(),

@@ -1,7 +1,7 @@
 //! Makes a sender that declares retries send a message again, as an application does after a timeout or an
 //! error reply.
 //!
-//! A retry has one of two causes. Either an action of the plan has *armed* one for the next message that a
+//! A retry has one of two causes. Either an action of the plan has armed one for the next message that a
 //! receiver accepts, or the receiver attached a reply to its decision (`Peer::reply`). In both cases a timer
 //! later puts the message back into the sender's inbox.
 
@@ -117,12 +117,11 @@ pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, ver
     };
     let copy = packet.copy + 1;
     // The sender's program gets the retry like a new message, so `first_copy` is its own copy number. The
-    // original's instructions to echo a challenge (`token`) or skip packet numbers (`skip_to`) are cleared.
+    // original's instructions to echo a challenge or skip packet numbers are cleared.
     let retry = Message { copy, first_copy: copy, token: None, skip_to: None, is_repeat: true, ..message };
     let timer = retries.next_timer;
     retries.next_timer += 1;
     retries.scheduled.insert(timer, ScheduledRetry { sender, sender_boot: packet.from_life, message: retry });
-    // The world calls `timer_fired` at that time.
     world.due_at(world.now().plus_ns(after_us.saturating_mul(1_000)), Some(sender), timer);
 }
 

@@ -1,11 +1,9 @@
 //! Checks `program/accepted` with its exceptions. A node may refuse a new packet that arrives in order if the
 //! guarantee permits that, if the program has declared the reason, or if a shared server explains it.
 //!
-//! A *challenge* refuses a packet and sends a token to its sender, which then retries with that token.
-//!
-//! If the nodes are replicas that share a server, a *request* is one replica's work to decide one packet. A
-//! *rival request* is another replica's request for the same message, which has reached the server and is
-//! still undecided. If that replica goes on to accept the message, a refusal meanwhile was right.
+//! If the nodes share a server, a *rival request* is another replica's request for the same message, which
+//! has reached the server and is still undecided. If that replica goes on to accept the message, a refusal
+//! meanwhile was right.
 
 use super::accepted::{Accepted, Refusal, report_refusal};
 use super::forgery_log::ForgeryLog;
@@ -27,7 +25,6 @@ pub(in crate::program) struct AcceptedAsGuaranteed {
     boots: SortedMap<NodeId, BootHistory>,
     /// The forged packets so far. A violation mentions them as a likely cause of the refusal.
     forgeries: ForgeryLog,
-    /// The requests that have reached the shared server, and the faults that they met.
     server_requests: ServerRequests,
     /// Refusals that cannot be judged until their rival requests have ended.
     postponed: Vec<Refusal>,
@@ -76,7 +73,6 @@ impl AcceptedAsGuaranteed {
     /// Updates `pending` and `boots`.
     fn track(&mut self, event: &Event<'_>) {
         match (*event, event.seen::<NodeEvent>()) {
-            // The workload requests a message.
             (Event::Intended { message, node, to, .. }, _) => {
                 self.pending.insert(message, Route { sender: node, receiver: to });
             }

@@ -1,11 +1,7 @@
 //! Checks `program/acted-once`: no message is acted on twice.
 //!
-//! The checker keeps the latest act on each message, and a second act violates the invariant. A guarantee
-//! can limit this to a *horizon*, the time after which a node may forget a message.
-//!
-//! The checker also records when a node *took* a packet from its inbox, because that starts the horizon. It
-//! records when the packet arrived too, because that narrows down the cause of a violation. A node *decides*
-//! a packet by acting on it or refusing it.
+//! The checker records when a node took a packet from its inbox, because that starts the horizon. It records
+//! when the packet arrived too, because that narrows down the cause of a violation.
 
 use crate::program::event::TAKEN;
 use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
@@ -114,7 +110,7 @@ impl ActedOnce {
             found.checked();
             return;
         };
-        // A second act after the horizon is allowed. `checked_if` then counts the case as skipped.
+        // A second act after the horizon is allowed.
         let is_forbidden = earlier.is_within_horizon(horizon_ms, now);
         if found.checked_if(is_forbidden) {
             self.report_second_act(node, message, earlier, found);

@@ -1,7 +1,7 @@
 //! Checks `program/explained`: no message disappears.
 //!
-//! A message is *unresolved* from when the workload requests it (`Event::Intended`) until it is acted on,
-//! refused or lost. None may be unresolved when the run ends.
+//! A message is unresolved from when the workload requests it until it is acted on, refused or lost. None may
+//! be unresolved when the run ends.
 
 use crate::invariants::Explanation;
 use crate::ledger::mask::{EventMask, event_kinds};
@@ -21,8 +21,7 @@ impl Explained {
     pub(in crate::program) fn track(&mut self, event: &Event<'_>) {
         let Self(unresolved) = self;
         match (*event, event.seen::<NodeEvent>()) {
-            // A challenge is a receiver's request for a retry. It refuses the packet, but leaves the message
-            // unresolved until the retry is decided.
+            // A challenge leaves the message unresolved until the retry is decided.
             (Event::Intended { message, .. }, _)
             | (_, Some(NodeEvent::Noted { message, what: RETRY_REQUESTED, .. })) => {
                 unresolved.insert(message);

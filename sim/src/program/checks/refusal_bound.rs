@@ -3,9 +3,6 @@
 //!
 //! The checker keeps the latest decision about each message, and compares the share at the end of the run. It
 //! reports the share as a metric even if the guarantee sets no bound.
-//!
-//! A *challenge* is a receiver's request to send the message again. The original is copy 0, each retry has
-//! the next number, and an attacker's copy has the number `REPLAYED`.
 
 use crate::figures::LimitUse;
 use crate::invariants::Explanation;
@@ -94,8 +91,7 @@ impl Judge for RefusalBound {
 
     fn end(&mut self, found: &mut Found<'_>) {
         let LimitUse { most: refused, limit: decided } = self.refused_share();
-        // A bound of 100% means that there is none. `checked_if` returns its argument, and counts the run as
-        // a checked or a skipped case.
+        // A bound of 100% means that there is none.
         if self.max_micropercent == HUNDRED_PERCENT || !found.checked_if(decided > 0) {
             return;
         }

@@ -1,8 +1,7 @@
 //! Executes the actions of a plan when they are due.
 //!
-//! An action hands messages to a sender, replays a packet, restores a disk, or *arms* an attack, which then
-//! waits for the next suitable packet. Each attack is described in its module of `program::attacks`. An
-//! action with several steps schedules its own next execution.
+//! An action hands messages to a sender, replays a packet, restores a disk, or arms an attack. An action with
+//! several steps schedules its own next execution.
 
 use super::{Transport, inbox, replays};
 use crate::ledger::event::Event;
@@ -35,8 +34,7 @@ pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal:
     match world.protection_state::<Transport>().actions[index as usize].clone() {
         ParsedAction::Send(burst) => offer_message(world, index, ordinal, &burst, None),
         ParsedAction::NumberGaps { to, count, every_us } => {
-            // This attack makes the sender skip to extreme packet numbers. It needs a program that declares
-            // the width of its numbers.
+            // This attack needs a program that declares the width of its numbers.
             let bits = world.protection_state::<Transport>().abilities[node.index()].number_bits;
             if let Some(skip_to) = bits.and_then(|bits| gaps::skip_target(bits, ordinal)) {
                 let burst = Burst { to, count, every_us, bytes: GAP_MESSAGE_BYTES };
@@ -89,7 +87,6 @@ fn offer_message(world: &mut World, index: u32, ordinal: u32, burst: &Burst, ski
         return world.record(&Event::NotSent { message: id, node, cause: LossCause::NOT_READY });
     }
     let intended = world.now();
-    // This is the original. Only a retransmission or a retry has a later copy number or a challenge's token.
     let message =
         Message { id, copy: 0, first_copy: 0, token: None, skip_to, is_repeat: false, intended, to, bytes };
     inbox(world, node).work.push(Work::Send(message));

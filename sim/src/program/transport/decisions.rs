@@ -1,10 +1,6 @@
 //! Handles a node's decision to accept, refuse or challenge a packet that it has received.
 //!
-//! An accepted packet is remembered, so that attackers can replay it. A *challenge* refuses the packet, and
-//! asks its sender for a *retry*: the same message in a new packet, with a token that the receiver chose.
-//!
-//! `packet.copy` is 0 for the first transmission of a message, and grows with each retry or retransmission.
-//! It is `REPLAYED` if an attacker sent the packet. `packet.duplicate` marks a copy that the network made.
+//! An accepted packet is remembered, so that attackers can replay it.
 
 use super::inboxes::record_note;
 use super::{CHALLENGE_SALT, FrameHeader, Transport, send_frame};
@@ -47,7 +43,6 @@ pub(in crate::program) fn packet_decided(world: &mut World, node: NodeId, packet
             transport.accepted_as_copy.insert((node, packet.id()));
         }
     }
-    // A *topic* is a kind of attack or fault. The run reports which ones reached the program.
     if transport.counts_topics {
         world.observe(node, &TopicReport::Decided { packet, is_accepted });
     }

@@ -1,14 +1,11 @@
 //! Sends frames across the simulated network, and puts arriving frames into inboxes.
 //!
-//! A *frame* has bytes, and metadata that only the simulator sees. The type of the metadata identifies what
-//! the frame carries:
+//! A frame has bytes, and metadata that only the simulator sees. The type of the metadata identifies what the
+//! frame carries:
 //!
 //! - `Sent`: a packet, which holds a message of the workload.
 //! - `Message`: a challenge, which asks a sender to retry that message with a token.
 //! - `()`: a control message, which a program sends on its own.
-//!
-//! An action of the plan can *arm* an attack on a pair of nodes, which their next packet then triggers. A
-//! forgery is sent just before that packet, and a race hands a copy of it to a second receiver.
 
 use super::{CONTROL_SALT, PACKET_SALT, Transport, inbox};
 use crate::ledger::event::Event;
@@ -98,7 +95,6 @@ pub(in crate::program) fn send_control_message(world: &mut World, from: NodeId, 
 pub(in crate::program) fn frame_arrived(world: &mut World, frame: Frame, duplicate: bool) {
     let generation = frame.sent.generation;
     let Outgoing { from, to, copy, carried, bytes, .. } = frame.sent;
-    // The metadata is a `Message` for a challenge, a `Sent` for a packet, and `()` for a control message.
     if let Some(retry) = carried.downcast_ref::<Message>() {
         // The sender retries once per challenge, even if the network delivers the challenge twice.
         if !duplicate {

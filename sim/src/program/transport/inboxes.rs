@@ -106,8 +106,7 @@ pub(in crate::program) fn next_work(world: &mut World, node: NodeId, waker: &Wak
     Some(work)
 }
 
-/// Records an event that tells the invariants what happened to `packet`. `what` is `TAKEN` when the packet is
-/// handed to the program, and `RETRY_REQUESTED` when the program answers it with a challenge.
+/// Records an event that tells the invariants what happened to `packet`.
 pub(super) fn record_note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
     let life = world.life(node);
     world.record_event(&NodeEvent::Noted { message: packet.id(), node, life, copy: packet.copy, what });

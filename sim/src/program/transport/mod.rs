@@ -8,10 +8,7 @@
 //! 4. `decisions` handles the receiver's decision about the packet.
 //! 5. `replays` may later send the packet again, as an attacker.
 //!
-//! A *route* is a sender and a receiver, and the packets of each route are numbered from 0. Some attacks are
-//! *armed* by an action, and then wait for the next suitable packet on their route.
-//!
-//! A *control message*, such as a receipt, also crosses the network, but attackers do not replay it.
+//! A *route* is a sender and a receiver, and the packets of each route are numbered from 0.
 
 mod actions;
 mod decisions;
@@ -82,15 +79,10 @@ pub(super) struct Transport {
     /// Whether the run counts the [attacks and faults that reached the program](super::tested_topics).
     counts_topics: bool,
     alter: Alter,
-    /// The optional features that each node has declared, such as retries or authentication.
     pub abilities: Vec<Abilities>,
-    /// The accepted packets that a `ReplayAccepted` action can replay.
     pub history: History,
-    /// The armed attacks that send a forged packet just before a genuine one.
     pub forgeries: Vec<forgeries::Armed>,
-    /// The armed attacks that hand a copy of a packet to a second node as the original arrives.
     pub races: Vec<races::Armed>,
-    /// The state of the retries in which the sending application repeats a message.
     pub retries: Retries,
 }
 

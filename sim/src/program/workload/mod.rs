@@ -2,9 +2,6 @@
 //!
 //! This file declares the scenario keys. `sends`, `replays` and `store_faults` generate actions and faults
 //! from them. `act` defines the actions as a plan stores them, and `parse` validates them for a run.
-//!
-//! Each key is declared with its default and its range. A suffix such as `=> "replays" x 3` names the kind of
-//! fault that the key sets, and the factor by which swarm testing may multiply it.
 
 mod act;
 mod parse;

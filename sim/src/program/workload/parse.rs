@@ -14,21 +14,13 @@ use crate::units::NodeId;
 /// An [`Act`] or an [`Attack`], in the form in which the simulator executes it.
 #[derive(Clone)]
 pub(in crate::program) enum ParsedAction {
-    /// Sends a series of messages.
     Send(Burst),
-    /// Sends a recorded packet to `target`.
     Replay { recorded: RecordedPacket, target: NodeId },
-    /// Restores the node's disk from a snapshot.
     Restore(DiskRollback),
-    /// Replays packets that the node has accepted, as soon as it is ready and idle.
     ReplayAccepted(ReplaySelection),
-    /// Precedes the node's next packet to `to` with a forgery whose number is higher by `ahead`.
     Forge { to: NodeId, ahead: u64 },
-    /// Makes the node retry the next message that `to` accepts from it, `after_us` later.
     Retry { to: NodeId, after_us: u64 },
-    /// Sends up to `count` messages whose packet numbers skip ahead to each power of two.
     NumberGaps { to: NodeId, count: u32, every_us: u64 },
-    /// Hands `target` a copy of the node's next packet to `to`, at the instant when `to` gets the original.
     Race { to: NodeId, target: NodeId },
 }
 
@@ -54,7 +46,6 @@ impl ParsedAction {
             Ok(Act::Send(burst)) => Ok(Self::Send(burst)),
             Ok(Act::PutBack(snapshot)) => Ok(Self::Restore(snapshot)),
             Ok(Act::Replay(recorded)) => {
-                // A `Returned` packet is replayed to its own sender.
                 let target =
                     if recorded.manner == ReplayMode::Returned { recorded.from } else { recorded.to };
                 Ok(Self::Replay { recorded, target })

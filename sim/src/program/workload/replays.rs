@@ -1,11 +1,6 @@
 //! Generates the replays of `[load]`: which packet an attacker replays, when, from where and in what manner.
 //!
-//! The [`Draft`] is the plan under construction, whose period with faults ends at `chaos_us`. Each replay
-//! has its own random stream (`Dice`), and `draft.roll` samples a scenario key from that stream.
-//!
-//! A *route* is a sender and a receiver, with the bursts of messages between them. The attacker is a
-//! neighbour of the node that gets the replay. That node is the packet's receiver, which gets it unchanged
-//! (`Plain`) or modified (`Altered`), or else its sender (`Returned`).
+//! The attacker is a neighbour of the node that gets the replay.
 
 use super::sends::{TimedBurst, sent_before};
 use super::{Act, LOAD, RecordedPacket, ReplayMode, RouteBursts, add_action, sample_packet};
@@ -18,7 +13,6 @@ pub(crate) fn has_replays(scenario: &crate::plan::Scenario) -> bool {
     scenario.distribution(&LOAD.replays).bounds() != (0, 0)
 }
 
-/// Generates the replays of `[load]`.
 pub(in crate::program) fn generate_replays(draft: &mut Draft, routes: &[RouteBursts]) {
     let replay_count = draft.fault_count(&LOAD.replays, "replays");
     for mut dice in draft.occurrence_streams(&LOAD.replays, replay_count, "replay") {
@@ -54,8 +48,8 @@ fn choose_packet_and_time(draft: &Draft, bursts: &[TimedBurst], dice: &mut Dice)
     let first_us = bursts.iter().map(|timed| timed.start_us).min().unwrap_or_default();
     let mut at_us = dice.between(first_us, draft.chaos_us - 1);
     let mut number = dice.below(bursts.iter().map(|timed| u64::from(timed.burst.count)).sum());
-    // With steady traffic, `dice` can come with an *aim*: a time that was chosen in advance, so that the
-    // replay affects the measured traffic. The packet must then be one that was sent before that time.
+    // With steady traffic, the time can be chosen in advance, so that the replay affects the measured
+    // traffic. The packet must then be one that was sent before that time.
     if let Some(aim) = dice.aim {
         at_us = aim.at_us;
         // Arrivals may be random, so pick from the older half of the packets that are expected by then.

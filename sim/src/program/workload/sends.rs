@@ -1,10 +1,6 @@
 //! Generates the bursts of messages, and predicts which packets they will produce.
 //!
-//! Attacks are planned before any packet exists, so they choose their packets from this prediction. A *route*
-//! is a sender and a receiver.
-//!
-//! The [`Draft`] is the plan under construction, whose period with faults ends at `chaos_us`. Each burst
-//! has its own random stream (`Dice`), and `draft.roll` samples a key from that stream.
+//! Attacks are planned before any packet exists, so they choose their packets from this prediction.
 
 use super::{Act, Burst, DEPENDENCIES, LOAD, add_action};
 use crate::plan::traffic::Sender;
@@ -67,7 +63,6 @@ fn add_steady_traffic(draft: &mut Draft, sender: &Sender, by_route: &mut BurstsB
 }
 
 fn add_bursts(draft: &mut Draft, period: Period, by_route: &mut BurstsByRoute) {
-    // `purpose` names the random streams.
     let (purpose, count_key) = match period {
         Period::WithFaults => ("bursts", &LOAD.bursts),
         Period::AfterFaults => ("after-quiesce", &LOAD.after_quiesce_bursts),
@@ -102,8 +97,7 @@ fn sample_start_us(draft: &Draft, period: Period, dice: &mut Dice) -> u64 {
     match period {
         Period::WithFaults => {
             // A burst may continue after the period with faults, so no room is reserved after its start.
-            let reserved_us = 0;
-            draft.start_us(dice, draft.chaos_us, reserved_us)
+            draft.start_us(dice, draft.chaos_us, 0)
         }
         Period::AfterFaults => after_faults_us,
     }

@@ -1,7 +1,4 @@
 //! Generates the faults of `[stores]`: bit rot, flushes that do nothing, and disks restored from a snapshot.
-//!
-//! The [`Draft`] is the plan under construction, whose period with faults ends at `chaos_us`. Each fault
-//! has its own random stream (`Dice`), and `draft.roll` samples a key from that stream.
 
 use super::{Act, DiskRollback, STORES, add_action};
 use crate::plan::generator::adjust::LONGER_CHAOS;
@@ -10,7 +7,6 @@ use crate::plan::{Death, DiskFault, DiskOperation, Draft, FaultKind, When};
 /// How long a node is down while its disk is restored.
 const RESTORE_DOWN_US: u64 = 1_000;
 
-/// Generates the faults of `[stores]`.
 pub(in crate::program) fn generate_store_faults(draft: &mut Draft) {
     add_corrupting_periods(draft);
     add_restores(draft);
@@ -41,7 +37,7 @@ fn add_corrupting_periods(draft: &mut Draft) {
 fn add_restores(draft: &mut Draft) {
     for mut dice in draft.each_fault(&STORES.put_backs, "put-back") {
         let node = draft.busy_node(&mut dice);
-        // With steady traffic, the time can be chosen in advance (an *aim*) to affect the measured traffic.
+        // With steady traffic, the time can be chosen in advance to affect the measured traffic.
         let at_us = match dice.aim {
             Some(aim) => aim.at_us,
             None => dice.between(draft.chaos_us / 8, draft.chaos_us - 1),

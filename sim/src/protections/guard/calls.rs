@@ -24,15 +24,13 @@ use std::sync::{Arc, Mutex};
 
 const NEVER_POISONED: &str = "the lock is only held to copy a value";
 
-/// The result of receiving a message. [`Place`] is whether an accepted sequence is a new highest one or a
-/// late one.
+/// The result of receiving a message.
 pub(super) type Verdict = Result<Place, Refused>;
 
 /// What the simulator knows about an envelope, independently of the guard.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Provenance {
-    /// The workload's message, or `None` for a probe: an unusual input that a node passes directly to its own
-    /// guard.
+    /// The workload's message, or `None` for a probe.
     pub message: Option<MessageId>,
     pub signer: Did,
     /// Whether the envelope was altered after signing, so that its signature must fail to verify.
@@ -103,7 +101,6 @@ impl ObservedGuard {
     pub fn start(peer: &Peer, guard: Guard) -> Self {
         let current_call = Arc::new(Mutex::new(None));
         let published = Arc::clone(&current_call);
-        // Invariants read the closure's result with `Call::current`.
         peer.ready_with_state(move || *published.lock().expect(NEVER_POISONED));
         Self {
             peer: peer.clone(),
@@ -140,7 +137,6 @@ impl ObservedGuard {
 
     /// Judges a message without verifying a signature. Only probes do this.
     pub async fn judge(&self, message: Message) -> Verdict {
-        // `shown` is the kind of counter that the sender declares.
         let Message { from, sequence, stamped, shown } = message;
         let call = Call {
             provenance: Provenance { message: None, signer: from, is_forged: false },

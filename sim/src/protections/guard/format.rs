@@ -6,8 +6,7 @@ use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::identity::Did;
 use std::sync::Arc;
 
-/// The record version of the *legacy release*: simulated older software that a node runs until it upgrades.
-/// Its counter restarts at each boot.
+/// The record version of the legacy release.
 pub(super) const LEGACY_VERSION: u32 = 0;
 pub(super) const CURRENT_VERSION: u32 = 1;
 

@@ -21,11 +21,8 @@ pub(super) const MAX_SEQUENCE: u64 = 20;
 /// Generates a record's version, regime and highest sequence, or no record.
 fn generate_value(random: u64) -> Option<Bytes> {
     const CHOICES: u64 = 32;
-    // A legacy record was written before records had versions.
     const LEGACY: u8 = 0;
     const CURRENT: u8 = 1;
-    // The regimes: the peer has not declared a durable counter, has one, or has just changed to one, so that
-    // messages from its old counter may still be fresh.
     const UNPROVEN: u8 = 0;
     const DURABLE: u8 = 1;
     const MIGRATING: u8 = 2;
@@ -55,13 +52,11 @@ pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'
     // One key for each spelling of each peer's name.
     let keys = peers.flat_map(|peer| storage_keys(node.account_of(peer)));
     let mut records = Vec::new();
-    // `random` returns the same number for the same argument, so each key passes its own index.
     for (index, storage_key) in (0..).zip(keys) {
         if let Some(value) = generate_value(node.random(index)) {
             records.push(Record { storage_key, value });
         }
     }
-    // The node that sends probes to its own guard also starts with the records that the probes need.
     if config.is_probed(node.id()) {
         records.extend(probes::inherited_records(node));
     }
@@ -76,8 +71,7 @@ pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'
     }
     let opened = FileStore::open(node.host(), DiskPath::new(DATA_DIRECTORY), StoreConfig::default()).await;
     let (mut store, _) = opened.map_err(|error| error.id())?;
-    let removals = &[];
-    store.write_batch(store.next_batch(), &puts, removals).await.map_err(|_| "not-durable")?;
+    store.write_batch(store.next_batch(), &puts, &[]).await.map_err(|_| "not-durable")?;
     // This creates the marker file beside each new record.
     store.finish_batch().await;
     store.close();

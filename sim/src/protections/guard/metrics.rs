@@ -50,7 +50,6 @@ impl GuardInstrument {
     fn on_report(&mut self, node: NodeId, report: &GuardEvent, metrics: &mut Metrics) {
         let peers = self.peers.entry(node).or_default();
         match *report {
-            // In a report, `staged` is the batch that writes the change, if it needs a write.
             GuardEvent::Reserved { first, last, staged, .. } => {
                 let is_written = staged.is_some();
                 self.leases.reserve((node, ()), first.0..=last.0, is_written, metrics);
@@ -73,12 +72,10 @@ impl GuardInstrument {
 impl Instrument for GuardInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
         let engine = self.limits.engine_limits();
-        // Each gauge is declared with the limit that applies to each node.
         metrics.declare(PEERS, engine.max_peers as u64);
         metrics.declare(LEASE, self.limits.lease_length.get());
-        // Request the `footprint` metric. The store has one record for each peer.
+        // The store has one record for each peer.
         metrics.measure_store(MEMORY_PER_PEER_BYTES);
-        // The output names each of these limits that differs from its default.
         metrics.limit(&LIMITS.max_peers, engine.max_peers as u64);
         metrics.limit(&LIMITS.max_dormant_peers, self.limits.max_dormant_peers as u64);
         metrics.limit(&LIMITS.max_age_ms, engine.max_age_ms);
@@ -105,7 +102,6 @@ impl Instrument for GuardInstrument {
             }
             _ => {}
         }
-        // `reported` gives the event as a `GuardEvent`, if the guard's engine reported it.
         if let Some((node, report)) = event.reported() {
             self.on_report(node, report, metrics);
         }

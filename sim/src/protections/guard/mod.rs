@@ -59,8 +59,6 @@ crate::section! {
 }
 
 /// The values of the `[guard]` keys in a plan. Fields with a default belong to the optional sections.
-///
-/// A *probe* is a direct call with unusual input, which the node `PROBER` makes to its own guard.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 struct Config {
     copies: u32,
@@ -152,7 +150,6 @@ impl Program for Guard {
         &["stale", "future", "replay", "floor", "quarantined", "full", "unsupported", "unproven"];
     const LEASE_KEY: Option<&'static str> = Some(format::LEASE_KEY);
 
-    /// An upper bound on the time to finish `messages` messages.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         // Waiting messages share a commit, so the disk time does not grow with their number. At its sender, a
         // message waits for the record that is being written and then for its own. The same happens at its
@@ -166,12 +163,10 @@ impl Program for Guard {
         settle_time::work_ms(plan, messages_with_probes, records).saturating_add(resending_ms)
     }
 
-    /// The key, if any, whose value cannot be combined with the others, and an explanation.
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         limits::find_conflict(scenario)
     }
 
-    /// The keys that have no effect in `scenario`, each with the change that would give it one.
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         let mut unused = Vec::new();
         if scenario.distribution(&GUARD.copies).bounds() == (1, 1) {
@@ -187,7 +182,6 @@ impl Program for Guard {
         Some(Box::new(metrics::GuardInstrument::new(plan.config.read_validated())))
     }
 
-    /// Runs one boot of a node.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(node::run(peer))
     }

@@ -1,12 +1,6 @@
 //! The code that a node runs during one boot. It signs and sends the workload's messages, and passes arriving
 //! ones to its guard. It records an [`Observed`] event for each, so that the invariants need not trust the
 //! engine.
-//!
-//! `peer` is this node's own handle to the simulation, and `peer.life()` is the number of its current boot.
-//! Only `Connection::peer` refers to the other node.
-//!
-//! To test upgrades, a node can spend its first boots as a *legacy* node. That models an earlier release,
-//! which writes older records and keeps its sequence counter only in memory.
 
 use super::calls::{ObservedGuard, Provenance};
 use super::format::LEGACY_VERSION;
@@ -47,7 +41,6 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
         config.crypto = peer.crypto();
     }
     if settings.is_legacy(peer.id(), peer.life()) {
-        // `semantics` is the version of the records that the guard writes.
         config.semantics = LEGACY_VERSION;
     }
     settings.limits.override_limits(&mut config.limits);
@@ -63,7 +56,6 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
 pub(super) async fn run(peer: Peer) {
     let settings: Config = peer.config();
     let is_first_boot = peer.life() == Life(0);
-    // Some scenarios start the node with a store that already holds records, including unusable ones.
     if is_first_boot && let Err(reason) = inherited::write_records(&peer, &settings).await {
         return peer.exit_and_restart(reason);
     }
@@ -72,7 +64,6 @@ pub(super) async fn run(peer: Peer) {
         Ok(guard) => Arc::new(ObservedGuard::start(&peer, guard)),
         Err(error) => return peer.exit_and_restart(exit_reason(&error)),
     };
-    // Probes are direct calls to this node's guard, with input that honest nodes rarely produce.
     if settings.is_probed(peer.id()) {
         peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
     }
@@ -109,12 +100,10 @@ impl Node {
     async fn send(self: Arc<Self>, mut message: Message) {
         let Ok(sequence) = self.next_sequence().await else { return self.peer.withhold(&message) };
         let host = self.peer.host();
-        // Spend the simulated CPU time of one signature.
         self.guard.charge_signature().await;
         let timestamp = host.wall_now();
         // Any message kind and payload will do, because the guard only verifies their signature.
-        let kind = 1;
-        let content = (kind, vec![0; message.bytes as usize].into());
+        let content = (1, vec![0; message.bytes as usize].into());
         let signed = Envelope::sign(&self.keys, (sequence, timestamp), content, NETWORK, self.peer.crypto());
         let node = self.peer.id();
         let life = self.peer.life();

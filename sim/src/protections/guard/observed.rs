@@ -1,7 +1,4 @@
 //! The events that a guard node records outside the engine, so that the invariants need not trust the engine.
-//!
-//! In the `events!` declaration, each variant has the number that identifies it in fingerprints and its word
-//! in timelines.
 
 use crate::ledger::event::{Copy as CopyLabel, Observation};
 use crate::units::{EPOCH_MS, Life, MessageId, NodeId};
@@ -24,7 +21,6 @@ groundhog_engine::events! {
 }
 
 impl Observation for Observed {
-    /// The node and the boot in which the event happened.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         match *self {
             Self::Signed { node, life, .. } | Self::Arrived { node, life, .. } => (Some(node), Some(life)),
@@ -33,7 +29,6 @@ impl Observation for Observed {
 }
 
 impl Reported for Observed {
-    /// Writes the event's text in the timeline.
     fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         match *self {
             Self::Signed { message, sequence, stamped, .. } => {

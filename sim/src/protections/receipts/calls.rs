@@ -3,10 +3,6 @@
 //! [`ObservedReceipts`] reports the calls into the engine, and [`ObservedDevice`] the engine's calls back to
 //! the device. Each becomes a [`Call`]. These are observations, not events, so they change neither the
 //! timeline nor the fingerprint.
-//!
-//! A *device* is the application around an engine: it writes frames and handles messages. An *opening* is
-//! the first message of an introduction, which establishes identity on first contact. A *probe* is a direct
-//! call to an engine with input that honest nodes rarely produce.
 
 use super::wire;
 use crate::program::Peer;
@@ -44,7 +40,7 @@ pub(super) struct ObservedCall {
 /// Reports the calls of one engine to the invariants.
 #[derive(Clone)]
 pub(super) struct Observer {
-    /// The node's handle to the simulator. It is in an `Arc` because each call clones the observer.
+    /// In an `Arc` because each call clones the observer.
     peer: Arc<Peer>,
     instance: Instance,
 }

@@ -43,7 +43,7 @@ pub(super) struct Faults {
     pub probe_floods: u8,
 }
 
-/// [`Peer::random`] returns one fixed number per *purpose*, so each sample takes the next purpose, starting
+/// [`Peer::random`] returns one fixed number per purpose, so each sample takes the next purpose, starting
 /// here. Lower values are reserved for decisions about messages.
 const FIRST_RANDOM_PURPOSE: u64 = 1 << 63;
 
@@ -72,9 +72,8 @@ impl FaultInjector {
         self.occurs(self.faults.repeated_per_mille)
     }
 
-    /// Completes when a send is to be cancelled, which is within three windows or never. A *window* is the
-    /// time for which one attempt waits for its receipt. A send makes up to three attempts, so the range
-    /// reaches beyond the first of them.
+    /// Completes when a send is to be cancelled, which is within three windows or never. A send makes up to
+    /// three attempts, so the range reaches beyond the first of them.
     pub async fn cancellation(&self, window_ms: u64) {
         if !self.occurs(self.faults.cancelled_per_mille) {
             return pending().await;

@@ -2,9 +2,6 @@
 //!
 //! The engine does not report the size of most of its tables, so the instrument derives them from the
 //! engine's events.
-//!
-//! A *device* is a node. An *introduction* establishes identity on first contact, and a message is *deferred*
-//! while its sender is still being introduced. A send is *unproven* if it does not wait for a receipt.
 
 use super::invariants::note;
 use super::timing::TIMING;
@@ -76,7 +73,6 @@ impl ReceiptsInstrument {
                 if kind.is_introduction() {
                     let rate = config.introductions_per_s.get().into();
                     let burst = config.timing.introduction_burst.get().into();
-                    // `take` uses up a token, and returns how much of the burst is now in use.
                     metrics.sample(INTRODUCTIONS, device.introductions.take(metrics.now(), rate, burst));
                 }
             }
@@ -105,7 +101,6 @@ impl Instrument for ReceiptsInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
         let Config { waits, seen_capacity, deferred_capacity, handlers, introductions_per_s, timing, .. } =
             self.config;
-        // `declare` gives a gauge its limit. `limit` lets reports name a key that differs from its default.
         for (gauge, key, limit) in [
             (WAITS, &RECEIPTS.waits, waits as u64),
             (SEEN_TABLE, &RECEIPTS.seen_capacity, seen_capacity.get() as u64),
@@ -136,7 +131,6 @@ impl Instrument for ReceiptsInstrument {
             // The sender refused its own message because the wait table was full.
             metrics.refused(message, note::WAITS_FULL);
         } else if let Event::Died { node, .. } = event {
-            // The node has crashed.
             self.devices.remove(node);
         }
     }

@@ -4,9 +4,6 @@
 //! This file declares the main scenario keys, turns them into the engine's configuration, and implements
 //! [`Program`]. The `node` module runs a device, `invariants` checks it, and `probes` tests an extra engine
 //! with edge cases.
-//!
-//! An *introduction* establishes a peer's identity on first contact: one device sends an *opening*, and the
-//! other a *reply*. A *window* is the time for which a sender waits for a receipt.
 
 mod calls;
 mod faults;
@@ -141,7 +138,6 @@ impl Program for Receipts {
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
     // These refusals follow from a limit or from a failed introduction, so they can occur without a fault.
-    // `WITHHELD` means that the sender declined to send the message.
     const EXPECTED_REFUSALS: &'static [&'static str] = &[
         WITHHELD,
         "introduction-rate-exhausted",
@@ -150,7 +146,6 @@ impl Program for Receipts {
         "deferred-queue-full",
     ];
 
-    /// An upper bound on the time to handle `messages` messages.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         let Config { handler_ms, handlers, timing, faults, .. } = plan.config.read_validated();
         // Without a limit (0), all handlers run at once.
@@ -161,7 +156,6 @@ impl Program for Receipts {
         handler_ms.saturating_mul(handler_rounds).saturating_add(stall_ms)
     }
 
-    /// The keys that have no effect in `scenario`, each with the change that would give it one.
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         // Handlers hang only in runs that do not limit them.
         let (fewest_handlers, _) = scenario.distribution(&RECEIPTS.handlers).bounds();
@@ -175,7 +169,6 @@ impl Program for Receipts {
         Some(Box::new(metrics::ReceiptsInstrument::new(plan.config.read_validated())))
     }
 
-    /// The code that a node runs during one boot.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(node::run(peer))
     }

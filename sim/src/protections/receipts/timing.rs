@@ -1,8 +1,4 @@
 //! The scenario keys for when receipts are sent and how long devices wait, and their values in a plan.
-//!
-//! Each transmission of a message is an *attempt*. A *window* is the time for which the sender waits for the
-//! receipt of one attempt. An *introduction* establishes identity on first contact, with an opening message
-//! and a reply. A *device* is a node.
 
 use crate::plan::Key;
 use groundhog_engine::receipts::Kind;

@@ -3,8 +3,6 @@
 //! A frame starts with its type. A message continues with its kind, id, attempt and payload, a receipt with
 //! an id and an attempt, and the notice of an opening with an id. An id is 16 bytes. Numbers are LEB128:
 //! seven bits per byte, least significant first.
-//!
-//! An *opening* is a kind of message that gets no receipt. Its receiver only sends a notice that it arrived.
 
 use bytes::Bytes;
 use groundhog_engine::receipts::frame::Frame;

@@ -22,8 +22,7 @@ pub(super) struct RegistryId {
     pub probed: Option<ProbedRegistry>,
 }
 
-/// A registry that only gets probes, which are direct calls with unusual input. Its limits have the same
-/// meaning as the scenario keys of the same names.
+/// A registry that only gets probes. Its limits have the same meaning as the scenario keys of the same names.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ProbedRegistry {
     /// Distinguishes the probed registries of one boot.

@@ -16,8 +16,6 @@ pub(super) struct RegistryInstrument {
 impl Instrument for RegistryInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
         let entries = self.config.entry_limit() as u64;
-        // `declare` gives the gauge its limit. `limit_against` lists a key in the report if its value differs
-        // from the production value, which is the last argument.
         metrics.declare(HELD_IDS, entries);
         metrics.limit_against(&REGISTRY.max_entries, entries, DEFAULT_MAX_ENTRIES as u64);
         metrics.limit_against(

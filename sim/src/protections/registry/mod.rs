@@ -164,7 +164,6 @@ impl Program for Registry {
         last_submission_ms.saturating_add(authentication_ms + handler_ms)
     }
 
-    /// The keys that have no effect in `scenario`, each with the change that would give it one.
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         let mut unused = Vec::new();
         if scenario.distribution(&REGISTRY.tries).bounds() == (1, 1) {
@@ -180,17 +179,13 @@ impl Program for Registry {
         Some(Box::new(metrics::RegistryInstrument { config: plan.config.read_validated() }))
     }
 
-    /// The code that a node runs during one boot.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let config: Config = peer.config();
             let mut server = Server::new(&peer, config);
             let client = Arc::new(Client::new(&peer, config));
-            // `start` spawns a named task. This one reads the servers' answers to the client.
             peer.start("answers", Arc::clone(&client).read_answers());
             peer.ready();
-            // Only one node makes probes. `probe_floods` is 0 or 1, and switches on the probes that fill a
-            // registry of the default size.
             if peer.id() == PROBER && (config.probes > 0 || config.probe_floods == 1) {
                 peer.start("prober", probes::run(peer.clone(), config));
             }

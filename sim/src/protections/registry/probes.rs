@@ -1,11 +1,7 @@
 //! Submits edge-case messages to registries with edge-case limits. See [`crate::protections::probes`].
 //!
-//! This file runs the random *probes*, which `prober` chooses, and then two fixed tests. All of them only
+//! This file runs the random probes, which `prober` chooses, and then two fixed tests. All of them only
 //! supply input; the reference model checks the results.
-//!
-//! A registry remembers each message id until the message expires. It also remembers the newest *certificate*
-//! number of each signer, and refuses a message with an older one. `max_entries` limits both the ids and the
-//! signers.
 
 mod prober;
 mod target;
@@ -67,8 +63,7 @@ pub(super) async fn run(peer: Peer, config: Config) {
 async fn replace_signers(peer: &Peer) {
     const NEWER: u64 = 5;
     const OLDER: u64 = 4;
-    let max_entries = 2;
-    let target = Target::with_max_entries(peer, SIGNER_LIMIT_REGISTRY, max_entries);
+    let target = Target::with_max_entries(peer, SIGNER_LIMIT_REGISTRY, 2);
     // Signer 2 replaces signer 0, whose message expires first.
     let signers_and_certificates = [(0, NEWER), (1, NEWER), (2, NEWER), (1, OLDER), (2, OLDER), (0, OLDER)];
     for (index, (signer, certificate_number)) in (0..).zip(signers_and_certificates) {
@@ -81,15 +76,14 @@ async fn replace_signers(peer: &Peer) {
     }
 }
 
-/// Overfills a default registry, and lets all its ids expire at once. The `SPECIFIED_` constants are the
-/// default limits. Every message passes authentication and its handler, so only the registry can refuse it.
+/// Overfills a default registry, and lets all its ids expire at once. Every message passes authentication and
+/// its handler, so only the registry can refuse it.
 async fn flood(target: Target) {
     let lifetime_s = u64::from(SPECIFIED_LIFETIME_S);
     let too_many = SPECIFIED_ENTRIES as u32 + 1;
     let submit = async |number, expires_at_s| {
         let message = Message { id: MessageId(numbered_id(number)), expires_at_s };
-        let certificate = None;
-        target.submit_acceptable(message, certificate).await;
+        target.submit_acceptable(message, None).await;
     };
     let expires_at_s = saturating_u32(wall_s(&target.peer) + lifetime_s);
     // The final 0 is a duplicate, which must be refused as such although the registry is full.

@@ -45,8 +45,7 @@ const ADMINISTRATIVE: &str = "\
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "needs Linux on x86-64")]
 fn every_call_of_the_kernel_is_classified_once() {
-    // `names` lists the calls of the table `CALLS`. No call may appear twice in that table and the two lists
-    // above.
+    // No call may appear twice in `CALLS` and the two lists above.
     let mut known = names(|_| true);
     known.extend(STATELESS.split(' ').chain(ADMINISTRATIVE.split(' ')));
     let distinct: BTreeSet<&str> = known.iter().copied().collect();

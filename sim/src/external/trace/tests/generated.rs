@@ -1,8 +1,5 @@
 //! Property tests: the recorder reads generated traces correctly, and damaged traces and answers cause no
 //! panic.
-//!
-//! `recorder` creates a recorder whose disk is `/d`, and `hex` escapes bytes as strace does. `recorded`
-//! returns the operations of a whole trace, or its error.
 
 use super::{DUP_AND_FORK_TRACE, hex, recorded, recorder};
 use crate::external::file_name;

@@ -1,11 +1,4 @@
 //! Tests how the recorder models links, copies, mappings and flushes.
-//!
-//! The traces have the format that the [parent module](super) describes: a thread id and a line of strace,
-//! with plain text in backticks. `recorded` returns the operations of a trace that starts with the file
-//! `/d/a` open as descriptor 3. `/d` is the program's data directory, and `OPEN` is the line that opens the
-//! file. `recorder.record` takes one line, and returns what that call wrote to standard output. `encoded`
-//! converts the text in backticks to strace's escapes. `(INJECTED)` marks a call that strace skipped and
-//! reported as successful.
 
 use super::{OPEN, encoded, recorded, recorder};
 use crate::external::operation::Operation;

@@ -1,10 +1,4 @@
 //! Tests that sockets within a node are permitted, and that all others end the run.
-//!
-//! The helpers build lines of strace in the format that the [parent module](super) describes. `recorded`
-//! returns the file operations of a trace, or the reason for ending the run.
-//!
-//! Each line starts with a thread id, and text in backticks is converted to hexadecimal by `encoded`. The
-//! node's working directory is `/d`, and it may also write below `/logs`.
 
 use super::{RESERVED_PORT, encoded, recorded, recorder};
 

@@ -1,5 +1,5 @@
-//! Checks `recovery/delivers`: once all faults have ended (*quiescence*), each sender gets a new message
-//! through to each of its receivers.
+//! Checks `recovery/delivers`: once all faults have ended, each sender gets a new message through to each of
+//! its receivers.
 //!
 //! This file tracks the [`Fate`] of every message that the workload requests after quiescence. At the end of
 //! the run, `routes` judges the messages of each sender and receiver together.
@@ -71,12 +71,10 @@ pub(in crate::program) struct Delivers {
     /// The record without which a sender withholds its messages, if the program declares one. Damage to any
     /// other record then does not excuse a withheld message.
     lease: Option<RecordName>,
-    /// The time of quiescence, and each node's readiness and restarts since then.
     recovery: Recovery,
     /// For this long after quiescence, a message may still fail because of an earlier disk error.
     settling_ns: u64,
     messages: SortedMap<MessageId, NewMessage>,
-    /// The forgeries sent to each node. `routes` reports them as a possible cause of a refusal.
     forgeries: ForgeryLog,
     /// Excuses the refusals of replicas whose calls to a shared server met a fault.
     server_requests: ServerRequests,
@@ -118,8 +116,7 @@ impl Delivers {
         }
     }
 
-    /// A *challenge* is a refusal that asks the sender to retry. This forgets that refusal, so that the retry
-    /// decides the message's fate.
+    /// Forgets the refusal of a challenged message, so that the retry decides its fate.
     fn forget_challenge(&mut self, id: MessageId) {
         if let Some(message) = self.messages.get_mut(&id)
             && matches!(message.fate, Fate::Refused { .. })
@@ -197,7 +194,6 @@ impl Judge for Delivers {
             self.forget_challenge(message);
         }
         match *event {
-            // The workload requests a message.
             Event::Intended { message, node, to, .. } => {
                 self.add_message(message, Route { from: node, to }, found.at, quiesced_at);
             }

@@ -1,12 +1,8 @@
-//! Judges each route for `recovery/delivers` at the end of a run. A *route* is a sender and a receiver.
+//! Judges each route for `recovery/delivers` at the end of a run.
 //!
-//! Only the messages that were sent after the faults ended (*quiescence*) count. A route passes if any of
-//! them was delivered. It is skipped if all are *excused*, which means lost or refused for a reason that is
-//! unrelated to recovery. Otherwise the last message without an excuse decides: the route is skipped if a
-//! lasting effect of a fault explains it, and violates the invariant if not.
-//!
-//! A message is *withheld* if its own sender refuses to send it. A program can declare one stored record as
-//! its *lease*, without which it withholds its messages.
+//! Only the messages that were sent after quiescence count. A route passes if any of them was delivered. It
+//! is skipped if all are excused. Otherwise the last message without an excuse decides: the route is skipped
+//! if a lasting effect of a fault explains it, and violates the invariant if not.
 
 use super::{Delivers, Fate, NewMessage, Route, WITHHELD};
 use crate::invariants::{EffectCause, FileId, LoadedRecord, RecordImage, View};
@@ -45,9 +41,8 @@ impl Delivers {
         // Only the sender's state can make it withhold a message.
         let suspects: &[NodeId] = if message.is_withheld() { &[from] } else { &[from, to] };
         let is_damaged = match self.lease {
-            // Only damage to the declared lease excuses withholding. `is_bad` means that this boot could not
-            // load it, and `damage` lists the faults that the read met. A lease that a second read would load
-            // is no excuse, because the program could have retried.
+            // Only damage to the declared lease excuses withholding. A lease that a second read would load is
+            // no excuse, because the program could have retried.
             Some(name) if message.is_withheld() => {
                 let lease = view.loaded_record(from, name);
                 lease.is_bad() && !lease.damage.is_empty() && !is_readable_again(view, from, &lease)
@@ -80,8 +75,6 @@ impl Delivers {
         let text =
             format!("acted on none of {sent} from {from} after all faults had ended: the last was {cause}");
         found.did_wrong(to, text);
-        // Select what the report shows as causes: the faults on the node's files, its latest crash, and any
-        // forgeries that were sent to a receiver.
         let subject = recovery::stored_state_subject(found.view, if is_withheld { from } else { to });
         found.explain(if is_withheld { subject } else { self.forgeries.add_as_causes(subject) });
     }

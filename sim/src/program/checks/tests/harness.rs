@@ -72,7 +72,7 @@ impl Program for Idle {
     }
 }
 
-/// A plan that states `guarantee` in `own`, which holds the fields that a protection adds to a plan.
+/// A plan that states `guarantee`.
 pub(super) fn plan_with(guarantee: &Value) -> Plan {
     let scenario = Scenario::new("idle", protected(Idle), NODE_COUNT);
     Plan { own: Entry::of(&json!({ "guarantee": guarantee })), ..generate(&scenario, 0) }
@@ -86,7 +86,6 @@ fn message_id(ordinal: u32) -> MessageId {
 fn events_of(input: Input, node: NodeId) -> Vec<NodeEvent> {
     use Input::*;
     let life = Life(0);
-    // A note records a step other than acting or refusing, and `what` names the step.
     let noted = |PacketId { ordinal, copy }, what| NodeEvent::Noted {
         message: message_id(ordinal),
         node,
@@ -102,8 +101,6 @@ fn events_of(input: Input, node: NodeId) -> Vec<NodeEvent> {
         in_order,
         why,
     };
-    let in_order = true;
-    let out_of_order = false;
     match input {
         Act(PacketId { ordinal, copy }) => {
             vec![NodeEvent::Acted {
@@ -116,9 +113,9 @@ fn events_of(input: Input, node: NodeId) -> Vec<NodeEvent> {
             }]
         }
         Take(packet) => vec![noted(packet, TAKEN)],
-        Refuse(packet) => vec![refused(packet, out_of_order, "replay")],
-        RefuseInOrder(packet) => vec![refused(packet, in_order, "replay")],
-        Challenge(packet) => vec![refused(packet, in_order, CHALLENGE), noted(packet, RETRY_REQUESTED)],
+        Refuse(packet) => vec![refused(packet, false, "replay")],
+        RefuseInOrder(packet) => vec![refused(packet, true, "replay")],
+        Challenge(packet) => vec![refused(packet, true, CHALLENGE), noted(packet, RETRY_REQUESTED)],
         AtMs(_) | AtNode(_) | Crash | Lose(_) => Vec::new(),
     }
 }

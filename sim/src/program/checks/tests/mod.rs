@@ -1,20 +1,4 @@
 //! Tests the default invariants of a `Program` on short event sequences at the edges of each guarantee.
-//!
-//! - `ActedOnce` forbids acting on a message again before the guarantee's *horizon* has passed. The *scope*
-//!   says whether that applies to each node, which is the default, or to the whole group.
-//! - `Explained` requires each message to be acted on, refused or lost.
-//! - `Accepted` requires a node to accept new packets that arrive in order. `AcceptedAsGuaranteed` replaces
-//!   it in a run that states a guarantee.
-//! - `RefusalBound` limits the share of refused messages, in millionths of a percent.
-//!
-//! `holds::<J>(guarantee, inputs)` returns whether the invariant `J` finds no violation. A guarantee of
-//! `json!({})` is the default one. The inputs happen at `RECEIVER` and at 0 ms, until `AtNode` or `AtMs`
-//! changes that. `FIRST` to `FOURTH` are the original packets of four messages from one sender. `RETRY` and
-//! `REPLAY` are other copies of the first message.
-//!
-//! A node may `Take` a packet from its inbox some time before it decides it. `RefuseInOrder` refuses a new
-//! packet that arrived in order, and `Refuse` one that was overtaken or is not new. `Challenge` refuses a
-//! packet and asks its sender for a retry.
 
 mod harness;
 

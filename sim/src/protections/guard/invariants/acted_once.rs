@@ -1,8 +1,8 @@
 //! Checks `guard/acted-once`: a node accepts each message at most once, and never its own.
 //!
 //! The guard has two defences against a replay. It remembers the sender's sequences for a limited time, and
-//! it refuses a message that is too old to be *fresh*. With correct clocks, a message is stale before the
-//! guard forgets it. A second acceptance is tolerated only if a fault has defeated this in one of two ways:
+//! it refuses a message that is stale. With correct clocks, a message is stale before the guard forgets it. A
+//! second acceptance is tolerated only if a fault has defeated this in one of two ways:
 //!
 //! - A disk fault lost the stored record that covered the message's sequence.
 //! - The wall clock lost so much time that the message was still fresh after the guard had forgotten it.
@@ -16,7 +16,6 @@ use crate::program::prelude::*;
 /// Checks that no message is acted on twice, and counts the coverage points.
 #[derive(Debug, Default)]
 pub(super) struct ActedOnce {
-    /// Follows the events, and sums up each acceptance or refusal of a message as a [`Decision`].
     pub history: SharedHistory,
 }
 
@@ -81,9 +80,7 @@ impl Judge for ActedOnce {
         }
         let Some(earlier) = decision.previous_acceptance else { return };
         let format_version = self.history.config.record_version(node, life);
-        // `record` is the node's record of the sender. It has lost the sequence if a fault has destroyed the
-        // content that covered it. A guard reads its store only when it starts, so that matters only after a
-        // restart.
+        // A guard reads its store only when it starts, so a lost record matters only after a restart.
         if life > earlier.life && record.has_lost(found.view, earlier.life, signed.sequence, format_version) {
             found.tolerated("acted-again-after-rollback");
         } else if self.is_fresh_again(&decision, earlier, found) {

@@ -57,7 +57,6 @@ impl CommitCost {
 
     /// Checks that processor time and pauses explain how long the message that was just judged has waited.
     fn check_verdict_delay(&self, node: NodeId, found: &mut Found<'_>) {
-        // The call to the guard in which the message was judged.
         let Some(call) = Call::current(found.view, node) else { return };
         let Some(now) = found.view.monotonic_clock(node, found.at) else { return };
         // With serial flushes, messages are meant to wait for each other.
@@ -89,15 +88,12 @@ impl Judge for CommitCost {
 
     fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.read_validated();
-        let frames = 1;
-        let verifications = 1;
-        self.signature_ns = plan.profile.processor_time_ns(frames, verifications, packet_bytes(plan));
+        self.signature_ns = plan.profile.processor_time_ns(1, 1, packet_bytes(plan));
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         match *event {
             Event::Ready { node, life } => _ = self.allowances.insert((node, life), Allowance::default()),
-            // A batch closes when it stops taking changes and its write begins.
             Event::Commit { node, life, event: CommitEvent::BatchClosed { records, .. } } => {
                 if let Some(allowance) = self.allowances.get_mut(&(node, life)) {
                     // A record without a length is removed, which needs no flush of a file.

@@ -51,13 +51,10 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
     },
 ];
 
-/// Counts the coverage point that a receiver's decision about one copy of a message reaches, if any. An
-/// *upgrade* is a sender's change of regime from an in-memory counter to a durable one.
+/// Counts the coverage point that a receiver's decision about one copy of a message reaches, if any.
 pub(super) fn count_coverage(decision: &Decision, found: &mut Found<'_>) {
     let was_accepted_before = decision.previous_acceptance.is_some();
-    // `legacy_boot` is set only if an in-memory counter issued the sequence.
     let has_durable_counter = decision.signed.legacy_boot.is_none();
-    // `refusal` is the reason for a refusal, or `None` if the message was accepted.
     let point = match decision.refusal {
         // Within one boot, the filter refuses a replay. The floor covers an accepted sequence only after a
         // restart, or much more rarely after the filter has rotated.

@@ -36,7 +36,6 @@ impl DurableFirst {
     /// sequence. If an unavoidable fault, such as a lying flush, has destroyed a version that covered it, the
     /// case is skipped and the result is false.
     fn is_at_risk(&self, found: &mut Found<'_>, record: GuardRecord, life: Life, sequence: u64) -> bool {
-        // The version of the record format that the node writes in this boot.
         let record_version = self.config.record_version(record.node, life);
         let covers_sequence =
             |image: &RecordImage| record.covers(image, sequence, record_version) == Some(true);
@@ -69,11 +68,9 @@ impl Judge for DurableFirst {
             let signed = SignedMessage { sender: node, sequence: sequence.0, stamped, signed_at: found.at };
             self.signed.insert(message, signed);
             let lease = GuardRecord::lease(node);
-            // A node's first boots may emulate an old release that keeps its counter only in memory. It then
-            // has no lease to check.
+            // The legacy release has no lease to check.
             if !self.config.is_legacy(node, life) && self.is_at_risk(found, lease, life, sequence.0) {
                 let did = format!("signed #{sequence}, which it could use again after a power failure");
-                // The report lists what faults have done to the lease since the run began.
                 found.violation_about(lease.subject(found.view, SimTime(0)), did);
             }
         }

@@ -1,9 +1,8 @@
 //! Tests three invariants that read the guard's own reports: `guard/verdict` (`Verdicts`), `guard/standing`
 //! (`Standings`) and `guard/commit-cost` (`CommitCost`). Each test has a passing and a violating history.
 //!
-//! A history is a list of [`Step`]s at one receiver with one peer. The guard numbers each atomic operation
-//! on its state, and calls it a *transition*. Here, a verdict's transition number is its index in the
-//! history.
+//! A history is a list of [`Step`]s at one receiver with one peer. A verdict's transition number is its index
+//! in the history.
 
 use super::tests::plan;
 use super::{CommitCost, Standings, Verdicts};
@@ -37,8 +36,7 @@ const FAIL: Step = Fail { digest: 1 };
 
 /// A node with an empty disk.
 struct FakeNode {
-    /// The call that the guard is judging. The invariants read it through `View::published_state`, which
-    /// calls `asked` below.
+    /// The call that the guard is judging.
     current_call: Option<Call>,
 }
 
@@ -221,8 +219,7 @@ fn a_refusal_waits_for_the_write_that_justifies_it() {
     let refusal = Verdict(5, REPLAY);
     // Step 0 accepts sequence 5, step 1 begins its write, and step 2 refuses its replay. If that write
     // failed, the refusal would be wrong, so it may be released only once the batch is durable.
-    let refusal_transition = 2;
-    let release = Release { transition: refusal_transition };
+    let release = Release { transition: 2 };
     assert_distinguishes(&[refusal, Durable, release], &[refusal, release], "before its batch");
 }
 

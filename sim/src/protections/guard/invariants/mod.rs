@@ -73,7 +73,6 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
 
 /// The guard's invariants, most severe first.
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
-    // The invariants that get a clone of this share one record of past events.
     let history = SharedHistory::default();
     vec![
         judged(ActedOnce { history: history.clone() }),
@@ -82,7 +81,6 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(DurableFirst::default()),
         judged(BlamesNobody::default()),
         judged(WaitEnds::new(history)),
-        // This check is common to all programs: each message is acted on, refused, or lost for a known cause.
         judged(Explained::default()),
         judged(Verdicts::default()),
         judged(Standings::default()),

@@ -37,8 +37,7 @@ impl Judge for NewNumbers {
         let Some(Observed::Signed { message, node, life, sequence, .. }) = event.seen::<Observed>() else {
             return;
         };
-        // A node can run the legacy release in its first boots. That release restarts its counter at each
-        // boot by design, so `checked_if` counts the case as skipped and returns false.
+        // The legacy release restarts its counter at each boot by design.
         let has_durable_counter = !self.config.is_legacy(node, life);
         if !found.checked_if(has_durable_counter) {
             return;

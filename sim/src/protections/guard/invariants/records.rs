@@ -1,8 +1,7 @@
 //! The records of a guard's store, and what faults did to them.
 //!
-//! A guard stores its own lease, and a record for each peer with the highest sequence accepted from it. The
-//! invariants use [`GuardRecord`] to decide whether a fault excuses a violation, and to explain those that
-//! remain. An [`Effect`] is the simulator's note of what one fault did to one file.
+//! The invariants use [`GuardRecord`] to decide whether a fault excuses a violation, and to explain those
+//! that remain.
 //!
 //! An effect is *unavoidable* if even a correct guard loses data to it, as with a lying flush or a restored
 //! backup. Only such an effect excuses a violation. A power failure or a reported disk error does not.
@@ -50,7 +49,6 @@ impl GuardRecord {
         match image {
             RecordImage::Absent => Some(false),
             RecordImage::Torn => None,
-            // `decode` gives the integer fields of the value.
             RecordImage::Whole { value, .. } if self.peer.is_none() => lease_covers(&decode(value), sequence),
             RecordImage::Whole { value, .. } => peer_record_covers(&decode(value), sequence, record_version),
         }
@@ -70,8 +68,7 @@ impl GuardRecord {
         self.effects(view, since_boot).iter().any(|effect| effect.destroyed(protects))
     }
 
-    /// Whether the record or its marker has suffered an unavoidable effect in boot `since_boot` or later. The
-    /// marker is a second file, which lets the store notice that the record is missing.
+    /// Whether the record or its marker has suffered an unavoidable effect in boot `since_boot` or later.
     pub fn has_fault_effect(&self, view: &dyn View, since_boot: Life) -> bool {
         let on_marker = view.effects_on(self.node, FileId::Marker(self.name), since_boot);
         self.effects(view, since_boot).iter().chain(&on_marker).any(|effect| effect.cause.is_unavoidable())
@@ -113,8 +110,7 @@ fn lease_covers(fields: &[u64], sequence: u64) -> Option<bool> {
 fn peer_record_covers(fields: &[u64], sequence: u64, record_version: u32) -> Option<bool> {
     let &[version, regime, highest] = fields else { return None };
     let migrating = regime_tag(Regime::Migrates);
-    // A peer is migrating from the time when it declares a durable counter until the messages of its old
-    // counter are stale. No regime has a higher tag.
+    // No regime has a higher tag than `migrating`.
     let is_known_regime = regime <= migrating;
     if version != u64::from(record_version) || !is_known_regime {
         return None;

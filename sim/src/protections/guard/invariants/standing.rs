@@ -1,8 +1,7 @@
 //! Checks `guard/standing` with a model of peer reputation.
 //!
-//! A peer's *standing* is good, quarantined or banned. It follows from a score, which falls with each invalid
-//! signature and recovers at a constant rate. The model therefore measures scores in time: one point is one
-//! hour of recovery.
+//! A peer's standing follows from a score, which falls with each invalid signature and recovers at a constant
+//! rate. The model therefore measures scores in time: one point is one hour of recovery.
 
 use crate::invariants::InvariantKind;
 use crate::ledger::mask::{EventMask, event_kinds};

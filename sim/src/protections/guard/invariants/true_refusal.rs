@@ -1,16 +1,9 @@
 //! Checks `guard/true-refusal`: the observed history justifies the reason that a guard gives for each
 //! refusal.
 //!
-//! The *history* follows every signature, arrival, crash and fault, without reading the engine's reports. For
-//! each verdict it returns a [`Decision`], which holds the facts about that message. `TrueRefusal::assess`
-//! compares those facts with the reason. Some false refusals cannot be avoided, and count as tolerated
-//! deviations. Refusals that depend on state which the history lacks are left to `guard/verdict`.
-//!
-//! A *copy* is one arrival of a message, and is *pending* until its verdict. A message is *overtaken* if a
-//! higher sequence of its sender came first. A guard refuses a sequence at or below the sender's *floor* as
-//! `floor`, and one that is in its Bloom *filter* as `replay`. A *legacy* sender keeps its counter only in
-//! memory, and *upgrades* when it changes to a durable one. *Inherited* records are those that the scenario
-//! puts in a node's store before it starts.
+//! `TrueRefusal::assess` compares the facts in a [`Decision`] with the reason. Some false refusals cannot be
+//! avoided, and count as tolerated deviations. Refusals that depend on state which the history lacks are left
+//! to `guard/verdict`.
 
 use super::history::{Decision, FILTER_CAPACITY, History};
 use super::records::GuardRecord;

@@ -54,7 +54,6 @@ impl WaitEnds {
     /// than once is ignored, and so is the refusal of an attacker's replay. Once a boot has accepted a
     /// sender, it can have no further outage for that sender.
     fn track_outage(&mut self, at: SimTime, decision: &Decision) {
-        // `node` is the receiver, `signed` describes the message, and `refusal` is `None` if it was accepted.
         let Decision { node, signed, refusal, is_only_copy, ready_at, .. } = *decision;
         let boot = self.current_boot(node);
         let pair = (node, signed.sender);
@@ -114,31 +113,24 @@ impl Judge for WaitEnds {
             self.interrupt_outages(at, |receiver| receiver == node);
             *self.boots.entry(node).or_default() += 1;
         }
-        // The history returns a decision if this event is a node's verdict on a message.
         let Some(decision) = self.history.event(event, found) else { return };
         self.track_outage(at, &decision);
         let Decision { node, signed, refusal, is_replayed, quarantined_since, .. } = decision;
         let is_blocked = matches!(refusal, Some("quarantined" | "unsupported")) && !is_replayed;
-        // A scenario can fill a store with random records before the first boot. If such an *inherited*
-        // record has an unknown version, the node is right to block its sender for ever.
+        // If an inherited record has an unknown version, the node is right to block its sender for ever.
         let may_be_permanent =
             refusal == Some("unsupported") && self.history.config.inherits(node, signed.sender);
-        // A receiver with too many dormant peers evicts some, and quarantines them again when they return.
-        // That quarantine starts at an unknown time, so the wait cannot be measured.
+        // A quarantine after an eviction starts at an unknown time, so the wait cannot be measured.
         let can_judge = !may_be_permanent && !decision.may_be_evicted;
-        // `checked_if` counts the case as checked or skipped, and returns its argument.
         if !is_blocked || !found.checked_if(can_judge) {
             return;
         }
         // Measure up to the arrival, because a slow disk can delay the refusal.
         let waited_ns = decision.arrived_at.0.saturating_sub(quarantined_since.0);
         let clocks = found.view.clock_span(node, quarantined_since, at);
-        // `longest_ns` is the most true time that the quarantine can take on the receiver's clock.
         if waited_ns > clocks.longest_ns(self.history.config.limits.quarantine_ns()) {
             let description =
                 format!("still quarantines {} after {} s", signed.sender, waited_ns / 1_000_000_000);
-            // The report covers faults on the sender's record since the run began, and clock errors since the
-            // quarantine began.
             found.violation_about(
                 decision.record.subject(found.view, SimTime(0)).with_clocks(quarantined_since),
                 description,

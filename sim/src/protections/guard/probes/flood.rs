@@ -1,9 +1,5 @@
 //! Probes that exceed a guard's default capacities: its Bloom filters, its peer table and its reputation
-//! table. A *probe* is a call that a node makes directly to its engine, with input that honest nodes rarely
-//! produce. These run if `guard.probe_floods` is 1, and the invariants check every verdict.
-//!
-//! The guard refuses a sequence that is in one of its sender's two filters, or at or below the sender's
-//! *floor*. When the newer filter is full, a *rotation* discards the older one and raises the floor over it.
+//! table. They run if `guard.probe_floods` is 1, and the invariants check every verdict.
 
 use crate::program::Peer;
 use crate::protections::guard::calls::{ObservedGuard, Provenance};
@@ -65,8 +61,7 @@ pub(super) async fn fill_peer_table(node: &Peer, guard: &ObservedGuard) {
 /// reputation enough to quarantine the peer, so only offender 1 must be quarantined.
 pub(super) async fn fill_reputations(node: &Peer, guard: &ObservedGuard) {
     let header = (Sequence(1), node.host().wall_now());
-    let any_kind = 0;
-    let kind_and_payload = (any_kind, Bytes::new());
+    let kind_and_payload = (0, Bytes::new());
     let mut forgery = Envelope::sign(&node.key_pair(), header, kind_and_payload, NETWORK, node.crypto());
     // Forge the envelope by changing its sender's name. A name that does not match the key is refused without
     // the cost of a real verification. The penalty goes to the peer of the connection that delivers it.
@@ -81,8 +76,7 @@ pub(super) async fn fill_reputations(node: &Peer, guard: &ObservedGuard) {
     }
 }
 
-/// Passes messages, each a sender and a sequence, to the guard without signatures. No sender declares its
-/// kind of counter (`shown`).
+/// Passes messages, each a sender and a sequence, to the guard without signatures.
 async fn deliver(node: &Peer, guard: &ObservedGuard, messages: Vec<(Did, u64)>) {
     for chunk in messages.chunks(MESSAGES_PER_BATCH) {
         let stamped = node.host().wall_now();

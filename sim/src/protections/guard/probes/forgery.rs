@@ -1,8 +1,4 @@
 //! Forges envelopes for the probes of the guard, which must refuse each one as an invalid signature.
-//!
-//! An *envelope* is a signed message. Besides its sequence, timestamp (`stamped`), kind and payload, it
-//! carries the public key of its sender, and the name that is derived from that key (`from`, the text of a
-//! DID).
 
 use crate::accounts::derive_key;
 use crate::plan::Dice;

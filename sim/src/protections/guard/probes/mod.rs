@@ -6,10 +6,6 @@
 //!
 //! A *relay* is an imaginary peer whose connection carries the messages of other senders, and which is
 //! therefore penalised for the forgeries among them.
-//!
-//! A *flood* is a fixed series of calls that fills one of the guard's tables or filters to its default limit.
-//!
-//! In a `match` on `dice.below(N)`, the width of an arm's range is its probability out of N.
 
 mod flood;
 mod forgery;
@@ -96,8 +92,7 @@ fn relay_name(number: u32) -> Did {
 
 /// The arguments of one call.
 enum Input {
-    /// For `Guard::receive`, which verifies the signature. The provenance gives the invariants the true
-    /// signer, and whether the envelope is forged.
+    /// For `Guard::receive`, which verifies the signature.
     Signed(Box<Envelope>, Connection, Provenance),
     /// For `Guard::judge`, which assumes that the message is authentic.
     Verified(Message),
@@ -125,7 +120,7 @@ impl Prober {
         match self.dice.below(20) {
             0..2 => self.issue().await,
             2 => self.guard.clean_up().await,
-            // Read the reputation ("standing") of the recent relays.
+            // Read the standing of the recent relays.
             3..5 => {
                 for relay in self.relay.saturating_sub(OBSERVED_RELAYS)..=self.relay {
                     self.guard.observe_standing(relay_name(relay));
@@ -207,7 +202,6 @@ impl Prober {
         // A sender occasionally declares the other kind of counter, which is a downgrade or an upgrade.
         let declares_durable = self.dice.per_mille(if is_durable { 900 } else { 5 });
         let declared_counter = if declares_durable { Shown::Durable } else { Shown::Unproven };
-        // `shown` is the declaration that the connection passes to the guard.
         let shown = self.asks_for_counter.then_some(declared_counter);
         let message = Message { from: name, sequence, stamped, shown };
         // Some senders are only names without keys, so their messages skip verification.

@@ -1,10 +1,4 @@
 //! The imaginary senders of the guard's probes, their sequences, and their inherited records.
-//!
-//! A *probe* is a call that a node makes directly to its own guard, with input that honest nodes rarely
-//! produce. A sender's *name* is its `Did`, and a *lookalike* is a name that differs from another in one bit.
-//! An *inherited* record is already in the store when the probed node first starts.
-//!
-//! In a `match` on `dice.below(N)`, the width of an arm's range is its probability out of N.
 
 use crate::accounts::derive_key;
 use crate::plan::Dice;
@@ -122,8 +116,7 @@ impl Sender {
 pub(in crate::protections::guard) fn inherited_records(node: &Peer) -> Vec<Record> {
     const LEGACY: u64 = format::LEGACY_VERSION as u64;
     const CURRENT: u64 = format::CURRENT_VERSION as u64;
-    // A *regime* is what the guard knows about the kind of a peer's counter. Valid regimes are numbered from
-    // 0, so this is also the first invalid one.
+    // Valid regimes are numbered from 0, so this is also the first invalid one.
     const REGIMES: u64 = 3;
     let dice = &mut probes::boot_dice(node, "inherited records");
     // The lease is always valid. It has the legacy or the current version, and ends below 2^63, far from
@@ -132,8 +125,7 @@ pub(in crate::protections::guard) fn inherited_records(node: &Peer) -> Vec<Recor
     let lease_end = near_integer_limit(dice, u64::BITS - 1);
     let lease = [lease_version, lease_end];
     let mut records = vec![Record { storage_key: LEASE_KEY.into(), value: format::encode(&lease) }];
-    // A peer's record is a version, a regime and its highest sequence. A name can be spelled as several
-    // storage keys, and each may get a record.
+    // A name can be spelled as several storage keys, and each may get a record.
     for storage_key in sender_names().flat_map(storage_keys) {
         let highest = near_integer_limit(dice, u64::BITS);
         let regime = dice.below(REGIMES);

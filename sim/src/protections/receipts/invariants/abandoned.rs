@@ -1,7 +1,4 @@
 //! Checks `receipts/given-up-counted`: a receiver counts the messages that it abandons.
-//!
-//! A handler can *defer* a message until its sender has been introduced. The node *abandons* the message if
-//! it stops waiting for that introduction.
 
 use super::steps::{ReceiverStep, Step, receiver_step};
 use crate::program::prelude::*;

@@ -1,7 +1,4 @@
 //! Checks `receipts/answered-first`: a receiver sends each receipt before it starts the handler.
-//!
-//! A *copy* is one arrival of a message: an attempt, or a duplicate of one. To *answer* a copy is to send its
-//! receipt.
 
 use super::steps::{ReceiverStep, Step, receiver_step};
 use super::{SECOND_NS, Timing};
@@ -97,7 +94,6 @@ impl Judge for AnsweredFirst {
             let receipts_due = if self.timing.is_receipt_after_handler() { finished } else { accepted };
             // The receipt of a copy from the last second of the run may still be about to be written.
             let is_overdue = last_accepted_at.plus_ns(SECOND_NS) < found.at;
-            // `checked_if` returns its argument, and counts the case as skipped if that is false.
             if answered < receipts_due && found.checked_if(is_overdue) {
                 let description = format!(
                     "accepted {} of message {message} but sent {}",

@@ -1,8 +1,8 @@
 //! Checks `receipts/each-attempt-once`: a receiver handles each attempt of a message once.
 //!
-//! An attempt can arrive several times, and each arrival is a *copy*. The receiver *accepts* every copy that
-//! it admits, whether new or a duplicate. It recognises duplicates by its *seen table* of recent attempts. It
-//! may handle a duplicate again if the attempt was evicted from that table, or if a crash has cleared it.
+//! An attempt can arrive several times. The receiver accepts every copy that it admits, whether new or a
+//! duplicate. It may handle a duplicate again if the attempt was evicted from the seen table, or if a crash
+//! has cleared that.
 
 use super::steps::{ReceiverStep, Step, receiver_step};
 use crate::program::prelude::*;

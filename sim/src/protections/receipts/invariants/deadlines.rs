@@ -1,6 +1,4 @@
 //! The specified timing of a send, and comparisons of deadlines that allow for the errors of a node's clock.
-//!
-//! A sender waits for the receipt of each attempt during a *window*, and then for a delay before it retries.
 
 use super::Timing;
 use crate::program::Found;

@@ -1,5 +1,5 @@
-//! Checks `receipts/first-contact`. On *first contact*, two devices have not been introduced yet, so the
-//! sender cannot prove its identity. The receiver must not drop its message for that reason.
+//! Checks `receipts/first-contact`. On first contact, two devices have not been introduced yet, so the sender
+//! cannot prove its identity. The receiver must not drop its message for that reason.
 
 use crate::program::prelude::*;
 use crate::world::network::REPLAYED;
@@ -21,7 +21,6 @@ impl Judge for FirstContact {
             return;
         }
         found.checked();
-        // `not-bound` is the reason for dropping a message whose sender has not proved its identity.
         if let NodeEvent::Refused { message, node, why: "not-bound", .. } = node_event {
             let description = format!(
                 "dropped message {message} as unauthenticated, although its sender cannot authenticate on first contact"

@@ -1,8 +1,6 @@
 //! Checks `receipts/load-falls`, which detects a metastable overload: one that outlasts its cause.
 //!
-//! A sender makes another *attempt* if no receipt arrives within its *window*, so several *copies* of one
-//! message can arrive. The receiver handles each attempt. Its *seen table* remembers the attempts that it has
-//! accepted, so that it can drop duplicates. A node's *backlog* is the copies that wait for a handler.
+//! A node's backlog is the copies that wait for a handler.
 //!
 //! The check begins when the run has *settled*: all faults have ended, and so has every send that began
 //! during them. From then on, a node needs one handler run for each copy in its backlog and one for each new
@@ -187,7 +185,6 @@ impl Judge for LoadFalls {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let now = found.at;
         match *event {
-            // All faults have ended.
             Event::Quiesced => {
                 self.faults_ended_at = Some(now);
                 // Start with the bounds of a clock that neither drifts nor pauses.

@@ -3,10 +3,6 @@
 //!
 //! Most invariants read the [`note`]s that devices record. [`MatchesModel`] instead compares every call of an
 //! engine with a reference model.
-//!
-//! A *device* is a node that runs the receipts engine. A sender makes several *attempts* to deliver a
-//! message, and each has a *window* in which its receipt counts. An *introduction* establishes identity on
-//! first contact. Its first message, the *opening*, waits for no receipt.
 
 mod abandoned;
 mod answers;
@@ -149,7 +145,6 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(FirstContact),
         judged(Retries::default()),
         judged(MatchesModel::default()),
-        // This general invariant checks that every message is acted on, refused, or lost for a known cause.
         judged(Explained::default()),
     ]
 }

@@ -1,8 +1,5 @@
 //! Checks `receipts/proven`: a sender claims an acknowledgement only if the attempt has arrived, and only
-//! within the *window* in which its receipt counts.
-//!
-//! Events identify an attempt by its message and its `copy`, which is the attempt number counted from 0. A
-//! node records each step of a message as a *note*, whose `what` names the step.
+//! within its window.
 
 use super::deadlines::is_overdue;
 use super::{Timing, note};
@@ -42,7 +39,6 @@ impl Proven {
         found.checked();
         if is_overdue(found, node, sent_at, self.timing.longest_window_ns()) {
             let elapsed_ms = (now.0 - sent_at.0) / 1_000_000;
-            // The node's clock errors since the send are reported as possible causes.
             found.violation_about(subject.with_clocks(sent_at), format!("{claim} after {elapsed_ms} ms"));
         }
     }

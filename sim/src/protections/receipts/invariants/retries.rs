@@ -1,8 +1,6 @@
 //! Checks `receipts/retries`, and collects the report's table of attempts.
 //!
-//! A sender waits for the receipt of each attempt during a *window*. It retries after the window, a fixed
-//! delay and a random jitter. The *gap* is the time between two attempts. Events identify an attempt by its
-//! message and its `copy`, which is the attempt number counted from 0.
+//! A gap is the time between two attempts.
 
 use super::deadlines::{MAX_JITTER, RETRY_DELAYS, is_early, is_overdue};
 use super::{Timing, note};
@@ -51,20 +49,18 @@ impl Retries {
     ) -> Option<String> {
         let gap_ns = found.at.0 - previous_at.0;
         let gap_ms = gap_ns / 1_000_000;
-        // There is no index if the sender has used all its attempts.
         let Some(delay) = self.timing.retry_index_after(earlier_attempts).map(|retry| RETRY_DELAYS[retry])
         else {
             return Some(format!("a message was sent {} times", earlier_attempts + 1));
         };
-        // `is_early` and `is_overdue` allow for faults of the sender's clock.
         let is_on_time_for = |window_ms: u64| {
             let min_gap_ns = window_ms * 1_000_000 + delay.as_nanos() as u64;
             let max_gap_ns = min_gap_ns + MAX_JITTER.as_nanos() as u64;
             !is_early(found, node, previous_at, min_gap_ns)
                 && !is_overdue(found, node, previous_at, max_gap_ns)
         };
-        // An introduction (the first contact with a peer) has its own window. The event does not show the
-        // kind of the message, so either window is accepted.
+        // An introduction has its own window. The event does not show the kind of the message, so either
+        // window is accepted.
         let Timing { introduction_window_ms, ordinary_window_ms, .. } = self.timing;
         if !is_on_time_for(introduction_window_ms) && !is_on_time_for(ordinary_window_ms) {
             return Some(format!("a message was sent again after {gap_ms} ms"));

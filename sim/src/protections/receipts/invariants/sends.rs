@@ -1,10 +1,4 @@
 //! Checks `receipts/sends-end`: each send returns in time, and is refused only if the wait table is full.
-//!
-//! The *wait table* holds a node's sends that are waiting for a receipt. A node records the result of a send
-//! as a *note*, whose `what` names the result.
-//!
-//! Deadlines run on the node's own clock, so `is_overdue` allows for its errors. `with_clocks` adds the clock
-//! errors since the send began to the subject of a violation.
 
 use super::deadlines::is_overdue;
 use super::{Timing, note};
@@ -15,8 +9,7 @@ use crate::sorted::{SortedMap, SortedSet};
 /// The coverage point for a node that recovers from a full wait table.
 pub(super) const FULL_AND_RECOVERED: &str = "receipts/full-and-recovered";
 
-/// The notes that record the result of a send. `SENT` and `NOT_SENT` are the results for a message that
-/// expects no receipt.
+/// The notes that record the result of a send.
 const SEND_RESULTS: [&str; 6] =
     [note::ACKNOWLEDGED, note::TIMED_OUT, note::SENT, note::WAITS_FULL, note::NOT_SENT, note::CANCELLED];
 
@@ -66,7 +59,6 @@ impl Judge for SendsEnd {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let now = found.at;
         match *event {
-            // The workload asks the node to send a message.
             Event::Intended { message, node, .. } => drop(self.started_at.insert((node, message), now)),
             // A node that is down or has crashed owes no result.
             Event::NotSent { message, node, cause: LossCause::SENDER_CRASH | LossCause::NOT_READY } => {
@@ -99,8 +91,7 @@ impl Judge for SendsEnd {
 
     fn end(&mut self, found: &mut Found<'_>) {
         for (&(node, message), &began) in &self.started_at {
-            // A send that still has time cannot be judged, and counts as skipped. `checked_if` returns its
-            // argument.
+            // A send that still has time cannot be judged, and counts as skipped.
             if found.checked_if(is_overdue(found, node, began, self.timing.longest_send_ns())) {
                 let description =
                     format!("never completed the send of message {message}, started at t={began}");

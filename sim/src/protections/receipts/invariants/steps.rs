@@ -1,5 +1,4 @@
-//! Classifies the events that a receiver records into the steps that several invariants follow. A *copy* is
-//! one arrival of a message.
+//! Classifies the events that a receiver records into the steps that several invariants follow.
 
 use super::note;
 use crate::ledger::event::Event;

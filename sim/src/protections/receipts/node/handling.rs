@@ -1,7 +1,6 @@
-//! The simulated application of a device: its message handler, and its log of abandoned messages.
-//!
-//! An *introduction* is a message that establishes its sender's identity. Every other message is deferred
-//! until an introduction of its sender has been handled, and is abandoned if that has failed.
+//! The simulated application of a device: its message handler, and its log of abandoned messages. An ordinary
+//! message is deferred until an introduction of its sender has been handled, and is abandoned if that has
+//! failed.
 
 use super::{Device, random_purpose};
 use crate::program::Packet;

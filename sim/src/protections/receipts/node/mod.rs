@@ -1,5 +1,4 @@
-//! Runs one boot of a *device*, as this protocol calls a node: the receipts engine, and a simulated
-//! application and connections around it.
+//! Runs one boot of a device: the receipts engine, and a simulated application and connections around it.
 //!
 //! Messages travel as packets, which attackers can replay. A packet is the sender's node id in two big-endian
 //! bytes, followed by the frame. Receipts and arrival notices travel as control messages, which attackers
@@ -7,10 +6,6 @@
 //!
 //! A message has two ids: the workload's [`MessageId`], and the engine's *wire id*. The simulator counts a
 //! message's copies from 0 and the engine counts its attempts from 1, so `copy` is `attempt - 1`.
-//!
-//! An *introduction* is a message that establishes its sender's identity: an *opening* or a *reply*. All
-//! other messages are *ordinary*. The *answer* to a message is its receipt or, for an opening, only a notice
-//! that it arrived.
 //!
 //! This file starts the device and routes the engine's callbacks. `sending`, `receiving` and `handling`
 //! implement the stages of a message, and record each step as a [`note`] for the invariants.
@@ -42,7 +37,6 @@ pub(super) async fn run(peer: Peer) {
     let config: Config = peer.config();
     let faults = Arc::new(FaultInjector::new(peer.clone(), config.faults));
     let device = Device { peer: peer.clone(), config, faults, state: Arc::default() };
-    // The observer records what the engine does. This engine carries the workload, and probes use another.
     let observer = Observer::new(&peer, Instance::Workload);
     let receipts = Arc::new(ObservedReceipts::new(
         peer.host(),
@@ -52,11 +46,8 @@ pub(super) async fn run(peer: Peer) {
         config.timing.attempts,
     ));
     peer.start("listener", device.clone().receive_control_messages(receipts.clone()));
-    // Report that the node is ready, and let the invariants read the engine's counters.
     let for_invariants = receipts.clone();
     peer.ready_with_state(move || for_invariants.counters());
-    // One node also starts an extra engine. *Probes* give it edge-case input, and *floods* push it past each
-    // default limit. `probe_floods` is a switch, with the values 0 and 1.
     let floods_enabled = config.faults.probe_floods == 1;
     if peer.id() == PROBER && (config.faults.probes > 0 || floods_enabled) {
         peer.start("prober", probes::run(peer.clone(), config));
@@ -68,8 +59,6 @@ pub(super) async fn run(peer: Peer) {
                 peer.start("sender", device.clone().send_message(receipts.clone(), message))
             }
             Work::Packet(packet) => {
-                // The tag is appended to the payload, so that a handler can tell which copy of the message it
-                // has.
                 packet_count += 1;
                 device.receive(&receipts, packet, CopyTag(packet_count));
             }
@@ -138,7 +127,6 @@ impl engine::Device for Device {
         }
     }
 
-    /// Logs that the engine has abandoned a message.
     fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
         self.log_abandoned(attempt, reason)
     }

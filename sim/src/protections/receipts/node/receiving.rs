@@ -1,10 +1,4 @@
 //! The receiving side of a device: passes packets to the engine, and writes the receipts that it asks for.
-//!
-//! A packet is the sender's node id, followed by the frame. The engine counts a message's attempts from 1,
-//! and the simulator's `copy` is the attempt counted from 0.
-//!
-//! A *note* is an event that records one step of a message for the invariants. `note::TAKEN` means that the
-//! engine has accepted a packet, as a new attempt or as a duplicate.
 
 use super::{ArrivedMessage, Device};
 use crate::ledger::alias::AliasKind;

@@ -1,8 +1,5 @@
 //! The sending side of a device: passes the workload's messages to the engine, writes their attempts as
 //! packets, and returns the receipts to the engine.
-//!
-//! The engine knows a message by its *wire id*, and counts its attempts from 1. The simulator's `copy` is the
-//! attempt counted from 0. A *note* is an event that records one step of a message for the invariants.
 
 use super::{Device, random_purpose};
 use crate::ledger::alias::AliasKind;
@@ -64,7 +61,6 @@ impl Device {
             SendResult::NotSent => (0, note::NOT_SENT),
             SendResult::Cancelled => (0, note::CANCELLED),
             SendResult::Refused(error) => {
-                // Record that the message is deliberately not sent.
                 self.peer.withhold(&message);
                 (0, error.id())
             }

@@ -1,8 +1,8 @@
-//! Checks the limit on the *backlog*: the messages that are waiting for their receipt or handler.
+//! Checks the limit on the backlog: the messages that are waiting for their receipt or handler.
 //!
 //! The reference model does not cover this limit. The check therefore runs an engine of its own, whose device
 //! is predictable enough that each verdict is known in advance, and reports each verdict as a
-//! [`CheckedCase`]. An invariant fails if the actual and the expected verdict of a case differ.
+//! [`CheckedCase`].
 
 use super::CheckedCase;
 use crate::program::Peer;
@@ -64,16 +64,14 @@ fn message_frame(number: u32) -> Frame {
 }
 
 /// Fills a backlog of random size, offers more frames, and checks that the engine recovers once it has
-/// drained. `peer` is the simulated node on which the check runs.
+/// drained.
 pub(super) async fn check_limit(peer: &Peer) {
     let limit = probes::boot_dice(peer, "receipts backlog").between(1, 4) as u32;
-    // This host keeps the extra engine's reports out of the run's events and metrics.
     let host = probe_host(peer);
     let device =
         Arc::new(SteadyDevice { host: host.clone(), writes: AtomicU32::new(0), handled: Arc::default() });
     let receipts = Receipts::new(&host, Arc::clone(&device) as Arc<dyn Device>, ReceiptsConfig::default());
     let check = |case, frame: Frame, expected| {
-        // A bound sender is one whose identity is authenticated.
         let from = Sender::Bound(Did(numbered_id(0)));
         let actual = match receipts.receive_within(limit as usize, from, &wire::encode(&frame)) {
             Ok(Received::Recorded) => "recorded",

@@ -1,9 +1,7 @@
 //! An unreliable [`Device`], to test how the receipts engine copes with its transport and application.
 //!
-//! A node runs an extra engine to which it makes *probes*: random calls that the workload never makes. The
-//! device is the set of callbacks through which that engine writes frames, handles messages and records
-//! abandoned ones in an audit log. Writes and the audit log are slow or fail at random, and the handler
-//! follows the [`Script`] in each message.
+//! Writes and the audit log are slow or fail at random, and the handler follows the [`Script`] in each
+//! message.
 
 use crate::plan::Dice;
 use crate::program::Peer;
@@ -75,7 +73,6 @@ struct State {
 #[derive(Clone)]
 pub(super) struct ProbeDevice {
     peer: Peer,
-    /// Reports the engine's calls to the invariants, including the reference model.
     observer: Observer,
     state: Arc<Mutex<State>>,
 }
@@ -138,7 +135,6 @@ impl Device for ProbeDevice {
     }
 
     fn handle(&self, _from: Did, message: Message) -> BoxFuture<'static, Handled> {
-        // The simulator appends a tag to each payload, to distinguish the received copies of a message.
         let copy = CopyTag::read_from(&message);
         let script = message.body.first().and_then(|index| SCRIPTS.get(usize::from(*index)));
         match script.unwrap_or(&Script::Succeed) {

@@ -3,9 +3,6 @@
 //!
 //! Every message arrives on a connection that proves its sender, and its [`Script`] selects what its handler
 //! does.
-//!
-//! An *attempt* is one transmission of a message, and the *seen table* remembers attempts to detect
-//! duplicates. An *introduction* is a message of the kind `Opening` or `Reply`; these are rate-limited.
 
 use super::{Binding, Prober, Script};
 use groundhog_engine::receipts::Kind;
@@ -28,8 +25,7 @@ impl Prober {
         // Overfill the wait table with sends that are never answered.
         for _ in 0..SENDS {
             let attempt = self.fresh_attempt(Kind::Reply);
-            let cancel_after = None;
-            self.send(attempt.peer, attempt.message, cancel_after);
+            self.send(attempt.peer, attempt.message, None);
         }
         self.wait_until_idle().await;
 

@@ -1,9 +1,9 @@
 //! Passes forged, misdirected, late and repeated introduction replies to the engine's checks, and exceeds the
 //! limit on invitations.
 //!
-//! A device invites a peer with a one-time number. The peer replies with an identity document that contains
-//! the number and is signed for that device and network. Each case here is reported as a [`CheckedCase`],
-//! with the verdict that it must get.
+//! A valid reply is an identity document that contains the invitation's one-time number, and is signed for
+//! the inviting device and its network. Each case here is reported as a [`CheckedCase`], with the verdict
+//! that it must get.
 //!
 //! The argument `peer` is the simulated node that runs the probe, and so plays the inviting device. The
 //! invited peers are imaginary. The checks take the time as an argument, so no real waiting is needed.
@@ -62,8 +62,7 @@ pub(super) fn check_replies(peer: &Peer) {
     let mut introductions = Introductions::new(own_did, NetworkId(1), peer.crypto());
     let other_network = Introductions::new(invited_did, NetworkId(2), peer.crypto());
 
-    // Build a valid reply, and others that each differ from it in one way. The arguments of `reply` are the
-    // signer's key, the inviter, the one-time number and the payload.
+    // Build a valid reply, and others that each differ from it in one way.
     let nonce = Nonce(u128::from(dice.bits()).to_be_bytes());
     let mut other_nonce = nonce;
     flip_bit(dice, &mut other_nonce.0);

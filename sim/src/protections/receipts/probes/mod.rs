@@ -2,14 +2,9 @@
 //!
 //! The node runs an extra instance of the engine for this, so that the workload's instance is not disturbed.
 //!
-//! This file sets up that engine and has the basic calls to it. `random` chooses the *probes*, which are
-//! random calls, and `flood` exceeds the default limits. The reference model checks the engine's response to
-//! both. `introduction` and `backlog` run scripted cases, which bring their own expected results.
-//!
-//! An *attempt* is one transmission of a message, and its *window* is the time that the sender waits for the
-//! receipt. An *introduction* establishes identity on first contact. Its first message, the *opening*, is
-//! answered with a *notice* instead of a receipt. The *device* is the application and transport that the
-//! engine calls, and a [`Script`] specifies what its handler does with a message.
+//! This file sets up that engine and has the basic calls to it. `random` chooses the probes, and `flood`
+//! exceeds the default limits. The reference model checks the engine's response to both. `introduction` and
+//! `backlog` run scripted cases, which bring their own expected results.
 
 mod backlog;
 mod device;

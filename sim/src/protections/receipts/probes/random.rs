@@ -1,12 +1,8 @@
-//! Chooses the *probes* of the receipts engine. Each is one random call: a message, a send, some receipts or
-//! a malformed frame. The reference model checks the engine's response.
+//! Chooses the probes of the receipts engine. Each is one random call: a message, a send, some receipts or a
+//! malformed frame. The reference model checks the engine's response.
 //!
 //! Peers, ids and attempt numbers often differ from recent ones in a single bit, to find an engine that
-//! compares only a part of them. In a `match` on `dice.below(N)`, the width of an arm's range is its
-//! probability out of N.
-//!
-//! A frame's `Binding` is whether its connection proves its sender, and a message's *script* selects what its
-//! handler does. The message that opens an introduction gets no receipt, only a *notice* that it arrived.
+//! compares only a part of them.
 
 use super::device::{SCRIPTS, WrittenAttempt};
 use super::{Binding, Prober, kind_of};

@@ -24,7 +24,6 @@ impl Judge for HandledOnce {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        // The history returns a decision if the event is a node's choice to handle or refuse a delivery.
         let Some(decision) = self.history.event(found.at, event) else { return };
         count_coverage(&decision, found);
         found.checked();
@@ -35,8 +34,6 @@ impl Judge for HandledOnce {
         // The clock has passed the expiry, and was then set back to before it.
         let is_valid_again = decision.may_be_forgotten() && decision.now_s <= decision.expires_at_s;
         let has_restarted = earlier.life != decision.life;
-        // This is the state in which the earlier handling left the id. `Free` means that the handler rejected
-        // the message and the registry released the id.
         match earlier.state {
             _ if has_restarted => found.tolerated("handled-again-after-restart"),
             IdState::Free => found.tolerated("handled-again-after-rejection"),
@@ -48,7 +45,6 @@ impl Judge for HandledOnce {
                     if earlier.state == IdState::Running { ", whose handler was still running" } else { "" };
                 let description = format!("handled message {message} again (first t={first_at}){meanwhile}");
                 found.violation_about(
-                    // The explanation also lists the errors of the node's clocks since the first handling.
                     ViolationSubject::message(node, message).with_clocks(first_at),
                     description,
                 );

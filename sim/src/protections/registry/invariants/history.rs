@@ -2,9 +2,6 @@
 //!
 //! The history follows what the servers were seen to do, without reading the engine's reports. Whenever a
 //! server handles or refuses a message, it yields a [`Decision`] with the facts that the invariants need.
-//!
-//! A *server* is a simulated node that runs a registry. Each message carries the number of its author's
-//! *certificate*. A registry refuses an older certificate once it has handled a message with a newer one.
 
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
@@ -17,7 +14,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 #[derive(Clone, Copy, Debug)]
 pub struct Decision {
     pub node: NodeId,
-    /// The node's incarnation, that is, its boot number.
     pub life: Life,
     pub message: MessageId,
     /// The refusal reason, or `None` if the handler started.
@@ -109,7 +105,6 @@ impl SharedHistory {
 
     /// Returns the decision in this event, if any. All handles must read an event before any reads the next.
     pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
-        // `Seen` events are those that are observed outside the engine.
         let Event::Seen { .. } = event else { return None };
         self.events_read += 1;
         let mut history = self.lock();

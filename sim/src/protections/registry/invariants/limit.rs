@@ -21,8 +21,6 @@ struct Totals {
 /// Checks that a registry never exceeds its limit.
 #[derive(Debug, Default)]
 pub(super) struct Limit {
-    /// Derives a `Decision` from each event in which a server handles or refuses a message, and tracks the
-    /// ids that each registry must hold. The registry's invariants share it.
     history: SharedHistory,
     /// The configured limit, which labels the row of the report.
     limit: u64,

@@ -47,7 +47,6 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
 
 /// The registry's invariants, most severe first.
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
-    // The invariants that get a clone of this share one record of the server's past decisions.
     let history = SharedHistory::default();
     vec![
         judged(HandledOnce { history: history.clone() }),
@@ -56,7 +55,6 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(Limit::new(history)),
         judged(OneAnswer::default()),
         judged(MatchesModel::default()),
-        // This check is common to all programs: each message is acted on, refused, or lost for a known cause.
         judged(Explained::default()),
     ]
 }

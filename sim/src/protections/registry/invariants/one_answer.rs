@@ -1,9 +1,7 @@
 //! Checks `registry/one-answer`. If a server runs both policies for rejected ids, it also reports how they
 //! compare on the same messages.
 //!
-//! A *submission* is one delivery of a message to a server. The server decides at once whether to handle or
-//! refuse it, and answers later. If the handler rejects a message, the registry's *policy* either keeps its
-//! id reserved or releases it.
+//! The server decides at once whether to handle or refuse a submission, and answers later.
 
 use crate::program::prelude::*;
 use crate::protections::registry::{Config, Observed};
@@ -101,7 +99,6 @@ impl Judge for OneAnswer {
         if let Some((node, message, decided_at)) = first_overdue {
             let description = format!("never answered message {message}, received at t={decided_at}");
             found.violation_about(
-                // The explanation also lists the errors of the node's clocks since the decision.
                 ViolationSubject::message(node, message).with_clocks(decided_at),
                 description,
             );
@@ -122,8 +119,7 @@ impl Judge for OneAnswer {
             let runs_if_released = releasing.accepted + releasing.rejected;
             // Compare only messages that both registries have handled.
             if runs_if_kept > 0 && runs_if_released > 0 {
-                let messages = 1;
-                let row = [messages, keeping.accepted, releasing.accepted, runs_if_kept, runs_if_released];
+                let row = [1, keeping.accepted, releasing.accepted, runs_if_kept, runs_if_released];
                 // Rows with the same number of rejections are added up.
                 add_row(&mut rows, releasing.rejected, row.map(Cell::Count).to_vec());
             }

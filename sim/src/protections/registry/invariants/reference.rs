@@ -4,8 +4,7 @@
 //! deviation.
 //!
 //! This file keeps one [`RegistryModel`] for each registry, and passes it each [`Call`] that the node
-//! observes. A *submission* passes one message to a registry. A *probed* registry is a separate one with its
-//! own limits, which receives only direct test calls instead of the workload.
+//! observes.
 
 mod model;
 #[cfg(test)]
@@ -68,7 +67,6 @@ impl Judge for MatchesModel {
         let Some(call) = value.downcast_ref::<Call>() else { return };
         let reported_expired = std::mem::take(&mut self.reported_expired);
         let model = self.registries.entry((node, call.registry)).or_default();
-        // A diverged model cannot judge the call, which then counts as skipped.
         if !found.checked_if(!model.has_diverged) {
             return;
         }

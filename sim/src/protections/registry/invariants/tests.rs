@@ -1,8 +1,7 @@
 //! Passing and violating histories for each invariant of the registry.
 //!
 //! A history is a list of [`Step`]s at one server. Messages are identified by their ordinals, and all have
-//! the same author and expiry. The server's registry holds two ids. Its policy, `Keep` or `Release`, is what
-//! it does with the id of a message that the handler rejects.
+//! the same author and expiry. The server's registry holds two ids.
 
 use super::{BUGS, all};
 use crate::ledger::event::{Event, Observation};
@@ -35,7 +34,7 @@ struct Submission {
     life: u32,
     /// The server's wall clock.
     now_s: u64,
-    /// The number of the author's certificate. Once a higher number has been seen, a lower one is invalid.
+    /// The number of the author's certificate.
     certificate: u64,
     authentic: bool,
     /// The reason for its refusal, or `None` if it reaches the handler.
@@ -116,11 +115,9 @@ fn emit_events(step: Step, releases: bool, mut emit: impl FnMut(&dyn Observation
                 certificate,
                 authentic,
             });
-            // Every submission counts as the original copy.
-            let copy = 0;
             let decision = match refused {
-                None => NodeEvent::Acted { message, node, life, copy, intended_ns: 0, sent_ns: 0 },
-                Some(why) => NodeEvent::Refused { message, node, life, copy, in_order: false, why },
+                None => NodeEvent::Acted { message, node, life, copy: 0, intended_ns: 0, sent_ns: 0 },
+                Some(why) => NodeEvent::Refused { message, node, life, copy: 0, in_order: false, why },
             };
             emit(&decision);
         }

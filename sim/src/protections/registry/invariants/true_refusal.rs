@@ -23,9 +23,8 @@ impl Judge for TrueRefusal {
         let Some(decision) = self.history.event(found.at, event) else { return };
         let Some(reason) = decision.refusal else { return };
         let Decision { node, message, expires_at_s, now_s, other_held_ids, entry_limit, .. } = decision;
-        // An id is reserved if this boot has taken it into the registry and not released it. If the message
-        // had expired before the clock went back, the registry may have forgotten the id, which then counts
-        // as new.
+        // If the message had expired before the clock went back, the registry may have forgotten the id,
+        // which then counts as new.
         let is_reserved = decision.is_reserved() && !decision.may_be_forgotten();
         let is_full_despite_room = reason == "full" && !is_reserved && other_held_ids < entry_limit;
         if is_full_despite_room && decision.clock_went_back() {

@@ -1,7 +1,4 @@
 //! The client side of a node. It signs and submits messages, and retries after temporary refusals.
-//!
-//! A server can have two registries, one that keeps the ids of rejected messages and one that releases them.
-//! The client submits each message to both, and `releases_rejected` identifies the one concerned.
 
 use super::submission::{IdWord, Submission};
 use crate::program::{Message, Peer};
@@ -77,7 +74,6 @@ impl Client {
         let Config { valid_for_s, certificate_messages, tries, again_ms, .. } = self.config;
         let host = self.peer.host();
         let expires_at_s = host.wall_now().0 / 1_000 + valid_for_s;
-        // Spend the simulated CPU time of one signature.
         host.charge(Work { signatures: 1, ..Work::default() }).await;
         let crypto = self.peer.crypto();
         // The client changes to its next certificate after every `certificate_messages` messages.
@@ -85,7 +81,6 @@ impl Client {
         let signed = Submission::sign(crypto, &self.keys, number, expires_at_s as u32, certificate);
         let signed = Submission { releases_rejected, ..signed };
         // Sometimes a forged copy goes first. It must not reserve the real message's id.
-        // `id_word` derives a pseudo-random number from that id.
         let random = signed.id_word(IdWord::Forgery);
         if random % 1_000 < self.config.forged_per_mille {
             let forged = Submission { signature: Signature([0; 64]), ..signed };

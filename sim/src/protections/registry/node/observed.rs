@@ -1,8 +1,4 @@
 //! The events that a server records about each submission, for the invariants and the timeline.
-//!
-//! Each event is declared with a number, which identifies its kind in the fingerprint, and with the word that
-//! the timeline shows. A server has up to two registries: one releases the ids of rejected messages, and the
-//! other keeps them.
 
 use crate::ledger::event::{MessageSuffix, Observation};
 use crate::units::{self, Life, NodeId};
@@ -35,7 +31,6 @@ groundhog_engine::events! {
 }
 
 impl Observation for Observed {
-    /// The node and the boot in which the event happened.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         match *self {
             Self::Checked { node, life, .. } | Self::Answered { node, life, .. } => (Some(node), Some(life)),
@@ -44,7 +39,6 @@ impl Observation for Observed {
 }
 
 impl Reported for Observed {
-    /// Writes the event's text in the timeline.
     fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         match *self {
             Self::Checked { id, expires_at_s, now_s, author, authentic, .. } => {

@@ -1,9 +1,7 @@
 //! The server side of a node: its registries, which all connections share, and the application that handles
 //! messages.
 //!
-//! A server has up to two registries, one that keeps the ids of rejected messages and one that releases them;
-//! `releases_rejected` identifies the one concerned. The application's delays and rejections are
-//! pseudo-random, and derive from the message's id.
+//! The application's delays and rejections are pseudo-random, and derive from the message's id.
 
 use super::observed::Observed;
 use super::submission::{IdWord, Submission};
@@ -40,7 +38,6 @@ pub(crate) struct Server {
 /// The application that authenticates, handles and answers submissions.
 #[derive(Clone)]
 struct Application {
-    /// The simulated node that this server runs on.
     peer: Peer,
     config: Config,
     /// The number of handler runs, by message and `releases_rejected`.
@@ -99,7 +96,6 @@ impl Application {
             // Returning `None` makes `calls::submit` cancel the submission while it is still in its handler.
             if self.should_cancel(&submission) { None } else { Some(result) }
         };
-        // `probed` would select one of the extra registries that only probes call.
         let workload_registry = RegistryId { releases_rejected: submission.releases_rejected, probed: None };
         let returned =
             calls::submit(&self.peer, &registry, workload_registry, message, authenticate, handle).await;
@@ -159,7 +155,6 @@ impl Application {
     async fn authenticate(&self, submission: &Submission) -> Result<Certificate, ()> {
         let host = self.peer.host();
         host.charge(Work { verifications: 1, ..Work::default() }).await;
-        // `id_word` reads a part of the message's id as a number, which serves as a random value.
         let delay_ms = submission.id_word(IdWord::AuthenticationTime) % (self.config.authentication_ms + 1);
         host.sleep(Duration::from_millis(delay_ms)).await;
         let certificate = Certificate { signer: submission.key.0, number: submission.certificate };

@@ -17,8 +17,7 @@ pub(crate) struct Submission {
     pub number: u64,
     /// The last second in which the message is valid.
     pub expires_at_s: u32,
-    /// The number of the author's certificate. The registry refuses a certificate that is older than one
-    /// that it has seen from this author.
+    /// The number of the author's certificate.
     pub certificate: u64,
     /// The author's signature.
     pub signature: Signature,

@@ -1,7 +1,7 @@
 //! Chooses random edge-case submissions for one registry. The reference model checks the results.
 //!
 //! Ids and signers often differ from recent ones in a single bit, and submissions often arrive just as their
-//! message expires. In a `match` on `dice.below(N)`, the width of an arm's range is its probability out of N.
+//! message expires.
 
 use super::saturating_u32;
 use super::target::Target;

@@ -1,5 +1,5 @@
-//! An extra registry that receives probes, which are direct calls with edge-case input. It has its own
-//! limits, and is separate from the registries that serve the workload.
+//! An extra registry that receives probes. It has its own limits, and is separate from the registries that
+//! serve the workload.
 
 use crate::plan::Dice;
 use crate::program::Peer;
@@ -18,7 +18,6 @@ const KEEPS_REJECTED: bool = false;
 /// connection.
 #[derive(Clone)]
 pub struct Target {
-    /// The simulated node that the registry runs on.
     pub peer: Peer,
     /// Tells the reference model which registry a call goes to, and what its limits are.
     id: RegistryId,

@@ -1,15 +1,14 @@
 //! The facts from which the invariants judge whether a node was right to accept or refuse a message.
 //!
-//! The *history* collects them from the signatures, arrivals, crashes and faults of the run. It cannot see
+//! The history collects them from the signatures, arrivals, crashes and faults of the run. It cannot see
 //! inside the guard, so many facts are only bounds or possibilities.
 //!
-//! A *copy* is one arrival of a message, and is *undecided*, or *pending*, until the receiver reports its
+//! A *copy* is one arrival of a message, and is undecided, or pending, until the receiver reports its
 //! verdict. Several copies can be undecided at once, so a decision has the arrival times of both the earliest
 //! and the latest.
 //!
-//! A sender numbers its messages with a *counter*, and can have several over a run. It has a new in-memory
-//! counter for each boot in which it runs the *legacy* release, and one durable counter after its *upgrade*
-//! to the current release. A sequence is *overtaken* if a higher one from the same counter came first.
+//! A sender can have several counters over a run: a new one in memory for each boot in which it runs the
+//! legacy release, and one durable counter after its upgrade.
 
 use crate::protections::guard::invariants::records::GuardRecord;
 use crate::units::{Life, MessageId, NodeId, SimTime};

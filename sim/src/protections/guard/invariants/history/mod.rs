@@ -4,8 +4,6 @@
 //! crashes and faults. It does not read the engine's reports. When a node accepts or refuses a message, the
 //! history returns a [`Decision`] with the facts that `guard/acted-once`, `guard/true-refusal` and
 //! `guard/wait-ends` need.
-//!
-//! A scenario can make the first boots of a node run the *legacy* release, which keeps its counter in memory.
 
 mod decision;
 mod quarantines;
@@ -43,17 +41,12 @@ pub struct History {
 }
 
 impl History {
-    /// Creates the empty history of a run.
     pub fn new(plan: &Plan) -> Self {
         let config: Config = plan.config.read_validated();
-        // One message costs a frame and a verification. Probes can be queued before it and cost the same,
-        // so `load_factor` is one plus their maximum number.
-        let frames = 1;
-        let verifications = 1;
+        // One message costs a frame and a verification. Probes can be queued before it and cost the same.
         Self {
             config,
-            message_work_ns: plan.profile.processor_time_ns(frames, verifications, packet_bytes(plan))
-                * config.load_factor(),
+            message_work_ns: plan.profile.processor_time_ns(1, 1, packet_bytes(plan)) * config.load_factor(),
             record_names: peer_record_names(plan),
             ..Self::default()
         }

@@ -2,8 +2,7 @@
 //! invariants use this to decide whether a refusal as `quarantined` is justified, and whether the quarantine
 //! has lasted too long.
 //!
-//! An *upgrade* replaces the *legacy* release, which keeps its counter in memory, with the current one. It
-//! can quarantine a sender in two ways:
+//! An upgrade from the legacy release can quarantine a sender in two ways:
 //!
 //! - A *boot quarantine* starts when a receiver boots and finds a record that its legacy release wrote.
 //! - A *migration quarantine* starts when a sender first declares that its counter is durable. The guard

@@ -1,13 +1,4 @@
-//! Tracks what has arrived at one node, and turns each of its verdicts into a [`Decision`]: the verdict
-//! together with the facts that the invariants need to check it.
-//!
-//! A *copy* is one arrival of a message. It is *replayed* if an attacker has sent it.
-//!
-//! A sender has one durable counter, and a separate in-memory counter for each boot in which it runs the
-//! *legacy* release. A node *checks counters* if it asks each peer to declare whether its counter is durable.
-//!
-//! There are two kinds of *upgrade quarantine*. A *boot quarantine* starts when the receiver finds a record
-//! that its own legacy release wrote. A *migration* starts when a sender first declares a durable counter.
+//! Tracks what has arrived at one node, and turns each of its verdicts into a [`Decision`].
 
 use super::decision::{Acceptance, Decision, Signed};
 use super::quarantines::{BootQuarantineEnd, UpgradeQuarantines};

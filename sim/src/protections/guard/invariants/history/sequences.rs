@@ -5,8 +5,8 @@
 //! where it can be a false positive. If enough others follow, a rotation of the filter can also raise the
 //! floor above it.
 //!
-//! The *legacy* release is the older one that a scenario can make a node run in its first boots. The upgraded
-//! node discards the sequences that it saw before, so the highest arrival is tracked for each release.
+//! A node that upgrades from the legacy release discards the sequences that it saw before, so the highest
+//! arrival is tracked for each release.
 
 use rustc_hash::FxHashSet;
 

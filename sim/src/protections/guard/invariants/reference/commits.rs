@@ -1,12 +1,4 @@
 //! Checks what a guard's batches write, when its results are released, and what a failed batch restores.
-//!
-//! A *transition* is one numbered step of the guard's state, such as judging a message or reserving
-//! sequences. Its changes are gathered into a batch. The batch is *closed* when its write begins, and is then
-//! in flight until it becomes durable or fails. A transition's reply is *released* when it is returned to the
-//! caller.
-//!
-//! [`Tables`] is the model of the guard's state. Its `transition` is the number of the current transition,
-//! and `dirty` lists the records that the next batch must write or remove.
 
 use super::Mismatch;
 use super::tables::{Summary, Tables};

@@ -1,7 +1,4 @@
 //! What the model can read about a node while it checks an event: its clocks, its disk and its current call.
-//!
-//! The *subject* of a mismatch is the record, message or store that it concerns. The report lists the faults
-//! that affected the subject.
 
 use super::Mismatch;
 use super::names::RecordNames;

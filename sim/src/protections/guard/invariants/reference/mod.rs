@@ -1,8 +1,7 @@
 //! Checks `guard/verdict` with a reference model that shares no logic with the engine.
 //!
-//! The model's inputs are the disk, the clocks, and the calls that the node makes to its guard. It sees each
-//! call as a series of `Step` values. The engine also emits *reports* (`GuardEvent`), which give the order of
-//! its state changes and the results to compare with the model.
+//! The model's inputs are the disk, the clocks, and the calls that the node makes to its guard. The engine's
+//! reports give the order of its state changes and the results to compare with the model.
 //!
 //! This file routes each node's events to the model of its current [`Phase`]: `restore` while the guard opens
 //! its store, and `running` afterwards. After a mismatch, the node is not checked again until its next boot.
@@ -191,8 +190,7 @@ impl Judge for Verdicts {
             let record = self.names.add_spellings(did);
             self.names.peers.insert(did, KnownPeer { node, record });
         }
-        // Probes are calls that the node `PROBER` makes directly to its guard. Their senders are not nodes,
-        // but still get records.
+        // The senders of probes are not nodes, but still get records.
         if self.config.is_probed(PROBER) {
             for sender in probes::sender_names() {
                 self.names.add_spellings(sender);

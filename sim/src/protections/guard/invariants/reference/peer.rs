@@ -70,8 +70,7 @@ impl PeerModel {
     /// The ruling on a sequence. `advertised` is the kind of counter that the peer declares on its
     /// connection, or `None` if the guard does not check it. The first rule that applies wins.
     pub fn expected_ruling(&self, sequence: u64, advertised: Option<Shown>, now_ns: u64) -> Ruling {
-        // A peer is proven once it has declared a durable counter. `Shown::Unproven` means that its
-        // connection declares none, which is then a downgrade.
+        // It is a downgrade if the connection of a proven peer declares no durable counter.
         let is_proven = self.status.regime != Regime::Unproven;
         match advertised {
             _ if self.status.is_unsupported => Ruling::Refuse("unsupported"),

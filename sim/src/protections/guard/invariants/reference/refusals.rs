@@ -1,8 +1,5 @@
 //! The rules for refusals that need no state of the guard: which messages are refused before the peer table
 //! is consulted, and what a refusal must report to its caller.
-//!
-//! A `Call` is one message that a node has passed to its guard. Its *provenance* is the truth that only the
-//! simulator knows: who signed the message, and whether it is forged.
 
 use super::{Context, Mismatch, expect_equal};
 use crate::protections::guard::calls::{Call, Provenance};

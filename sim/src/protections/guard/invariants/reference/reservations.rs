@@ -1,8 +1,8 @@
 //! Follows the calls that ask a guard for sequences, and checks each against the model's lease.
 //!
 //! A call has three steps. When it begins, the model predicts its result. The guard then reports that it has
-//! *reserved* the sequences, in one numbered *transition* of its state. Once a durable lease covers them, the
-//! guard *releases* the result of that transition, and the call returns.
+//! reserved the sequences, in one transition. Once a durable lease covers them, the guard releases the result
+//! of that transition, and the call returns.
 
 use super::commits::{Commits, Reply};
 use super::tables::{Lease, Tables};
@@ -94,9 +94,7 @@ impl Reservations {
         if tables.lease.is_none() {
             let end = read_lease_end(context)?;
             tables.lease = Some(Lease { used: end, end });
-            // When a batch fails, `Commits` checks that the guard rolls back to the same state as last time,
-            // unless `committed_changes` has grown since. A rollback does not undo this read of the lease, so
-            // the read must count as a committed change.
+            // A rollback does not undo this read of the lease, so the read must count as a committed change.
             tables.committed_changes += 1;
         }
         self.expected_results.insert(call_id, tables.next_sequences(count));

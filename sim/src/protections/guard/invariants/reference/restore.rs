@@ -1,9 +1,5 @@
 //! Derives the state with which a guard must start from its disk, without the engine's decoder.
 //!
-//! A peer's name can have several *spellings*, and a store may hold a record for each. One of them is
-//! *canonical*. A record states the peer's highest sequence and its *regime*: whether its counter is
-//! unproven, durable, or migrating from the first to the second.
-//!
 //! While the guard opens, [`Startup`] collects the peers that it reports as restored. [`Startup::finish`]
 //! then decodes the records that the boot read, merges those of each peer, compares the results, and returns
 //! the model's initial tables.
@@ -19,7 +15,6 @@ use groundhog_engine::guard::events::Hold;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
 
-/// The record version of the *legacy release*: simulated older software whose counter restarts at each boot.
 const LEGACY_VERSION: u64 = format::LEGACY_VERSION as u64;
 
 /// The state with which a guard starts for one peer.
@@ -49,8 +44,7 @@ fn describe_restored(peer: Option<RestoredPeer>) -> String {
 /// A guard that is opening its store.
 #[derive(Default)]
 pub(super) struct Startup {
-    /// The integers in each record, or `None` if it is damaged or missing. A peer's record holds its version,
-    /// regime and highest sequence. The lease holds its version and end.
+    /// The integers in each record, or `None` if it is damaged or missing.
     records: SortedMap<RecordName, Option<Vec<u64>>>,
     /// The peers that the engine has reported as restored, by record.
     pub reported: SortedMap<RecordName, RestoredPeer>,

@@ -2,14 +2,7 @@
 //!
 //! [`RunningGuard`] has three inputs: the engine's reports, the events of its group commit, and the `Step`s
 //! of calls as their callers saw them. For each, it predicts the result, returns a mismatch if the guard
-//! differs, and updates the model. A `Context` supplies the node's clocks, configuration and current call.
-//!
-//! A *transition* is one numbered operation on the guard's state, such as judging a message or reserving
-//! sequences. The model attributes its own changes to the latest one, `tables.transition`. A transition's
-//! result is *released* when it is returned to the caller, usually once its batch is durable.
-//!
-//! [`Tables`] models the peer table and the lease, [`Commits`] models when each result may be released, and
-//! [`Reservations`] follows the calls that issue sequences.
+//! differs, and updates the model.
 
 use super::commits::{Commits, Reply};
 use super::peer::Ruling;
@@ -71,7 +64,6 @@ impl RunningGuard {
     /// Compares a report of the engine with the model.
     pub fn on_report(&mut self, report: &GuardEvent, context: &Context<'_>) -> Result<(), Mismatch> {
         match *report {
-            // A cleanup has expired an idle peer. `check_expired` compares the whole list later.
             GuardEvent::Forgotten { transition, record, .. } => {
                 self.tables.transition = transition.0;
                 self.expired_peers.push(record);
@@ -83,8 +75,6 @@ impl RunningGuard {
             GuardEvent::Dropped { reason, .. } => self.check_dropped(reason, context)?,
             GuardEvent::Reserved { transition, first, last, lease, .. } => {
                 self.tables.transition = transition.0;
-                // If the boot could not read the lease, this call has read it again, so the prediction that
-                // was made at the start of the call is out of date.
                 self.reservations.predict_after_lease_read(&mut self.tables, context)?;
                 let actual = Reserved { first: first.0, last: last.0, lease_end: lease.0 };
                 self.reservations.check_reservation(
@@ -94,7 +84,6 @@ impl RunningGuard {
                     &mut self.commits,
                 )?;
             }
-            // The guard has lowered the peer's reputation.
             GuardEvent::Scored { peer, .. } => {
                 if self.unpenalised_forger.take() != Some(peer) {
                     return Err(format!("penalised peer {} without an invalid signature", peer.short()));
@@ -137,8 +126,8 @@ impl RunningGuard {
 
         let signer = call.provenance.signer;
         let name = context.names.record_of(signer);
-        // `shown` is the kind of counter that the connection's peer declares. If that peer is only a relay,
-        // it proves nothing about the signer's counter.
+        // If the connection's peer is only a relay, its declaration proves nothing about the signer's
+        // counter.
         let signers_counter = match call.connection.shown {
             Some(_) if call.connection.peer != signer => Some(Shown::Unproven),
             shown => shown,
@@ -148,12 +137,11 @@ impl RunningGuard {
                 && self.tables.peers[&name].is_false_positive(call.sequence.0)
         };
         let expected = match self.tables.expected_ruling(name, call.sequence.0, signers_counter, now_ns) {
-            // `Late` is a new sequence below the highest. The Bloom filter may wrongly refuse it.
+            // The Bloom filter may wrongly refuse a late sequence.
             Ruling::Late if is_false_positive() => actual,
             Ruling::Late => Decision::Accepted(Place::Late),
             Ruling::Advance => Decision::Accepted(Place::Advance),
             Ruling::Refuse(reason) => Decision::Refused { reason },
-            // The peer has changed to a durable counter, which starts a quarantine.
             Ruling::Migrate => {
                 self.tables.migrate(name, now_ns);
                 Decision::Refused { reason: "quarantined" }
@@ -188,7 +176,6 @@ impl RunningGuard {
         life: Life,
         context: &Context<'_>,
     ) -> Result<(), Mismatch> {
-        // A reservation that a durable lease covers needs no write, so the very next event must release it.
         self.reservations.check_immediate_release(&event)?;
         let tables = &mut self.tables;
         match event {
@@ -234,7 +221,6 @@ impl RunningGuard {
     pub fn on_step(&mut self, step: &Step, context: &Context<'_>) -> Result<(), Mismatch> {
         match step {
             Step::Decided(call, verdict) => self.check_returned_verdict(call, verdict),
-            // A call that asks for `count` sequences begins or resumes.
             Step::Issuing { call_id, count } => {
                 self.reservations.on_call_polled(*call_id, *count, &self.tables);
                 Ok(())

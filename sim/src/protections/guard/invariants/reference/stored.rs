@@ -21,15 +21,12 @@ pub(super) struct StoredRecords {
 
 impl StoredRecords {
     /// `records` gives the length of each record that the batch writes, or `None` for one that it removes.
-    /// `tables` is the model's copy of the guard's memory.
     pub fn of_batch(
         records: &[(RecordName, Option<u32>)],
         tables: &Tables,
         life: Life,
         context: &Context<'_>,
     ) -> Self {
-        // A peer's record holds the format version, the regime and the highest sequence. The lease's record
-        // holds the version and the end of the lease.
         let version = context.config.record_version(context.node, life).into();
         let mut stored = Self { life, values: Vec::new(), removed: Vec::new() };
         for &(name, length) in records {

@@ -1,17 +1,8 @@
 //! The reference model's copy of a guard's peer table and lease, from which it predicts each verdict and each
 //! issued sequence. A journal holds the changes that are not durable yet.
 //!
-//! Each change is attributed to a *transition*, one numbered step of the guard's state. When a batch becomes
-//! durable, the journal entries of its transitions are dropped. When it fails, all remaining entries are
-//! undone in reverse.
-//!
-//! A peer's `Regime` is what the guard knows about its counter:
-//!
-//! - `Unproven`: the peer has not declared a durable counter.
-//! - `Migrates`: it has declared one, but no message from that counter has been accepted yet.
-//! - `Durable`: such a message has been accepted.
-//!
-//! An idle peer that has declared a durable counter becomes *dormant*: the guard keeps only its regime.
+//! Each change is attributed to a transition. When a batch becomes durable, the journal entries of its
+//! transitions are dropped. When it fails, all remaining entries are undone in reverse.
 
 use super::peer::{PeerModel, PeerStatus, Ruling};
 use crate::protections::guard::limits::GuardLimits;

@@ -22,8 +22,7 @@ pub(super) struct FakeDisks {
 /// The end of the lease, and the highest sequence in each peer's record.
 pub(super) const COVERED: u64 = 50;
 
-/// A peer's record with this highest sequence. `SEMANTICS` is the current version of the record format, and
-/// `Regime::Unproven` is the default for a peer that has declared no durable counter.
+/// A peer's record with this highest sequence.
 pub(super) fn record_up_to(highest: u64) -> FileVersion {
     let record =
         Record { storage_key: "peer".into(), value: encode(SEMANTICS, Regime::Unproven, Sequence(highest)) };
@@ -54,8 +53,7 @@ impl View for FakeDisks {
     }
     fn loaded_record(&self, _: NodeId, name: RecordName) -> LoadedRecord {
         let image = self.effect.as_ref().map_or(RecordImage::Absent, |effect| effect.left.record());
-        let has_marker = false;
-        LoadedRecord::new(name, image, has_marker)
+        LoadedRecord::new(name, image, false)
     }
     fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
     fn surviving_images(&self, _: NodeId, record: RecordName) -> Vec<RecordImage> {

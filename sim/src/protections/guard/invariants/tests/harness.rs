@@ -98,8 +98,6 @@ fn emit_history(steps: &[Step], mut emit: impl FnMut(SimTime, &Event<'_>)) -> Si
         let life = Life(incarnation);
         // Only the receiver restarts.
         let life_of = |node| if node == RECEIVER { life } else { Life(0) };
-        // Every arrival is labelled as the original packet (copy 0), even if the history repeats it.
-        let copy = 0;
         let id = |ordinal| MessageId { action: ActionId(0), ordinal };
         let mut observe = |event: &dyn Observation| emit(now, &Event::Seen { event });
         let wall_clock_at = |age_s: u64| WallMs(SIGNED_AT_MS + age_s * 1_000);
@@ -107,14 +105,14 @@ fn emit_history(steps: &[Step], mut emit: impl FnMut(SimTime, &Event<'_>)) -> Si
             message: id(message),
             node,
             life: life_of(node),
-            copy,
+            copy: 0,
             now: wall_clock_at(age_s),
         };
         let acted = |message, node| NodeEvent::Acted {
             message: id(message),
             node,
             life: life_of(node),
-            copy,
+            copy: 0,
             intended_ns: 0,
             sent_ns: 0,
         };
@@ -139,7 +137,7 @@ fn emit_history(steps: &[Step], mut emit: impl FnMut(SimTime, &Event<'_>)) -> Si
                     message,
                     node: RECEIVER,
                     life,
-                    copy,
+                    copy: 0,
                     // `true` would claim that the packet is new and that no later one has arrived.
                     in_order: false,
                     why,
@@ -154,7 +152,7 @@ fn emit_history(steps: &[Step], mut emit: impl FnMut(SimTime, &Event<'_>)) -> Si
                     message: id(message),
                     node: RECEIVER,
                     life,
-                    copy,
+                    copy: 0,
                     what: "replay",
                 });
             }

@@ -1,11 +1,6 @@
 //! Passing and violating histories for the invariants that read observed events.
 //!
-//! A history is a list of steps between one sender and one receiver, under the default limits. `signs(n)`
-//! signs message `n` with sequence `n`, and `Accepts(n)` and `refuses(n, reason)` deliver a copy of it. In
-//! `Blames(n)` the receiver blames a peer for it, and in `ActsOnOwn(n)` the sender itself acts on it.
-//!
-//! On the fake disks, every record covers the sequences up to `COVERED`. `rollback(cause, lost, left)` is a
-//! fault that has replaced the version `lost` of each record with the version `left`.
+//! A history is a list of steps between one sender and one receiver, under the default limits.
 
 mod disks;
 mod harness;

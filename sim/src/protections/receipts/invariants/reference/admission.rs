@@ -1,10 +1,6 @@
 //! The parts of the reference model that decide whether a message is admitted and whether it is new: the rate
 //! limit on introductions, and the seen table. Each uses a different algorithm than the engine, so that they
 //! do not share a bug.
-//!
-//! An *introduction* is a message that establishes its sender's identity on first contact. An *attempt* is
-//! one transmission of a message. A receiver remembers recent attempts in its *seen table*, to recognise
-//! duplicates.
 
 use super::Config;
 use groundhog_engine::receipts::Attempt;

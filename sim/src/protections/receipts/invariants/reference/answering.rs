@@ -1,12 +1,8 @@
 //! The part of the reference model that predicts when each answer is written, and how long its write may
 //! take.
 //!
-//! An *answer* is a receipt, or the notice that an introduction's opening has arrived. Each copy of a message
-//! that is admitted needs one. Its write must start as the copy arrives, and the engine must give it up after
-//! one receipt window.
-//!
-//! The *receipt window* is how long a sender waits for a receipt. `timing_error(now, earliest, latest)`
-//! describes how early or late `now` is, or returns `None` if it is on time.
+//! Each copy of a message that is admitted needs an answer. Its write must start as the copy arrives, and the
+//! engine must give it up after one receipt window.
 
 use super::{TIMER_SLACK, timing_error};
 use crate::protections::receipts::calls::{AnswerKey, CopyTag, WriteResult};

@@ -1,15 +1,5 @@
-//! The reference model of one *device*, which is one receipts engine. [`DeviceModel`] passes each call
-//! between the engine and its application or transport to the sub-model that predicts it.
-//!
-//! Each check returns a `CheckResult`. `Err` describes how the call differs from the prediction. `Ok` holds
-//! the coverage point that the call reached, such as `SEEN_EVICTED`, or `None` for an ordinary call.
-//!
-//! An *opening* is the first message of an introduction. An *answer* is a receipt, or the notice that an
-//! opening has arrived. When the engine gives up on handling a message, it must *audit* that by reporting it
-//! to the application.
-//!
-//! A *copy* is one arrival of a message. Retries and duplicates make a message arrive several times, so each
-//! copy carries a `CopyTag` in its payload. The model uses it to match a handler call with its arrival.
+//! The reference model of one receipts engine. [`DeviceModel`] passes each call between the engine and its
+//! device to the sub-model that predicts it.
 
 use super::admission::{IntroductionAllowance, RecentAttempts};
 use super::answering::{AnswerModel, AnsweredCopies};
@@ -203,7 +193,7 @@ impl DeviceModel {
         message: &Message,
         now: Duration,
     ) -> Result<Received, Dropped> {
-        // An ordinary message needs a connection that is *bound* to its sender; a `Claimed` identity is not
+        // An ordinary message needs a connection that is bound to its sender; a `Claimed` identity is not
         // enough. An introduction cannot have such a connection, and is rate-limited instead.
         if message.kind == Kind::Ordinary {
             if let Sender::Claimed(_) = from {

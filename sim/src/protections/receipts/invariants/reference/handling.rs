@@ -1,13 +1,11 @@
 //! The part of the reference model that predicts when each message is handled, deferred and abandoned.
 //!
-//! The engine of each device (node) has its own model. A *copy* is one arrival of a message, which its
-//! `CopyTag` identifies. When the receiver records a copy in its seen table, the copy becomes a [`Job`]. The
-//! job becomes *due* when its receipt is written, and then needs a *slot* to run its handler. There are
-//! `config.handlers` slots.
+//! When the receiver records a copy in its seen table, the copy becomes a [`Job`]. The job becomes due when
+//! its receipt is written, and then needs one of `config.handlers` slots to run its handler.
 //!
-//! If the handler returns `NotYet`, the job is *deferred*: it becomes due again later. It is *abandoned*
-//! instead if too many jobs are deferred, or if it has reached the time limit for deferrals (the `ceiling`).
-//! The engine must then *audit* it, that is, ask the application to log it.
+//! If the handler returns `NotYet`, the job is deferred and becomes due again later. It is abandoned instead
+//! if too many jobs are deferred, or if it has reached the time limit for deferrals. The engine must then
+//! audit it.
 
 use super::answering::AnsweredCopies;
 use super::{
@@ -36,8 +34,7 @@ struct Job {
     deferral_deadline: Option<Duration>,
 }
 
-/// The jobs of one device. Methods that return a [`CheckResult`] yield the coverage point that a call has
-/// reached, or how the call differs from the model.
+/// The jobs of one device.
 #[derive(Default)]
 pub struct HandlerModel {
     /// The jobs that wait for their receipt, for a slot or for their next call after a deferral.
@@ -70,8 +67,7 @@ impl HandlerModel {
     /// Queues a newly recorded copy.
     pub fn enqueue(&mut self, config: &Config, attempt: Attempt, message: &Message, now: Duration) {
         // The handler is normally due when the write of its receipt ends. Assume the latest case for now: the
-        // write is given up after one window (the time for which a sender waits for a receipt).
-        // `mark_answered` corrects this if the write ends sooner.
+        // write is given up after one window. `mark_answered` corrects this if the write ends sooner.
         let due = if config.timing.is_receipt_after_handler() {
             now
         } else {
@@ -194,7 +190,6 @@ impl HandlerModel {
             ));
         }
         Ok(Some(match reason {
-            // A handler returns `Abandoned` if the introduction of the message's sender was abandoned.
             GaveUp::Abandoned => INTRODUCTION_FAILED,
             GaveUp::Expired { .. } => DEFERRAL_EXPIRED,
             GaveUp::QueueFull { .. } => DEFERRAL_REFUSED,

@@ -1,8 +1,5 @@
 //! Checks `receipts/matches-model` with a reference model of the rules in `docs/receipts.md`.
 //!
-//! A *device* is the application and transport around one engine. A node has one engine for the workload,
-//! and may have a second for probes; an [`Instance`] says which.
-//!
 //! This file keeps one [`DeviceModel`] for each engine, and passes it the calls between that engine and its
 //! device. A call that differs from the model's prediction is a violation. The model uses the node's
 //! monotonic clock, so its deadlines also hold during drifts and pauses.
@@ -87,8 +84,7 @@ impl Judge for MatchesModel {
         let Some(&ObservedCall { instance, ref call }) = value.downcast_ref::<ObservedCall>() else { return };
         let config = self.config.as_ref().expect("the run has begun");
         let model = self.devices.entry((node, instance)).or_insert_with(|| DeviceModel::new(config, node));
-        // After its first difference from the engine, a model has *diverged* and its state is unreliable.
-        // Later calls count as skipped.
+        // After its first difference from the engine, a model's state is unreliable.
         if !found.checked_if(!model.has_diverged) {
             return;
         }

@@ -3,9 +3,7 @@
 //! A send always has exactly one expected [`SendStep`]: the write of its next attempt, or the return of its
 //! result. Each write schedules what must happen if no receipt arrives, and a receipt replaces that with an
 //! immediate result. A send that expects no receipt ends as `Sent` (the manual's `unproven`), or as `NotSent`
-//! if its write fails. The *wait table* holds the sends that are waiting for a receipt.
-//!
-//! If the engine departs from the model, a method returns the description of the violation as its error.
+//! if its write fails.
 
 use super::super::{MAX_JITTER, RETRY_DELAYS};
 use super::{
@@ -89,7 +87,7 @@ impl ActiveSend {
         if step != self.next_step {
             return Err(format!("produced {step} for message {id}; the model expects {}", self.next_step));
         }
-        // A step is due at one instant. `timing_error` itself allows it to be `TIMER_SLACK` late.
+        // A step is due at one instant.
         let earliest = self.due_at;
         let latest = self.due_at;
         match timing_error(now, earliest, latest) {

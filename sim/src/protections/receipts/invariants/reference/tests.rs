@@ -1,16 +1,10 @@
 //! Passing and violating call histories for the reference model of receipts.
 //!
-//! A *call* is one interaction with the engine of a device, such as a send, an arriving frame or the start of
-//! a handler. A history is a list of calls, each with its time in milliseconds. All frames come from `PEER`,
-//! whose identity is proven (`Sender::Bound`).
+//! A history is a list of calls, each with its time in milliseconds. All frames come from `PEER`, whose
+//! identity is proven (`Sender::Bound`).
 //!
 //! The helpers that build calls take a message number, which determines the message's id and its [`CopyTag`].
-//! The simulator appends that tag to a payload to tell received copies apart. All messages are ordinary
-//! unless a test changes that, so their receipt window is 5 s.
-//!
-//! The *window* is how long a sender waits for a receipt before it retries. An *introduction* is a message of
-//! the kind `Opening` or `Reply`; these are rate-limited. A handler can *defer* its message to run again
-//! later. The engine writes an *audit* record when it gives up on a deferred message.
+//! All messages are ordinary unless a test changes that, so their receipt window is 5 s.
 
 use super::device::DeviceModel;
 use crate::protections::receipts::Config;
@@ -229,8 +223,7 @@ fn a_receipt_is_written_at_once_and_given_up_after_one_window() {
     // After the arrival alone, the write must start at 0 ms. A delay of 1 ms is too long.
     assert_accepts_and_rejects(&history[..1], (0, write_receipt(1)), (1, write_receipt(1)));
     // A write that hangs must be given up exactly one window after it began.
-    let began_ms = 0;
-    let given_up = |ms| (ms, receipt_write_ended(1, began_ms, WriteResult::Dropped));
+    let given_up = |ms| (ms, receipt_write_ended(1, 0, WriteResult::Dropped));
     for rejected_ms in [4_999, 5_001] {
         assert_accepts_and_rejects(&history, given_up(5_000), given_up(rejected_ms));
     }

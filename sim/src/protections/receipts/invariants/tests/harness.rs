@@ -37,7 +37,6 @@ impl View for StubView {
     fn store_use(&self, _: NodeId) -> StoreUse {
         StoreUse::default()
     }
-    // The state that a node publishes for invariants.
     fn asked(&self, _: NodeId) -> Option<Box<dyn Any>> {
         Some(Box::new(Counters { given_up: self.given_up, ..Counters::default() }))
     }

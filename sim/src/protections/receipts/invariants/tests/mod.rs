@@ -1,14 +1,10 @@
 //! Passing and violating histories for each invariant of receipts.
 //!
-//! A history is a list of events between one sender and one receiver, each with its time in milliseconds. A
-//! `TestAttempt` identifies a message by its `ordinal`, and an attempt by the field `copy`. Both count from
-//! 0. `FIRST` to `FOURTH` are the attempts of message 0, and the tests use `FIRST` by default.
+//! A history is a list of events between one sender and one receiver, each with its time in milliseconds.
 //!
-//! Outside that field's name, a *copy* is one arrival of an attempt, so a duplicate is a second copy.
-//!
-//! The timing has its defaults. The sender waits for a receipt for a *window* of 10 s or 5 s, and the retry
-//! delays are 2 s and 5 s. Three attempts therefore take at most 37.4 s: three windows of 10 s, both delays,
-//! and 0.2 s of jitter for each delay.
+//! The timing has its defaults. The windows are 10 s and 5 s, and the retry delays are 2 s and 5 s. Three
+//! attempts therefore take at most 37.4 s: three windows of 10 s, both delays, and 0.2 s of jitter for each
+//! delay.
 
 mod harness;
 
@@ -70,7 +66,6 @@ fn a_dropped_copy_gets_no_receipt() {
 #[test]
 fn a_crash_between_the_receipt_and_the_end_of_the_handler_is_tolerated() {
     let mut invariant = judged(AnsweredFirst::default());
-    // `NONE_GIVEN_UP` is a view in which the counter of abandoned messages is 0.
     let crash_in_handler = [(0, ACCEPTED), (1, ANSWERED), (1, HANDLED), (2, ReceiverCrashes)];
     count_violations(&mut *invariant, &NONE_GIVEN_UP, &crash_in_handler);
     let mut deviations = std::collections::BTreeMap::new();

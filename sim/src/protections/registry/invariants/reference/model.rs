@@ -1,11 +1,5 @@
 //! The reference model of one registry. It repeats the registry's steps for each submission, and compares the
 //! results.
-//!
-//! A *submission* passes one message to the registry, which checks its lifetime, authenticates it, *reserves*
-//! its id and runs its handler. A signer's *certificates* are numbered, and a message is refused if the
-//! registry remembers a newer certificate of its signer.
-//!
-//! A `Call` records one step of a submission: either the registry's decision, or the end of the handler.
 
 use super::{
     CERTIFICATE_SUPERSEDED, DEFAULT_FULL, EXPIRED_IN_AUTHENTICATION, EXPIRED_ON_ARRIVAL, FORGERY_REFUSED,

@@ -2,8 +2,6 @@
 //!
 //! The registry under test holds two ids, allows a lifetime of 50 s, and releases rejected ids. A message
 //! is named after the second at which it expires, so `call(10, ..)` is a step of message 10.
-//!
-//! A signer's certificates are numbered. Once the registry has seen one, it refuses those with lower numbers.
 
 use super::model::{Comparison, RegistryModel};
 use crate::protections::registry::Config;
@@ -122,6 +120,5 @@ fn capacity_is_checked_before_the_certificate() {
 fn a_submission_waits_for_no_other() {
     let first = call(10, admitted_at(0), StoredIds(1));
     let second = || call(11, admitted_at(0), StoredIds(2));
-    // `delay_ns` is the time that a submission spends outside its own authentication and handler.
     assert_expects(&[first], second(), Call { delay_ns: 1, ..second() });
 }
