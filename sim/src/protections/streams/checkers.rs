@@ -1,9 +1,7 @@
 //! Connects the monitors of streams to the ledger, which records the events of a run.
 //!
-//! A [`Monitor`] is an invariant, a metric or a counter of coverage points. For each event,
-//! [`StreamsMonitor`] updates the model that the monitors share, and then passes the event to them through
-//! the generic `Checkers` runner. It also forwards the findings of the *audit*, which compares link
-//! components with reference models.
+//! For each event, [`StreamsMonitor`] updates the model that the monitors share, and then passes the event to
+//! them through the generic `Checkers` runner. It also forwards the findings of the [`Audit`].
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::checkers::*;
@@ -71,8 +69,8 @@ impl StreamsMonitor {
 
 impl ledger::Monitor for StreamsMonitor {
     fn backlog(&self) -> u64 {
-        // `endings` gives the status that each message would have if the run ended now. A message that is
-        // neither dispatched nor lost for a known cause would be `Unexplained`, and so is in the backlog.
+        // A message that is neither dispatched nor lost for a known cause would be `Unexplained`, and so is
+        // in the backlog.
         let statuses = self.model.fates.endings().map(|(_, status)| status);
         statuses.filter(|status| *status == DeliveryStatus::Unexplained).count() as u64
     }
@@ -119,8 +117,8 @@ impl ledger::Monitor for StreamsMonitor {
         is_complete: bool,
         violations: &mut Vec<Violation>,
     ) -> Outcome {
-        // `numbers` holds the indices of what the current event refers to, such as its record. Clear them, so
-        // that the final checks do not attribute a violation to the record of the last event.
+        // Clear the current numbers, so that the final checks do not attribute a violation to the record of
+        // the last event.
         self.model.numbers.forget_event();
         let now = Now { at, view, model: &self.model };
         let mut outcome = self.collector.finish(&now);
@@ -167,11 +165,9 @@ mod tests {
         let mut ledger = Ledger::checking("streams/at-most-once", plan);
         for link in links {
             let sent = transaction(ORIGIN, DESTINATION, SEQUENCE, DIGEST_TAG);
-            // A `Passage` describes how a copy travelled. `HONEST` is the original, delivered directly.
             ledger.arrived_and_judged(DESTINATION, &sent, Passage { link, ..HONEST }, VerdictKind::First);
             ledger.dispatched(DESTINATION, &sent);
         }
-        // `finish` returns the violations.
         ledger.finish().len()
     }
 

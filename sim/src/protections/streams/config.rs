@@ -3,15 +3,11 @@
 //!
 //! [`Config`] is part of a released API and cannot gain fields, so settings that were added later are in the
 //! `options` module.
-//!
-//! A `draft` is a plan that is being generated. `draft.dice(purpose, index)` returns a seeded random stream.
-//! A scenario can give a key a range, and `draft.roll` uses that stream to sample the key's value.
 
 mod options;
 
 pub(super) use options::{nodes_without_store, read_tuning, to_plan_entry};
 
-// `specified` holds the production values, as the manual specifies them.
 use super::model::specified;
 use super::workload::{link_features, mail};
 use super::{LinksPlan, MailPlan};

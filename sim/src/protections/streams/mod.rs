@@ -59,7 +59,7 @@ pub struct Streams;
 /// Describes streams to the code that all protections share: its scenario keys, plan fields, bugs,
 /// invariants and coverage points.
 static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
-    // The sections of a scenario file. Those with faults or bursts also get the common *series* keys:
+    // The sections of a scenario file. Those with faults or bursts also get the common series keys:
     // `period_ms`, `target` and `arrivals`.
     sections: merge_sections(with_series_keys(&[
         generator::Time::SECTION,

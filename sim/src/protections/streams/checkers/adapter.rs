@@ -2,8 +2,7 @@
 //! protections are run.
 //!
 //! The adapter decides which events the monitor receives, adds an explanation to each violation that it
-//! finds, and returns its counts at the end of the run. A transaction is *link-local* if the in-memory window
-//! of a connection decides it, instead of a durable window.
+//! finds, and returns its counts at the end of the run.
 
 use crate::cases::CaseCounts;
 use crate::invariants::checker::{Checker, CheckerCounts};
@@ -44,7 +43,6 @@ const DURABLE_WINDOW_INVARIANTS: &[&str] = &[
 /// The invariant id of a monitor that only counts metrics or coverage points.
 const NO_INVARIANT: &str = "";
 
-/// Adapts a [`Monitor`] to [`Checker`].
 pub(super) struct MonitorChecker {
     monitor: Box<dyn Monitor>,
     /// The kinds of events that the monitor receives.
@@ -85,7 +83,7 @@ impl MonitorChecker {
     }
 
     /// Processes what the monitor has just found. Each violation gets an explanation from the history of its
-    /// *subject*, the record that it concerns.
+    /// subject.
     #[cold]
     fn report(&mut self, checked_before: u64, now: &Now<'_>, violations: &mut Vec<Violation>) {
         self.recount_excused_cases(checked_before);
@@ -109,7 +107,6 @@ fn subject_of_event(node: NodeId, now: &Now<'_>) -> Option<Subject> {
 
 impl Checker for MonitorChecker {
     type Event<'a> = Event<'a>;
-    /// The time of the event, and the shared model.
     type Context<'a> = Now<'a>;
     type Observation<'a> = AuditResult;
 
@@ -136,8 +133,7 @@ impl Checker for MonitorChecker {
         }
     }
 
-    /// Takes a result of the *audit*, which compares link components with reference models. Results that
-    /// belong to other invariants are ignored.
+    /// Takes a result of the audit. Results that belong to other invariants are ignored.
     fn observe(&mut self, result: &AuditResult, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
         match *result {
             AuditResult::Mismatch { invariant, node, ref description }

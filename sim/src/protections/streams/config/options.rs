@@ -1,9 +1,5 @@
 //! The settings of streams that were added after `Config` was released. A plan stores them under
 //! `config.options`.
-//!
-//! This file samples them for a `Draft`, which is a plan that is being generated, and reads them back from a
-//! finished plan. `draft.dice(purpose, index)` returns a seeded random stream, and `draft.roll` samples a
-//! scenario key from it.
 
 use super::{CONFIG, Config, LANES};
 use crate::plan::check::ensure_in_range;
@@ -63,7 +59,6 @@ pub fn to_plan_entry(draft: &Draft, config: &Config) -> Entry {
     if options == Options::default() { entry } else { entry.with_options(&options) }
 }
 
-/// Picks the requested number of nodes at random.
 fn pick_nodes_without_store(draft: &Draft) -> BTreeSet<NodeId> {
     let key = &CONFIG.nodes_without_store;
     let mut dice = draft.dice(key.path, 0);

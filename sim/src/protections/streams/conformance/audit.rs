@@ -60,7 +60,6 @@ const INVARIANTS: [&str; 11] = [
 #[derive(Debug)]
 struct Tally {
     invariant: &'static str,
-    /// Whether the run checks this invariant.
     is_selected: bool,
     comparisons: AtomicU64,
     /// Whether a mismatch has been queued. Only the first one is.

@@ -2,10 +2,8 @@
 //!
 //! A carrier stores mail in one inbox per destination. A full inbox evicts its oldest mail, but a carrier
 //! that has used up its byte budget refuses new mail. [`CheckedCarrier`] applies each call to both the
-//! engine's carrier and the model, and compares the results.
-//!
-//! The `Auditor` turns each difference into a violation. If the engine panics, `Auditor::call` reports that
-//! too and returns `None`, and the carrier continues with an empty result.
+//! engine's carrier and the model, and compares the results. If the engine panics, that is reported too, and
+//! the carrier continues with an empty result.
 
 use super::Auditor;
 use crate::sorted::SortedMap;

@@ -2,9 +2,6 @@
 //!
 //! Scenarios reach most of these limits. This comparison also covers those that are too large to reach
 //! cheaply.
-//!
-//! `auditor.compare(subject, actual, expected)` reports a violation if the two values differ. The module
-//! `specified` holds the checkers' own copy of the documented values.
 
 use super::Auditor;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};

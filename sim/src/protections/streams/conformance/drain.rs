@@ -1,8 +1,7 @@
 //! A model of how a node drains its relay inbox, for the invariant `streams/mail-drain`.
 //!
-//! In one *pass*, a node goes through the mail in its inbox in order and tries to admit each. The simulated
-//! node notes what happens to each mail in a [`DrainedMail`]. [`check_pass`] then checks that the pass had a
-//! reason for every mail that it skipped or deleted.
+//! The simulated node notes what happens to each mail of a pass in a [`DrainedMail`]. [`check_pass`] then
+//! checks that the pass had a reason for every mail that it skipped or deleted.
 
 use super::Auditor;
 use super::verification::mail::is_held_ahead;
@@ -80,7 +79,6 @@ pub fn check_pass<'a>(
     let mut has_ended = false;
     for mail in mails {
         let is_attempted = mail.attempt != Attempt::NotTried;
-        // `compare` takes a subject, the actual value and the expected one, and reports any difference.
         if has_ended {
             auditor.compare("an attempt to deliver mail after custody was full", is_attempted, false);
         } else if mail.must_be_attempted(clock_at_start) {

@@ -1,9 +1,8 @@
 //! Checks the invariant `links/framing`: a node rejects a frame as malformed if and only if its sender made
 //! it so.
 //!
-//! The simulator knows the [`Form`] in which each frame was built: well-formed, or with a certain defect.
-//! The receiving engine reports each step of processing the frame, and a step implies a form too. If the two
-//! forms differ, the `Auditor` reports a violation.
+//! The simulator knows the [`Form`] in which each frame was built: well-formed, or with a certain defect. The
+//! receiving engine reports each step of processing the frame, and a step implies a form too.
 
 use super::Auditor;
 use groundhog_engine::streams::chunks::NotLogical;
@@ -14,8 +13,7 @@ use groundhog_engine::streams::verify::VerifyError;
 /// How a frame was built. The defects are in the order in which a receiver finds them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Form {
-    /// A *link frame* is the encoding of a payload for one connection, in which references may replace its
-    /// delegations. This one cannot be parsed.
+    /// The link frame cannot be parsed.
     UndecodableLinkFrame,
     UndecodablePayload,
     BadSignature,

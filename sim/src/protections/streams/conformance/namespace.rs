@@ -1,8 +1,7 @@
 //! A model of the engine's reference namespace, for the invariant `streams/namespace-window`.
 //!
-//! The reference namespace is an example application with its own replay protection. The model predicts the
-//! header of each payload that it sends, and whether it accepts ("acts on") or refuses each payload that it
-//! receives.
+//! The model predicts the header of each payload that the namespace sends, and whether it accepts ("acts on")
+//! or refuses each payload that it receives.
 
 use super::Auditor;
 use crate::sorted::{SortedMap, SortedSet};
@@ -122,8 +121,7 @@ mod tests {
     fn act_on(numbers: &[u64]) -> Vec<&'static str> {
         violated_by(Component::Namespace, |auditor| {
             let epoch = Epoch([1; 16]);
-            let own_incarnation = 1;
-            let mut model = NamespaceModel::new(epoch, own_incarnation, auditor);
+            let mut model = NamespaceModel::new(epoch, 1, auditor);
             for &number in numbers {
                 let data = NamespacePayload { epoch, incarnation: 1, number, content: b"" }.encode();
                 model.check_received(Did([2; 20]), &data, &Ok(Bytes::new()));

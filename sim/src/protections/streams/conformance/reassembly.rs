@@ -1,10 +1,5 @@
 //! A model of the engine's chunk reassembly, for the invariant `links/reassembly`.
 //!
-//! A long message travels as chunks, each inside a signed *envelope*. The receiver buffers the chunks per
-//! peer until the message is complete. It then keeps a *tombstone*, by which it recognises late chunks of
-//! that message. The *cost* of a buffered chunk is its length plus a fixed overhead, and is limited per peer
-//! and in total.
-//!
 //! The model predicts the memory in use and the *outcome* of each chunk. An outcome is one of the engine's
 //! ids: `waits`, `complete`, or the reason for a refusal.
 
@@ -57,7 +52,6 @@ struct PartialMessage {
     bytes: usize,
 }
 
-/// The reassembly state of one peer.
 #[derive(Default)]
 struct PeerModel {
     partial: SortedMap<MessageKey, PartialMessage>,
@@ -98,7 +92,6 @@ pub struct ReassemblyModel {
     auditor: Auditor,
     limits: ReassemblyLimits,
     peers: SortedMap<Did, PeerModel>,
-    /// The total cost of all peers.
     cost_bytes: usize,
 }
 
@@ -185,7 +178,6 @@ impl ReassemblyModel {
     /// Why the peer's earlier chunks rule this one out, if they do.
     fn conflict(&self, model: &PeerModel, envelope: &Envelope) -> Option<&'static str> {
         let key = (envelope.origin, envelope.id);
-        // `empty` has this chunk's header. It also stands in for the message if this is its first chunk.
         let empty = empty_message(envelope);
         let existing = model.partial.get(&key);
         let message = existing.unwrap_or(&empty);

@@ -1,9 +1,8 @@
 //! A model of which frame a connection sends next, for the invariant `links/scheduler`.
 //!
-//! Each class has a lane, which queues *transfers*: the frames of one message. Two limits hold a lane back.
-//! Its *window* bounds how far it may run ahead of its oldest unacknowledged transfer, and its *credit*
-//! bounds the frames that the receiver has not yet returned credit for. The control lane has priority for up
-//! to [`CONTROL_BURST`] frames in a row, and the other lanes take turns.
+//! Two limits hold a lane back. Its window bounds how far it may run ahead of its oldest unacknowledged
+//! transfer, and its credit bounds the frames that the receiver has not yet returned credit for. The control
+//! lane has priority for up to [`CONTROL_BURST`] frames in a row, and the other lanes take turns.
 
 use super::Auditor;
 use groundhog_engine::streams::key::Class;
@@ -189,8 +188,7 @@ mod tests {
     fn saturate(bugs: Bugs) -> Vec<&'static str> {
         violated_by(Component::Scheduler, |auditor| {
             let config = LanesConfig { pool_channels: 4, queue_max_frames: 10, bugs };
-            let window = 8;
-            let mut outbound = CheckedOutbound::new(config, window, auditor);
+            let mut outbound = CheckedOutbound::new(config, 8, auditor);
             // Each lane is offered 11 transfers of one frame, which is one more than its queue holds.
             for class in Class::ALL.repeat(11) {
                 _ = outbound.push(class, [()].into());

@@ -6,8 +6,7 @@
 //! a flood and a crash.
 //!
 //! The monitor tracks which conditions hold at each node. At each honest arrival, crash or refusal of mail,
-//! it counts every point whose conditions all hold. `reads!` lists the events that it receives, and `now` is
-//! the model of the run at the current event.
+//! it counts every point whose conditions all hold.
 
 use crate::invariants;
 use crate::plan::FaultKind;
@@ -166,7 +165,6 @@ impl Monitor for Combined {
         match *event {
             Event::Seen(Observed::Arrived { node, message, wall, transaction, passage, .. }) => {
                 // Honest traffic is a message of the workload that is neither an attacker's replay nor mail.
-                // `passage` describes how the frame reached the node.
                 let is_honest = message.is_some() && passage.copy != REPLAYED && !passage.is_from_inbox();
                 let origin = now.names.node(&transaction.stream.origin);
                 self.note_arrival(node, wall, origin, is_honest, now);

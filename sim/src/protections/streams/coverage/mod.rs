@@ -1,13 +1,10 @@
 //! Coverage points: states that a scenario must reach over many seeds. They reveal a scenario that has
 //! stopped testing what it was written for.
 //!
-//! This file lists the points. Each submodule has a *monitor*, which reads a run's events and counts the
-//! points that they reach. In the ids, `death` means a crash and `life` a boot. A *transition* is one call's
-//! change to the engine's tables.
+//! This file lists the points. Each submodule has a monitor that counts some of them. In the ids, `death`
+//! means a crash and `life` a boot.
 //!
 //! `Point` here is a point's description and target. In the submodules it is an alias of `CoveragePoint`.
-//!
-//! Swarm testing switches some faults off in each seed, so a point can have a lower target for it.
 
 pub(super) mod combined;
 mod restarts;

@@ -1,12 +1,8 @@
 //! Counts the coverage points of crashes, wrong clocks at boot, returns to the ring and failed batches.
 //!
-//! A batch passes through several [phases](crate::protections::streams::model::batches): it gathers records,
-//! writes temporary files, renames them, flushes the directory and returns its results. Each combination of
+//! A batch passes through several [phases](crate::protections::streams::model::batches). Each combination of
 //! a kind of crash, a table (sender or receiver) and a phase has its own point, to show that crashes strike
 //! every step of a commit. A crash reaches the points of every batch that it interrupts.
-//!
-//! `reads!` lists the events that the monitor receives. `Seen` events are observed outside the engine. `now`
-//! is the model of the run at the current event, and `found` counts the points that the parent module lists.
 
 use crate::plan::{ClockFault, Death, FaultKind};
 use crate::protections::streams::invariants::prelude::*;
@@ -89,8 +85,7 @@ fn count_crash(node: NodeId, crash_kind: Death, now: &Now<'_>, found: &mut Found
 fn count_failed_batch(node: NodeId, batch: BatchNumber, now: &Now<'_>, found: &mut Found) {
     let was_next_batch_gathering = now.batches.was_gathering_at_failure(node);
     found.reached_if(was_next_batch_gathering, Point::FailedWithAnother);
-    // Check whether the batch changed a file although it failed. `now.view` shows the files after
-    // the failure, and a record's `generation` is the number of the batch that wrote it.
+    // Check whether the batch changed a file although it failed.
     let has_reached_disk = now.batches.records(node).iter().any(|(record, _)| {
         let image = now.view.visible_image(node, *record);
         matches!(image, RecordImage::Whole { generation, .. } if generation == batch.0)

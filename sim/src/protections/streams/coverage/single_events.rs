@@ -1,7 +1,4 @@
 //! Coverage points that can be recognised from a single event.
-//!
-//! `Event::World` comes from the simulated network and clocks, `Event::Seen` is observed outside the engine,
-//! and `Event::Engine` is the engine's own report. The parent module describes each point.
 
 use crate::protections::streams::event::Freed;
 use crate::protections::streams::event::link::CHUNK_COMPLETES;
@@ -102,8 +99,7 @@ fn count_engine_event(event: &EngineEvent, found: &mut Found) {
         },
         // A new stream was refused at this limit.
         EngineEvent::LimitMet { introducer, limit, .. } => match limit {
-            // A slot's *claim* is its part of the pool: the pool divided by the number of slots above their
-            // floor (`over_floor`). With two or more such slots, it is less than the whole pool.
+            // With two or more slots above their floor, a slot's claim is less than the whole pool.
             CapacityLimit::Claim { over_floor: 2.., .. } => Point::ClaimCut,
             CapacityLimit::Pool { .. } => Point::PoolFull,
             CapacityLimit::Table { .. } => Point::TableFull,
@@ -137,7 +133,6 @@ fn count_link_event(event: &LinkEvent, found: &mut Found) {
         LinkEvent::Acted { refused: Some("other-epoch"), .. } => Point::OtherEpochRefused,
         LinkEvent::Referenced { .. } => Point::ReferenceSent,
         LinkEvent::Resolved { .. } => Point::ReferenceResolved,
-        // `Told` is the receiver's answer about a delegation. This one *disclaims* it: it is not cached.
         LinkEvent::Told { known: false, .. } => Point::ReferenceDisclaimed,
         LinkEvent::Dropped { .. } => Point::DroppedAfterAdmission,
         // The arrival of a chunk can have three effects. It can complete a message, expire partial messages,

@@ -1,8 +1,4 @@
 //! Coverage points for slot charges and the eviction of quota records.
-//!
-//! Slot charges come from `now.slots`, the model of each node's slots. Its method `certain_charges` maps each
-//! introducer to the number of streams that are certainly charged to it. A quota keeps one *record* (its
-//! token buckets) per stream, and a limited number of records per class.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::sorted::SortedSet;

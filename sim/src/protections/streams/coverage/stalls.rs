@@ -1,14 +1,8 @@
 //! Coverage points for traffic that makes progress while another handler or channel is stalled.
-//!
-//! A *stall* is a fault that blocks one class's handler at a node, or one channel between two nodes.
-//!
-//! `reads!` lists the events that the monitor receives. `now` is the model of the run at the current event,
-//! and `found` counts the points, which the parent module describes.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::stalls::Stall;
 
-/// The number of message classes.
 const CLASSES: usize = 4;
 
 /// Counts the messages and frames that bypass a stall.
@@ -23,8 +17,7 @@ pub struct Stalls {
 /// Whether another channel from `from` to `to` is stalled, and `channel` is not.
 fn bypasses_stall(now: &Now<'_>, from: NodeId, to: NodeId, channel: u8) -> bool {
     let channel_stalls = now.stalls.iter().filter(|(_, stall)| matches!(stall, Stall::Channel { .. }));
-    // `Stall::channel` returns the channel that a stall blocks between two nodes. It uses the number of
-    // channels only for handler stalls, which are left out here.
+    // `Stall::channel` uses the number of channels only for handler stalls, which are left out here.
     let unused_channel_count = usize::MAX;
     let mut stalled_channels =
         channel_stalls.filter_map(|(_, stall)| stall.channel(from, to, unused_channel_count)).peekable();

@@ -1,17 +1,12 @@
 //! Coverage points for store acts, retirement, and streams that start again afterwards.
 //!
-//! A *store act* is a fault that edits a node's store, for example by removing or truncating a record. An act
-//! may have no effect, so it counts only when its node reports the expected effect.
-//!
-//! `reads!` lists the events that the monitor receives. `now` is the model of the run at the current event,
-//! and `found` counts the points, which the parent module describes.
+//! An act may have no effect, so it counts only when its node reports the expected effect.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::sorted::SortedSet;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::events::CustodyStall;
 
-/// What has happened to one node's store.
 #[derive(Default)]
 struct NodeStore {
     /// Acts that have begun, but whose effect has not been observed yet.
@@ -74,7 +69,6 @@ impl Monitor for Stores {
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
                 self.count_sent(node, &transaction, now, found);
             }
-            // A receiver admits a transaction. `passage` describes how it arrived.
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) if answer.admits() => {
                 if passage.is_from_inbox() {
                     // Full custody had stalled the mail, and removing the store has let it through again.
@@ -163,7 +157,6 @@ fn point_of_effect(act: &StoreAct, event: &Event<'_>) -> Option<Point> {
             (StoreAct::RemoveStore, CommitEvent::Opened { restored: 0, unrestorable: 0, .. }) => {
                 Some(Point::StoreRemoved)
             }
-            // `OpenMarked` is the step in which an opening store creates a missing marker.
             (StoreAct::RemoveMarker { .. }, CommitEvent::Step { step: Step::OpenMarked, .. }) => {
                 Some(Point::MarkerRemoved)
             }

@@ -1,6 +1,5 @@
-//! Tests of the coverage points for store acts, which are faults that edit a node's store.
+//! Tests of the coverage points for store acts.
 //!
-//! Each test feeds scripted events to a fake [`Ledger`], and reads the coverage counts from its outcome.
 //! An act's point is reached when the node reports the kind of damage that the act causes, such as `missing`.
 //! The record's name is not compared, so the tests report arbitrary records.
 
@@ -75,8 +74,7 @@ fn an_act_counts_once_when_its_effect_is_observed() {
 #[test]
 fn a_sender_restart_counts_only_for_the_cleared_stream() {
     let sequence = 0;
-    let digest_tag = 1;
-    let first_transaction = transaction(SENDER, RECEIVER, sequence, digest_tag);
+    let first_transaction = transaction(SENDER, RECEIVER, sequence, 1);
     // The sender sends (`exposed`) sequence 0 before and after the record `cleared` is cleared.
     let restart_count = |cleared: RecordOf| {
         let mut ledger = ledger(SENDER, StoreAct::Clear { of: cleared });

@@ -1,13 +1,8 @@
 //! Coverage points for how sequences advance in receivers' windows and senders' leases.
-//!
-//! The monitor keeps each stream's progress under the number of its record, `now.record()`, and calls
-//! `reached_if` to count each rare case that an event shows. `now.fates` is the shared model of deliveries,
-//! which records who dispatched each message and which nodes are running.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
 
-/// The progress of one stream at one node.
 #[derive(Default)]
 struct StreamProgress {
     /// The highest sequence admitted since the stream last started.
@@ -40,7 +35,6 @@ impl Monitor for Windows {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
-            // A newly signed transaction leaves its sender. `life` numbers the incarnation.
             Event::Seen(Observed::Exposed { node, life, transaction, .. }) => {
                 let sequence = transaction.sequence.0;
                 self.streams.at(now.record()).count_sent(sequence, life, found);
@@ -96,8 +90,7 @@ impl StreamProgress {
             found.reached_if(previous_link.is_some() && previous_link != link, Point::LinkGenerationEnded);
         }
         let highest = self.highest.unwrap_or(sequence);
-        // `Redelivered` is mail in custody that arrives again. It bypasses the window, so it is dispatched
-        // even if its sequence is below the window.
+        // Redelivered mail bypasses the window, so it is dispatched even if its sequence is below the window.
         let is_below_window = sequence.saturating_add(WINDOW_SLOTS) <= highest;
         found.reached_if(verdict == VerdictKind::Redelivered && is_below_window, Point::RedeliveredBelow);
         if !verdict.admits() {

@@ -1,10 +1,5 @@
 //! Events that the simulator observes in a streams node's transport and application: link-local namespaces,
 //! delegation references, chunks and the mailbox.
-//!
-//! A *delegation* lets a key sign for an account. A frame has up to two, and can replace each with a short
-//! *reference* once the receiver has cached it. The *mailbox* holds the messages that were dispatched to the
-//! application and are not handled yet. A *tombstone* remembers a completed chunked message, so that its late
-//! chunks do not start it again.
 
 use crate::units::{FrameNumber, MessageId, NodeId};
 use groundhog_engine::host::observe::Encode;
@@ -123,7 +118,6 @@ impl Encode for LinkEvent {
     }
 }
 
-/// Formats the event for a timeline line.
 impl fmt::Display for LinkEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

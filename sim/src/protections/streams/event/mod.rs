@@ -8,11 +8,8 @@
 //!   do not depend on the engine reporting correctly.
 //! - `Event::Engine` holds a report of the engine itself.
 //!
-//! An invariant selects the events that it receives with an *event mask*, which is a set of event kinds.
-//!
 //! In all events, `life` is the number of the node's boot. `message` is the workload's message, or `None` for
-//! an adversary's traffic. A `Passage` describes how a frame reached admission: which copy it is, and whether
-//! it is *honest*, which means an original that came in order and directly from its origin.
+//! an adversary's traffic.
 
 pub mod link;
 pub mod loss;
@@ -54,7 +51,7 @@ groundhog_engine::events! {
         answer: Option<Sequence>,
         refusal: Option<&'static str>,
     };
-    /// A signed transaction is *exposed*: it leaves its sender for the first time.
+    /// A signed transaction is exposed: it leaves its sender for the first time.
     Exposed = 14 "sign" { message: MessageId, node: NodeId, life: Life, transaction: Transaction, };
     /// A relay forwards a message.
     Relayed = 18 "relay" { message: Option<MessageId>, node: NodeId, life: Life, };

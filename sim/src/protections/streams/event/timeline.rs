@@ -1,7 +1,4 @@
 //! Formats observed events for a timeline.
-//!
-//! `MessageSuffix` formats the workload's message of an event, and `Transaction::named` gives a stream and a
-//! sequence, such as `n1->n3/control#41`.
 
 use super::{Freed, Observed};
 use crate::ledger::event::MessageSuffix;
@@ -28,7 +25,6 @@ impl Reported for Observed {
             Self::Relayed { message, .. } => write!(out, "{}", MessageSuffix(message)),
             Self::Unverified { message, reason, .. } => write!(out, "{reason}{}", MessageSuffix(message)),
             Self::Arrived { wall, transaction, passage, .. } => {
-                // `passage.copied()` is a suffix that describes which copy this is.
                 let honest = if passage.honest { " honest" } else { "" };
                 write!(out, "{}{honest}{} wall {wall}", transaction.named(node_of), passage.copied())
             }

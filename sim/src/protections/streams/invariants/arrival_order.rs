@@ -3,8 +3,7 @@
 //! A frame is *delivered* when the receiver's transport has it. The event `Arrived` follows when its
 //! transaction is submitted for admission.
 //!
-//! With *delegation references*, a frame may refer to a delegation that was sent earlier instead of including
-//! it. Resolving such a reference must not let a later frame overtake, so the invariant is checked only in
+//! Resolving a delegation reference must not let a later frame overtake, so the invariant is checked only in
 //! plans with references. It skips plans with chunks, in which several frames lead to one admission.
 
 use super::prelude::*;
@@ -136,8 +135,7 @@ mod tests {
         for ordinal in 0..3 {
             let frame = FrameNumber(ordinal.into());
             let message = Some(message(ordinal));
-            let copy = 0;
-            ledger.frame_sent(frame, message, copy, Class::Application);
+            ledger.frame_sent(frame, message, 0, Class::Application);
             ledger.event(&Event::World(World::FrameDelivered { frame, message, to, duplicate: false }));
         }
         for ordinal in lost {

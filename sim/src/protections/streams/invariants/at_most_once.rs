@@ -1,15 +1,11 @@
 //! `streams/at-most-once`: a destination dispatches an exact signed transaction at most once, across crashes.
 //!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! It may be dispatched again in three cases:
+//! A transaction may be dispatched again in three cases:
 //!
 //! - It is mail that is still in custody.
 //! - The node's clock passed its spent time and was then set back, so the node may have forgotten it while it
 //!   can still arrive. This is the tolerated deviation `clock-excursion`.
 //! - A disk fault or an operator destroyed the record of its dispatch. `excuse` decides this.
-//!
-//! `now` is the shared model of the run, in which `now.record()` and `now.transaction()` identify the current
-//! event's record and transaction.
 
 use super::excuses;
 use super::prelude::*;
@@ -100,8 +96,8 @@ fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>
     let Subject { node, record, since: previous_life } = subject;
     // The model compares digests by their first 64 bits.
     let digest_word = DigestKey::word(&transaction.digest);
-    // A `RecordImage` is one version of the record's file. The engine retires a spent stream before an
-    // admission, so only an unspent version can refuse the transaction.
+    // The engine retires a spent stream before an admission, so only an unspent version can refuse the
+    // transaction.
     let is_unspent = |image: &RecordImage| match read_record(image) {
         Some(Stored::Receiver { spent, .. }) => !now.lifespans.is_past(node, spent),
         _ => false,

@@ -2,9 +2,7 @@
 //!
 //! Forgeries are recognised by their origin, so an account that also sends valid transactions is not checked.
 //!
-//! Forgeries come from *floods*: actions of the plan that send each transaction from a generated account. An
-//! account is identified by its party (`keys` in the plan) and its number within that party. Flood traffic
-//! has no message id.
+//! Forgeries come from floods, whose traffic has no message id.
 
 use super::prelude::*;
 use crate::protections::streams::{Flood, Forgery};
@@ -87,8 +85,7 @@ mod tests {
     /// Account 0 sends one flood per element, which is valid if the element is `None`. Then a transaction of
     /// `account` reaches admission. Returns the number of violations.
     fn violations(forgeries: &[Option<Forgery>], account: u32) -> usize {
-        let party = 0;
-        let flood = Flood::one(NodeId(RECEIVER), Class::Application, party);
+        let flood = Flood::one(NodeId(RECEIVER), Class::Application, 0);
         let mut plan = Ledger::plan();
         for (id, &forgery) in (0..).zip(forgeries) {
             let act = Act::Flood(Flood { forgery, ..flood.clone() }).into();

@@ -1,10 +1,9 @@
 //! `streams/available`: a stream is not refused as unavailable or for lack of room without cause, and a
 //! transaction is not refused as spent while it can still be delivered.
 //!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 //! Each of the three refusals needs its own evidence:
 //!
-//! - Unavailable: a fault has made the stream's record *bad*, so that the node could not restore it at boot.
+//! - Unavailable: a fault has made the stream's record bad, so that the node could not restore it at boot.
 //! - Lack of room: the store has enough records for the table or some share of it to be full. This invariant
 //!   does not track which share each stream is charged to, so it checks only this lower bound.
 //! - Spent: the node's clock has passed the time after which no copy of the transaction can be valid.
@@ -167,8 +166,7 @@ impl Monitor for Available {
             }
             Event::Seen(Observed::ReserveAnswered { node, refusal: Some(CAPACITY), .. }) => {
                 // The sender table has no shares, and its records are never retired.
-                let may_have_shrunk = false;
-                self.check_capacity_refusal(*node, capacity, may_have_shrunk, now, findings);
+                self.check_capacity_refusal(*node, capacity, false, now, findings);
             }
             Event::Seen(Observed::Answered {
                 node, record, answer: Answer::Refused(UNAVAILABLE), ..

@@ -1,9 +1,6 @@
 //! `streams/bad-records`: a record that cannot be restored makes its own stream unavailable, and no other.
 //! The node keeps it, reads its store only once, and never recreates a store that was removed while it was
 //! running.
-//!
-//! An *open* is the reading of the store at boot. A record is *bad* if the node could not restore it at boot.
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 
 use super::available::UNAVAILABLE;
 use super::prelude::*;
@@ -50,9 +47,6 @@ fn check_still_bad(node: NodeId, now: &Now<'_>, findings: &mut Found) {
 
 /// Whether a bad record may rightly be usable again. Either only its read had failed, which leaves the file
 /// intact, or a later fault has changed it or its marker.
-///
-/// An *effect* is what one fault did to a file. `bad.damage` is the effect that made the record bad, if one
-/// is known.
 fn may_have_healed(subject: Subject, bad: &BadRecord, now: &Now<'_>) -> bool {
     let damage = bad.damage.as_ref();
     if damage.is_some_and(|damage| damage.kind == EffectKind::Unreadable) {

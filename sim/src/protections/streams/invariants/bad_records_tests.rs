@@ -1,13 +1,6 @@
 //! Tests of `streams/bad-records`.
 //!
-//! Each test feeds scripted events to the invariant through a fake `Ledger`, whose `finish` returns the
-//! violations. An *open* is the reading of the store at boot. A record is *bad* if the node could not restore
-//! it at boot.
-//!
-//! `ledger.view` is the fake disk, and an `Image` is the content of a record file on it. `crashed` crashes
-//! a node and also boots it again, so that it opens its store and becomes ready. `restarted` is short for
-//! `crashed` with a process crash. No node is ready before the first of these calls.
-//! A `Passage` describes how a transaction arrived, and `HONEST` is that of an original copy.
+//! No node is ready before the first call of `crashed` or `restarted`, which also boot it.
 
 use super::*;
 use crate::invariants::EffectCause;
@@ -24,8 +17,7 @@ fn ledger() -> Ledger {
 
 /// A transaction from `origin` arrives at the receiver and gets `answer`.
 fn arrive_and_answer(ledger: &mut Ledger, origin: u16, answer: Answer) {
-    let sequence = 1;
-    let sent = transaction(origin, RECEIVER, sequence, DIGEST_TAG);
+    let sent = transaction(origin, RECEIVER, 1, DIGEST_TAG);
     ledger.arrived(RECEIVER, &sent, HONEST);
     ledger.answered(RECEIVER, &sent, HONEST, answer);
 }
@@ -128,7 +120,6 @@ fn a_node_whose_store_is_removed_admits_nothing_new_until_it_restarts() {
 
 #[test]
 fn a_link_local_window_admits_without_a_store_directory() {
-    // `link` is the connection whose window judges a link-local transaction, and `None` for any other.
     for (link, expected_violations) in [(None, 1), (Some(1), 0)] {
         let mut ledger = ledger();
         ledger.restarted(RECEIVER);

@@ -32,8 +32,8 @@ impl BudgetRefusals {
     ///
     /// An error describes the violation, as the rest of a sentence that starts with the node's name.
     pub(super) fn batch_failed(&self, node: NodeId, now: &Now<'_>) -> Result<(), String> {
-        // After a disk error or damage, the store's own count of its bytes may differ from its files, so
-        // the failure cannot be judged. `effects` lists what faults have done to the node's files.
+        // After a disk error or damage, the store's own count of its bytes may differ from its files, so the
+        // failure cannot be judged.
         let has_fault_changed_files = || !now.view.effects(node, now.life(node)).is_empty();
         if self.had_disk_error || has_fault_changed_files() {
             return Ok(());
@@ -78,8 +78,7 @@ mod tests {
         let records = &[(receiver_record(SENDER, RECEIVER), Some(100))];
         let closed = CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records };
         ledger.engine_reported(RECEIVER, Report::Commit(closed));
-        let undone_transitions = 1;
-        ledger.batch_failed(RECEIVER, BatchNumber(1), undone_transitions);
+        ledger.batch_failed(RECEIVER, BatchNumber(1), 1);
         ledger.finish()
     }
 

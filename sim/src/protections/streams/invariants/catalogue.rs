@@ -1,8 +1,5 @@
-//! The table of all streams invariants, with the injected bugs that each must detect.
-//!
-//! An *outcome* invariant uses only what is observed outside the engine. A *mechanism* invariant checks how a
-//! component works, and may read the engine's own reports. Every injected bug is assigned to one outcome
-//! invariant, and to at most one mechanism invariant.
+//! The table of all streams invariants, with the injected bugs that each must detect. Every injected bug is
+//! assigned to one outcome invariant, and to at most one mechanism invariant.
 //!
 //! `groundhog list` and `groundhog explain` read only this table. It therefore also has placeholders, from
 //! the module `audited`, for the invariants that the reference models in `conformance` check.
@@ -268,8 +265,8 @@ mod tests {
     #[test]
     fn outcome_invariants_read_nothing_that_an_engine_reports() {
         for entry in INVARIANTS.iter().filter(|entry| entry.about.kind == InvariantKind::Outcome) {
-            // `reads` is the set of event kinds that the checker receives. The engine reports the commit
-            // kinds and the engine kinds, so the set must contain none of them.
+            // The engine reports the commit kinds and the engine kinds, so the checker must read none of
+            // them.
             let reads = (entry.build)().reads();
             let commit = CommitKind::ALL.iter().map(|kind| *kind as u8);
             let engine = EngineKind::ALL.iter().map(|kind| *kind as u8);

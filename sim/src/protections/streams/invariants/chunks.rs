@@ -98,7 +98,6 @@ impl Monitor for Chunks {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match *event {
-            // A transaction is *exposed* once it is signed and leaves its sender.
             Event::Seen(Observed::Exposed { message, transaction, .. }) => {
                 self.sent_digests.entry(message).or_insert_with(|| DigestKey::of(&transaction.digest));
             }

@@ -1,8 +1,7 @@
 //! `streams/conservation`: at the end of a run, every message is dispatched, held as mail, or lost for
 //! exactly one known cause.
 //!
-//! The shared model tracks the delivery status of each message in `fates`, so this monitor reads no events. A
-//! message is *intended* once the workload has asked its node to send it.
+//! The shared model tracks the delivery status of each message in `fates`, so this monitor reads no events.
 
 use super::prelude::*;
 use crate::protections::streams::model::deliveries::DeliveryStatus;

@@ -1,8 +1,5 @@
 //! `commit/cost`: a node does only the disk work that its batches need, and does it without delay.
 //!
-//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. A
-//! batch *gathers* their changes until it *closes*, and is then *in flight* until it is durable or fails.
-//!
 //! When a batch closes, this invariant computes its *allowance*: the disk operations that its records and
 //! their marker files need. Each operation that completes is deducted from it.
 //!
@@ -29,7 +26,6 @@ struct Allowance {
     directory_flushes: u64,
 }
 
-/// The batch that is gathering.
 #[derive(Default)]
 struct Gathering {
     /// When it got its first record.
@@ -91,7 +87,6 @@ impl NodeCost {
             }
             EngineEvent::Transition { record, staged, decision, .. } => {
                 self.gathering.transitions += 1;
-                // `staged` is set if the transition writes its record.
                 if staged.is_some() {
                     self.stage(record, at);
                     if changes_nothing(decision) {
@@ -310,8 +305,7 @@ mod tests {
         // By default, each event advances the fake ledger's time, which would count as a delay.
         ledger.stop_time();
         ledger.wait_us(delay_us);
-        let value_bytes = 100;
-        let records = &[(receiver_record(SENDER, RECEIVER), Some(value_bytes))];
+        let records = &[(receiver_record(SENDER, RECEIVER), Some(100))];
         ledger.engine_reported(
             RECEIVER,
             Report::Commit(CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records }),
@@ -347,7 +341,7 @@ mod tests {
     #[test]
     fn only_a_full_batch_justifies_an_overloaded_refusal() {
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
-        // No batch has any entry yet. `RECEIVER` is node 3, and how the transaction arrived is irrelevant.
+        // No batch has any entry yet. How the transaction arrived is irrelevant.
         ledger.answered(RECEIVER, &first_transaction(), RETRANSMITTED, Answer::Refused(OVERLOADED));
         assert_eq!(ledger.finish(), ["node 3 refused a call as overloaded before a batch had 65536 entries"]);
     }

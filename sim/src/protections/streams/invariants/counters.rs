@@ -1,7 +1,5 @@
-//! `streams/counters`: a node's counters agree with the results that it returned to its callers.
-//!
-//! Three kinds of call return results. An *admission* checks a received transaction, a *reservation* gives a
-//! sender its next sequences, and a *take* removes mail from custody for the application.
+//! `streams/counters`: a node's counters agree with the results that it returned for admissions, reservations
+//! and takes.
 //!
 //! The counters are read when the node crashes, when all faults have ended, and at the end of the run. Each
 //! must be at least the number of such results in this boot, and may exceed it only by the calls that are
@@ -220,7 +218,6 @@ impl Monitor for Counters {
                 self.at(*node).count_result(refusal, None);
             }
             Event::Seen(Observed::Mail { node, step, .. }) => {
-                // `now.transaction()` is the number of the transaction that this event is about.
                 self.at(*node).count_mail_step(now.transaction(), *step)
             }
             _ => {}

@@ -1,10 +1,5 @@
 //! The deviations that the invariants of streams tolerate. [`super::excuses`] decides when a fault excuses a
 //! violation.
-//!
-//! A tolerated deviation is an event that would violate an invariant, but is outside the guarantee. Reports
-//! count it under its id, and `explain` prints its text.
-//!
-//! A *second runtime* is another node that runs with the same account and a copy of the disk.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::deviations::*;

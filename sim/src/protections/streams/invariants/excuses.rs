@@ -2,14 +2,8 @@
 //! violation is about. Each function returns the tolerated deviation that the violation then counts as, or
 //! `None`.
 //!
-//! That record is the violation's `Subject`. `now.view.effects_on` returns its *effects*, the simulator's
-//! notes of what faults did to its file. These include the effects from boot `subject.since` onwards, and
-//! older ones whose damage still lasts. An effect is *unavoidable* if even a correct engine loses data to it.
-//!
 //! The *evidence* is a fact that the record should hold, such as "sequence 7 was accepted". The caller's
-//! `has_evidence` tests for it in an *image*, which is one version of the file.
-//!
-//! A *second runtime* is another node that runs with the same account and a copy of the disk.
+//! `has_evidence` tests for it in one image of the record.
 
 use super::deviations::{
     CHANGED_EXTERNALLY, CLEARED_RECEIVER, CLEARED_SENDER, DAMAGED_RECORD, ROLLED_BACK, STORE_REMOVED,
@@ -65,7 +59,6 @@ pub(super) fn reused_sequence(sent: &Transaction, since: Life, now: &Now<'_>) ->
     if has_second_runtime {
         return (subject, Some(TWO_ALLOCATORS));
     }
-    // `lease_in` is the last sequence that the lease covers, or `None` if the image holds no lease.
     let covers_sequence = |image: &RecordImage| lease_in(image) >= Some(sent.sequence.0);
     (subject, subject.and_then(|subject| rolled_back_or_cleared(subject, now, covers_sequence)))
 }
@@ -76,7 +69,6 @@ pub(super) fn marker_or_record_changed(subject: Subject, now: &Now<'_>, excusabl
     let files = [FileId::Record(subject.record), FileId::Marker(subject.record)];
     let effects = files.into_iter().flat_map(|file| now.view.effects_on(subject.node, file, subject.since));
     let is_created_or_removed = |effect: &Effect| {
-        // `lost` is the file before the fault, and `left` the file after it.
         let was_absent = effect.lost.record() == RecordImage::Absent;
         let is_absent = effect.left.record() == RecordImage::Absent;
         effect.cause.is_unavoidable() && effect.life >= excusable_from && was_absent != is_absent

@@ -1,16 +1,9 @@
 //! Tests of which faults excuse which violations.
 //!
-//! Each test feeds a scripted history to one invariant through a fake `Ledger`. In it, `apply_fault` replaces
-//! a record with an `Image`, where `Torn` means damaged. A correct engine survives a `PowerFailure`, so that
-//! cause excuses nothing. The other causes are *unavoidable*: even a correct engine loses data to them.
-//!
 //! An excused violation is counted as a tolerated deviation instead, so many tests expect a pair: the number
-//! of violations, and the ids of the deviations. `ROLLED_BACK` is for a lying flush, and `CLEARED_*` for a
-//! record that an `Operator` has removed. `TWO_ALLOCATORS` is for a restored backup or a second running copy
-//! of the sender.
+//! of violations, and the ids of the deviations.
 //!
-//! A transaction is *exposed* once it has been signed and has left its sender. It arrives as `RETRANSMITTED`,
-//! so that the checks of new, in-order traffic do not apply to it. A one-byte *tag* determines its digest.
+//! Transactions arrive as `RETRANSMITTED`, so that the checks of new, in-order traffic do not apply to them.
 
 use super::*;
 use crate::plan::Death;
@@ -35,9 +28,8 @@ fn violations_and_deviations(ledger: Ledger) -> (usize, Vec<&'static str>) {
 
 /// The receiver's record after it has admitted `sequences` from `origin`, each as built by [`original`].
 fn window(origin: u16, sequences: &[u8]) -> Image {
-    let generation = 1;
     let entries = sequences.iter().map(|&sequence| (u64::from(sequence), sequence)).collect();
-    Image::Window { generation, ends: (origin, RECEIVER), sequences_and_tags: entries }
+    Image::Window { generation: 1, ends: (origin, RECEIVER), sequences_and_tags: entries }
 }
 
 /// The sender's record of a lease that covers the sequences up to `end`. `generation` is the number of the
@@ -196,8 +188,7 @@ fn a_lost_lease_excuses_only_the_sequences_that_it_covered() {
             );
         }
         ledger.apply_fault(SENDER, sender_record(SENDER, RECEIVER), Operator, Image::Absent);
-        let any_digest_tag = 4;
-        ledger.exposed(SENDER, &with_digest(sequence, any_digest_tag));
+        ledger.exposed(SENDER, &with_digest(sequence, 4));
         assert_eq!(ledger.finish().len(), expected_violations, "{sequence}");
     }
 }
@@ -265,9 +256,7 @@ fn a_second_runtime_excuses_only_the_streams_in_which_it_has_signed() {
         (SENDER, RECEIVER, (1, vec![])),
     ] {
         let mut ledger = Ledger::checking("streams/one-digest", Ledger::plan());
-        let other_sequence = 9;
-        let any_digest_tag = 9;
-        ledger.exposed(signer, &transaction(SENDER, destination, other_sequence, any_digest_tag));
+        ledger.exposed(signer, &transaction(SENDER, destination, 9, 9));
         ledger.exposed(SENDER, &with_digest(5, DIGEST));
         ledger.exposed(SENDER, &with_digest(5, OTHER_DIGEST));
         assert_eq!(violations_and_deviations(ledger), expected, "{signer} {destination}");

@@ -7,11 +7,6 @@
 //! Two cases are skipped. A stream that the plan sends over several routes has no single lane to keep it in
 //! order. A transaction may also be stale because another party delivered a much later one first, since the
 //! window must follow every authentic transaction, whoever delivers it.
-//!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//!
-//! `now.transaction()` identifies the current event's transaction. `now.record()` identifies its stream,
-//! because each stream has one record.
 
 use super::excuses;
 use super::prelude::*;
@@ -84,7 +79,6 @@ impl Monitor for Honest {
         for action in &plan.actions {
             let Act::Send(burst) = &action.act else { continue };
             let stream = (accounts.of(action.node), accounts.of(burst.to), burst.class);
-            // `via` is the relay of a burst, or `None` if the burst is sent directly.
             let first_relay = *routes.entry(stream).or_insert(burst.via);
             if first_relay != burst.via {
                 self.multi_route_streams.insert(stream);
@@ -125,8 +119,7 @@ mod tests {
 
     /// A different transaction of the same stream, `distance` sequences after the sample transaction.
     fn ahead_of_sample(distance: u64) -> Transaction {
-        let other_digest_tag = 8;
-        transaction(SENDER, RECEIVER, sample_transaction().sequence.0 + distance, other_digest_tag)
+        transaction(SENDER, RECEIVER, sample_transaction().sequence.0 + distance, 8)
     }
 
     #[test]

@@ -1,16 +1,10 @@
 //! `streams/lease`: a sender exposes a transaction only if its durable record covers the sequence. A lease
 //! covers 64 sequences by default, and a crash skips at most one lease.
 //!
-//! A *reservation* hands out sequences for signing. If they exceed the current lease, it also writes a new
-//! lease to the record.
+//! When a transaction is exposed, the monitor reads every version of the record that a power failure could
+//! leave.
 //!
-//! A transaction is *exposed* once it is signed and leaves its sender. At that moment, the monitor reads
-//! every version of the record that a power failure could leave: its *surviving images*.
-//!
-//! A *second runtime* is another node that runs with the same account and a copy of the disk. It continues
-//! from the state of the original, as if after a crash.
-//!
-//! `now.numbers.stream()` and `now.record()` identify the current event's stream and record.
+//! A second runtime continues from the state of the original, as if after a crash.
 
 use super::excuses;
 use super::prelude::*;
@@ -26,7 +20,6 @@ struct Period {
     failed_batches: u64,
 }
 
-/// A node's reservations in one stream.
 #[derive(Clone, Default)]
 struct Reservations {
     /// The number of sequences that were handed out.
@@ -160,8 +153,6 @@ impl Lease {
         let EngineEvent::Transition { stream, decision, staged, .. } = event else { return None };
         let Decision::Reserved { first, last, lease } = *decision else { return None };
         let [first, last, lease_end] = [first.0, last.0, lease.0];
-        // `first..=last` were handed out, and `lease_end` is the last sequence that the lease covers.
-        // `staged` is the batch that will write a new lease, if one is needed.
         let wrote_lease = staged.is_some();
         let period = Period { life, failed_batches: self.nodes.at(node).failed_batches };
         let state = self.reservations.entry((node, now.numbers.stream())).or_default();

@@ -1,11 +1,6 @@
 //! Tests of `streams/lease`.
 //!
-//! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
 //! Leases have the default length of 64 sequences, so the first one ends at sequence 63.
-//!
-//! A `Reservation` is the engine's report that it has handed out one sequence. `transition` numbers that
-//! call, and `written_in_batch` is set if the call also wrote a new lease. A sequence is *exposed* once a
-//! transaction signed with it leaves the sender.
 
 use super::*;
 use crate::protections::streams::invariants::fake::{

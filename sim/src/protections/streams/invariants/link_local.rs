@@ -4,10 +4,6 @@
 //! Each connection starts with an empty reference window. The simulated world decides which transactions are
 //! link-local, independently of the engine: the plan declares the namespace, the origin is the connection's
 //! peer, and the connection is still open.
-//!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//!
-//! `now.record()` and `now.transaction()` identify the current event's record and transaction.
 
 use super::prelude::*;
 use super::verdict::{Mismatch, WindowModel};
@@ -26,14 +22,11 @@ impl Monitor for LinkLocal {
     reads!(Seen { Arrived Answered Dispatched });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
-        // `link` is the number of the connection, and is set only for link-local traffic.
         let Some(connection) = now.link else { return };
         match event {
-            // `passage` describes how this copy of the transaction has reached admission.
             Event::Seen(Observed::Arrived { life, transaction, passage, .. }) => {
                 let window = self.windows.entry((now.record(), connection));
                 let window = window.or_insert_with(|| WindowModel::in_memory(*life));
-                // `DigestKey::word` gives the first 64 bits of a digest, which is all that the window keeps.
                 window.push_in_memory(transaction.sequence.0, DigestKey::word(&transaction.digest), *passage);
             }
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) => {
@@ -43,8 +36,7 @@ impl Monitor for LinkLocal {
                 window.record_answer(sequence, digest_word, Some(*passage), *answer);
                 // The window checks answers in order of arrival, so a mismatch can concern another sequence.
                 // It is given no disk errors, because they do not affect a window in memory.
-                let disk_errors = 0;
-                let mismatch = window.check_answers(disk_errors, findings);
+                let mismatch = window.check_answers(0, findings);
                 let Some(Mismatch { sequence, actual, expected }) = mismatch else { return };
                 let stream = now.names.stream(&transaction.stream);
                 let actual = actual.id();

@@ -1,5 +1,5 @@
 //! `streams/mail`: held mail is taken at most once. Mail that is not taken is still stored, or was lost for
-//! one known cause. A *take* is the application's call that removes a mail from custody.
+//! one known cause.
 //!
 //! Mail that was admitted but not taken must be redelivered when it arrives from the inbox again, whatever
 //! the window's verdict would be, since a refusal would lose it. A holder's record must show that it admitted
@@ -7,7 +7,6 @@
 //!
 //! The monitor follows each mail at its carriers. What the destination has done with it comes from the shared
 //! model `now.custody`, which has one [`Delivery`] for each mail that has arrived from the inbox.
-//! `now.transaction()` is the number that identifies the current event's mail.
 
 use super::excuses;
 use super::prelude::*;
@@ -18,7 +17,6 @@ use crate::protections::streams::model::reference_custody::{Delivery, RecordStat
 /// more are up.
 const MIN_CARRIERS: usize = 2;
 
-/// One mail for one node.
 struct HeldMail {
     destination: NodeId,
     transaction: Transaction,

@@ -3,8 +3,7 @@
 //! Each test plays the history of one mail from `SENDER`, which is also its holder, to `RECEIVER`.
 //!
 //! A mail is accounted for if it was dispatched or taken, if a carrier still has it at the end of the run
-//! (`STORED`), or if it is gone for an acceptable reason. The reason `MailGone::Fetched` means that the
-//! receiver deleted it from the carriers.
+//! (`STORED`), or if it is gone for an acceptable reason.
 
 use super::*;
 use crate::plan::{ClockPlan, Death, NodePlan};
@@ -59,8 +58,7 @@ fn expiring_mail() -> Transaction {
 }
 
 fn violations(history: &[Action]) -> Vec<String> {
-    let has_admitted = true;
-    violations_with_holder(has_admitted, history)
+    violations_with_holder(true, history)
 }
 
 /// Replays a history and returns the violations. `has_admitted` is whether the holder's record shows the
@@ -201,8 +199,7 @@ fn spent_mail_may_be_forgotten() {
 
 #[test]
 fn holding_unadmitted_mail_is_a_violation() {
-    let has_admitted = false;
-    let descriptions = violations_with_holder(has_admitted, &[held(THREE_CARRIERS), STORED]);
+    let descriptions = violations_with_holder(false, &[held(THREE_CARRIERS), STORED]);
     assert!(
         descriptions.len() == 1 && descriptions[0].contains("its holder has not admitted it"),
         "{descriptions:?}"

@@ -1,18 +1,15 @@
-//! Checks `store/markers`. A *marker* is an empty file beside a record, which reveals if the record is lost.
+//! Checks `store/markers`.
 //!
-//! - After an *open*, which reads the store at boot, every record has its marker.
+//! - After an open, every record has its marker.
 //! - After a power failure, every marker has its record.
 //! - After a power failure, every record that was followed by a later durable batch has its marker. A marker
 //!   is created after its record is durable, so only the next batch's directory flush makes it durable. A
 //!   record that may have been retired is exempt, because its marker is removed first.
 //!
 //! The last rule depends on batches, but the monitor does not read the engine's reports of them. It infers
-//! them from admissions. A transaction *arrives* when it is submitted for admission, and is *answered* when
-//! the result is returned. If it arrives after an earlier one was answered, and is itself admitted, a later
-//! batch must have written it. Each batch that is proved in this way starts a new *epoch* of the node. Other
-//! batches may go unnoticed, so at least n batches have become durable in n epochs.
-//!
-//! `now.record()` and `now.transaction()` identify the current event's record and transaction.
+//! them from admissions. If a transaction arrives after an earlier one was answered, and is itself admitted,
+//! a later batch must have written it. Each batch that is proved in this way starts a new *epoch* of the
+//! node. Other batches may go unnoticed, so at least n batches have become durable in n epochs.
 
 use super::excuses;
 use super::prelude::*;

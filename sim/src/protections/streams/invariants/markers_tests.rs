@@ -1,13 +1,7 @@
-//! Tests of `store/markers`: after a power failure, every marker file has its record, and every record that
-//! was followed by a later durable batch has its marker.
+//! Tests of `store/markers`.
 //!
-//! The store creates a marker after its record is durable, so only the next batch's directory flush makes the
-//! marker durable. The invariant infers batches from admissions that do not overlap. It treats all admitting
-//! verdicts alike, so these tests use `First` and `Advance` interchangeably.
-//!
-//! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
-//! `view.set_visible` sets what the disk holds. `short_lived(origin, destination, sequence)` makes a
-//! transaction that is spent after `SHORT_LIVED_SPENT_MS`.
+//! The invariant infers batches from admissions that do not overlap. It treats all admitting verdicts alike,
+//! so these tests use `First` and `Advance` interchangeably.
 
 use super::*;
 use crate::plan::{Death, DiskOperation};
@@ -141,8 +135,7 @@ fn a_spent_record_needs_no_marker_until_its_stream_starts_again() {
 fn concurrent_admissions_do_not_prove_a_later_batch() {
     let mut ledger = ledger();
     let first = first_transaction();
-    let other_digest_tag = 2;
-    let second = transaction(OTHER_SENDER, RECEIVER, 0, other_digest_tag);
+    let second = transaction(OTHER_SENDER, RECEIVER, 0, 2);
     ledger.arrived(RECEIVER, &first, HONEST);
     ledger.arrived(RECEIVER, &second, HONEST);
     ledger.answered(RECEIVER, &first, HONEST, Answer::Verdict(VerdictKind::First));

@@ -3,10 +3,6 @@
 //! These files use the names of events as terms. A transaction is *exposed* when its signature leaves the
 //! sender, *arrives* when it reaches admission, and is *answered* when the result of the admission is
 //! returned. An *open* is the reading of the store at boot.
-//!
-//! Each invariant implements `Monitor`. The `reads!` macro lists the events that it receives. `Now` gives it
-//! the time, the disks and the shared model, and `Found` collects its violations and counts the cases that it
-//! checked or had to skip.
 
 pub mod arrival_order;
 pub mod at_most_once;

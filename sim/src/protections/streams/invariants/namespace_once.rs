@@ -1,7 +1,7 @@
 //! `streams/namespace-once`: a namespace with its own replay protection acts on each payload at most once,
 //! even if it arrives again in another transaction, on another connection or after a restart.
 //!
-//! The reference namespace derives an *epoch* from a boot counter on disk, and refuses payloads for other
+//! The reference namespace derives an epoch from a boot counter on disk, and refuses payloads for other
 //! epochs. A second act is therefore excused only if a fault has rolled that counter back.
 
 use super::deviations::{ROLLED_BACK, TWO_ALLOCATORS};

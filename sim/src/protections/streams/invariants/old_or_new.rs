@@ -1,25 +1,16 @@
 //! `streams/old-or-new`: after a crash, each record is an old version or a new one, but never a partial one.
 //! Nor is it older than what its node had acknowledged.
 //!
-//! A sender *acknowledges* a sequence by *exposing* it: the signed transaction leaves the node. At a
-//! receiver, a transaction *arrives* when it is submitted for admission, and is *answered* when the result is
-//! returned. It is acknowledged if the answer dispatches it or refuses it as a replay.
+//! A sender *acknowledges* a sequence by exposing it. A receiver acknowledges a transaction if its answer
+//! dispatches it or refuses it as a replay.
 //!
-//! At each restart, before the new boot touches the disk, the monitor compares each record's *image* (the
-//! content of its file) with what was acknowledged. Besides that, a receiver's record may hold only
-//! transactions that have arrived. If their batch was reported as failed, that counts as the tolerated
-//! deviation `failed-batch-landed`.
-//!
-//! A `ReferenceWindow` is the checkers' own model of a window. Its `taken` method lists each accepted
-//! transaction as its sequence and its *digest word*, the first 64 bits of its digest.
+//! At each restart, before the new boot touches the disk, the monitor compares each record's image with what
+//! was acknowledged. Besides that, a receiver's record may hold only transactions that have arrived. If their
+//! batch was reported as failed, that counts as the tolerated deviation `failed-batch-landed`.
 //!
 //! A node may retire a stream once the highest wall clock reading at any of its admissions
 //! (`now.lifespans.latest`) has passed the stream's spent time. The record may then be gone, or may have
 //! started again.
-//!
-//! `now` is the shared model of the run, in which `now.numbers.stream()` and `now.record()` identify the
-//! current event's stream and record. A `Subject` names the record that a violation is about, and the first
-//! boot whose faults may excuse it.
 
 use super::excuses;
 use super::prelude::*;

@@ -1,9 +1,4 @@
-//! Tests of `streams/old-or-new`: after a crash, each record is complete and no older than what its node had
-//! acknowledged.
-//!
-//! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
-//! An `Image` is the content of a record's file, in which `ends` are the stream's origin and destination.
-//! `short_lived` makes transactions that are spent after `SHORT_LIVED_SPENT_MS`.
+//! Tests of `streams/old-or-new`.
 
 use super::*;
 use crate::plan::Death;

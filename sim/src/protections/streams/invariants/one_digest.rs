@@ -1,14 +1,9 @@
 //! `streams/one-digest`: a sender never signs two different transactions with the same stream and sequence,
 //! even across restarts.
-//!
-//! A transaction is *exposed* once it is signed and leaves its sender.
-//!
-//! `now.numbers.stream()` identifies the current event's stream.
 
 use super::excuses;
 use super::prelude::*;
 
-/// One transaction that has left its sender.
 #[derive(Clone, Copy)]
 struct Exposure {
     sequence: u64,
@@ -71,20 +66,18 @@ mod tests {
         let sequence = 41;
         // Transactions with different tags have different digests.
         let [first_tag, second_tag, third_tag] = [7, 8, 9];
-        let other_receiver = 2;
 
         // Neither a repeat of one transaction nor the same sequence in another stream is a violation.
         let mut ledger = Ledger::checking(OneDigest::ID, Ledger::plan());
         ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, sequence, first_tag));
         ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, sequence, first_tag));
-        ledger.exposed(SENDER, &transaction(SENDER, other_receiver, sequence, second_tag));
+        ledger.exposed(SENDER, &transaction(SENDER, 2, sequence, second_tag));
         assert_eq!(ledger.finish(), Vec::<String>::new());
 
         let mut ledger = Ledger::checking(OneDigest::ID, Ledger::plan());
         ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, sequence, first_tag));
         ledger.restarted(SENDER);
         ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, sequence, third_tag));
-        // `SENDER` is node 1, and `RECEIVER` is node 3.
         let descriptions = ledger.finish();
         assert_eq!(descriptions.len(), 1);
         assert!(

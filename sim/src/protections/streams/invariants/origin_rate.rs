@@ -4,8 +4,6 @@
 //! The check uses only observed events. From an origin's first arrival in a boot of the receiver, its
 //! dispatches in each class may not exceed the burst plus what the rate has added by the node's monotonic
 //! clock.
-//!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
@@ -13,7 +11,6 @@ use groundhog_engine::identity::Did;
 
 const NS_PER_S: u128 = 1_000_000_000;
 
-/// The traffic of one origin in one class.
 #[derive(Clone, Copy)]
 struct OriginUsage {
     first_arrival_ns: u64,

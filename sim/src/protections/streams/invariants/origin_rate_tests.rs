@@ -1,6 +1,4 @@
 //! Tests of `streams/origin-rate`.
-//!
-//! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
 
 use super::*;
 use crate::protections::streams::Config;
@@ -112,8 +110,7 @@ fn a_byte_refusal_within_the_burst_is_a_violation() {
     // The invariant reads only the message size from the plan, and `plan_of_a_burst` sets that to one
     // byte. Exactly `byte_burst` arrivals therefore fit, and only the next one may be refused.
     for (arrivals, expected_violations) in [(LIMITS.byte_burst, 1), (LIMITS.byte_burst + 1, 0)] {
-        let message_count = 1;
-        let mut one_byte_messages = plan_of_a_burst(SENDER, RECEIVER, message_count);
+        let mut one_byte_messages = plan_of_a_burst(SENDER, RECEIVER, 1);
         one_byte_messages.config.change(|config: &mut Config| config.quota = Some(LIMITS));
         let mut ledger = Ledger::checking(OriginRate::ID, one_byte_messages);
         for sequence in 1..=arrivals {

@@ -4,9 +4,6 @@
 //!
 //! Before each admission, the simulated node works out the expected charge (a `DueCharge`) independently of
 //! the engine. This monitor compares it with the charge that the engine reports.
-//!
-//! A quota limits both messages and bytes. The message limit is *delegated*, and the engine skips it, if the
-//! transaction's namespace applies that limit itself.
 
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::DueCharge;

@@ -1,11 +1,8 @@
 //! `links/reference-resolves`: an honest delegation reference resolves if its frame was in flight for less
 //! than two delivery timeouts.
 //!
-//! To save bytes, a frame may refer to a delegation that was sent earlier. A reference *misses* if the
-//! receiver has evicted that delegation, and the frame is then dropped.
-//!
-//! The sender may refer to a delegation for one delivery timeout (its *lease*), and the receiver must keep it
-//! for three (its *retention*). Each measures this by its own clock. That leaves two timeouts for the frame.
+//! The sender may refer to a delegation for one delivery timeout (its lease), and the receiver must keep it
+//! for three (its retention). Each measures this by its own clock. That leaves two timeouts for the frame.
 //!
 //! A frame is in flight from its hand-over to the channel until the receiver's transport has it. Time spent
 //! waiting in its lane does not count.
@@ -38,7 +35,6 @@ pub struct ReferenceResolves {
 /// The shortest time in flight after which a reference may be unknown, given how the clocks at both ends have
 /// run.
 fn min_transit_for_miss_ns(frame: &Frame, now: &Now<'_>) -> u64 {
-    // `clock_span` returns the drift and the pauses of a node's clock between two times.
     let since = SimTime(frame.sent_at.0.saturating_sub(RETENTION_NS));
     let sender = now.view.clock_span(frame.from, since, now.at);
     let receiver = now.view.clock_span(frame.to, since, now.at);

@@ -1,10 +1,6 @@
 //! `streams/refusal-ends`: refusals for lack of room end as soon as the introducer has fewer unspent streams
 //! than its floor or share.
 //!
-//! A new stream is charged to its *introducer*: a connection's slot, the relay inbox or the node itself. Each
-//! is guaranteed a number of streams, which for a slot is its *floor*. A stream is *spent* once none of its
-//! transactions can be valid, and must then make room.
-//!
 //! At each refusal, the shared slot model supplies an upper bound on the introducer's unspent streams. It has
 //! no exact number, because an admission that is not yet answered may have started a stream or delayed the
 //! time at which one is spent. If even that bound is below the guarantee, the refusal is a violation.
@@ -89,7 +85,6 @@ mod tests {
         ledger_with_slots(SlotLimits { slots: 2, floor: 1, pool: 0, inbox: 1, self_share: 1 })
     }
 
-    /// The introducer for the slot with this index.
     fn slot(index: u16) -> Introducer {
         serde_json::from_value(serde_json::json!({ "Slot": index })).expect("an introducer")
     }

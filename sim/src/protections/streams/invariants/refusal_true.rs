@@ -1,16 +1,10 @@
 //! `streams/refusal-true`: a replay, fork or stale verdict is returned only when no power failure could undo
 //! the record that justifies it.
 //!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! At each refusing answer, the check reads the record's *surviving images*: the versions of its file that a
-//! power failure could leave.
+//! At each refusing answer, the check reads the record's surviving images.
 //!
-//! A transaction's *spent time* is the last instant at which a copy of it can be valid. A record's spent time
-//! is the latest among the transactions that it accepted. Any admission after that time may retire the
-//! record, even while a refusal is waiting to be answered. The check skips such a refusal.
-//!
-//! `now.record()` and `now.transaction()` identify the current event's record and transaction.
-//! `now.lifespans` tracks the spent times of records, and each node's clock at its admissions.
+//! Any admission after a record's spent time may retire it, even while a refusal is waiting to be answered.
+//! The check skips such a refusal.
 
 use super::excuses;
 use super::prelude::*;
@@ -49,9 +43,8 @@ impl Monitor for RefusalTrue {
         // until the stream has been retired and has started again, with a later spent time.
         let current_record_spent = || now.lifespans.of(now.record());
         let needed_until = spent_at_arrival.max(replay_spent).or_else(current_record_spent);
-        // `is_past` is true if the node's clock was past that time at any admission.
         let may_be_retired = needed_until.is_some_and(|spent| now.lifespans.is_past(*node, spent));
-        // A retired record justifies nothing, so that case is skipped. `checked_if` returns its argument.
+        // A retired record justifies nothing, so that case is skipped.
         if findings.checked_if(!may_be_retired) {
             // The refusal is excused if a fault has destroyed a version of the record that justified it.
             let subject = Subject::in_current_boot(*node, *record, now);

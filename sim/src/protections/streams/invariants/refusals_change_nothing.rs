@@ -2,10 +2,6 @@
 //!
 //! The record is checked only if nothing else could explain a trace: the transaction has arrived just once,
 //! or every arrival of its stream was refused.
-//!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//!
-//! `now.numbers.stream()` and `now.record()` identify the current event's stream and record.
 
 use super::prelude::*;
 

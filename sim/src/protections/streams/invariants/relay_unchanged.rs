@@ -2,9 +2,7 @@
 //! their messages.
 //!
 //! Two kinds of message are admitted by a node that they were not signed for: mail that it is to hold, and
-//! search requests whose route ends there.
-//!
-//! A *search request* is a lookup that is routed around the ring to the node responsible for a key.
+//! lookups (search requests) whose route ends there.
 
 use super::prelude::*;
 use crate::protections::streams::{Accounts, Route};
@@ -25,7 +23,7 @@ impl RelayUnchanged {
     fn check_dispatch(&self, node: NodeId, transaction: &Transaction, now: &Now<'_>, findings: &mut Found) {
         let search_end = self.search_ends.get(&DigestKey::of(&transaction.digest)).copied();
         let destination = search_end.or_else(|| now.names.node(&transaction.stream.destination));
-        // `names.node` finds the node that owns an account. An account of no node cannot be compared.
+        // An account of no node cannot be compared.
         let Some(destination) = destination else { return findings.skipped() };
         findings.checked();
         if destination != self.accounts.of(node) {
@@ -49,8 +47,7 @@ impl RelayUnchanged {
             let belongs_to_another =
                 now.names.node(owner).is_some_and(|owner| owner != self.accounts.of(node));
             // The record is legitimate if this node was the end of the stream's route, as for held mail or a
-            // search. Only then do the events of this node mention the record. `now.numbers` indexes the
-            // records that events have mentioned.
+            // search. Only then do the events of this node mention the record.
             let has_ended_here = || now.numbers.of_name(node, record).is_some();
             if belongs_to_another && !has_ended_here() {
                 let stream = now.names.stream(stored.key());
@@ -91,7 +88,6 @@ impl Monitor for RelayUnchanged {
             Event::Seen(Observed::Dispatched { node, transaction, .. }) => {
                 self.check_dispatch(*node, transaction, now, findings);
             }
-            // `life` counts boots from 0, so this is a restart.
             Event::World(World::Booted { node, life, .. }) if life.0 > 0 && self.relays.contains(node) => {
                 self.check_store(*node, now, findings);
             }

@@ -2,11 +2,8 @@
 //!
 //! There is one exception: a record may be absent if the engine has reported that a later batch removes it.
 //!
-//! With each result, the engine reports the records that it depends on and the batch that wrote each. A
-//! file's *generation* is the number of the batch that wrote it, so every version that a power failure could
-//! leave must have at least that generation.
-//!
-//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
+//! With each result, the engine reports the records that it depends on and the batch that wrote each. Every
+//! version that a power failure could leave must have at least that batch's number as its generation.
 
 use super::excuses;
 use super::prelude::*;
@@ -102,7 +99,6 @@ impl Monitor for Release {
                     self.check_dependency(node, *transition, *record, batch.0, now, findings);
                 }
             }
-            // `staged` is the batch that removes the retired stream's record.
             Report::Own(EngineEvent::Retired { record, staged, .. }) => {
                 self.retired.at(node).insert(*record, *staged);
             }
@@ -128,8 +124,7 @@ mod tests {
     fn violations_of_release(images: &[Image]) -> Vec<String> {
         let mut ledger = Ledger::checking(Release::ID, Ledger::plan());
         ledger.view.set_surviving(RECEIVER, record(1), images);
-        let transition = 0;
-        ledger.result_released(RECEIVER, transition, &[(record(1), 5)]);
+        ledger.result_released(RECEIVER, 0, &[(record(1), 5)]);
         ledger.finish()
     }
 
@@ -143,13 +138,11 @@ mod tests {
             let mut ledger = Ledger::checking(Release::ID, Ledger::plan());
             ledger.stream_retired(RECEIVER, &short_lived(SENDER, RECEIVER, 1), BatchNumber(removed_by));
             if let Some(batch) = failed_batch {
-                let undone_transitions = 1;
-                ledger.batch_failed(RECEIVER, BatchNumber(batch), undone_transitions);
+                ledger.batch_failed(RECEIVER, BatchNumber(batch), 1);
             }
             let record = record_of(&short_lived(SENDER, RECEIVER, 1));
             ledger.view.set_surviving(RECEIVER, record, &[Image::Absent, Image::Generation(5)]);
-            let transition = 0;
-            ledger.result_released(RECEIVER, transition, &[(record, 5)]);
+            ledger.result_released(RECEIVER, 0, &[(record, 5)]);
             assert_eq!(
                 ledger.finish().len(),
                 expected_violations,

@@ -1,7 +1,7 @@
 //! `streams/restore`: an open reports each bad record once, in order of name, with the true reason.
 //!
-//! An *open* is the reading of the store at boot, and a record is *bad* if the engine cannot restore it. The
-//! monitor decodes each such record itself, and compares the defect that it finds with the reported reason.
+//! The monitor decodes each bad record itself, and compares the defect that it finds with the reported
+//! reason.
 
 use super::prelude::*;
 use crate::protections::streams::model::record_format::{Defect, SNAPSHOT_KEY, parse};
@@ -59,9 +59,9 @@ mod tests {
     fn violations(reports: &[(RecordName, &'static str)]) -> usize {
         let mut ledger = Ledger::checking(Restore::ID, Ledger::plan());
         for &(record, reason) in reports {
-            // `Image::Generation` is such a file. Its version number does not matter.
+            // The file's version number does not matter.
             ledger.view.set_durable(RECEIVER, record, Image::Generation(1));
-            // `spells` is the stream that the record names, which this invariant does not read.
+            // This invariant does not read `spells`.
             ledger.engine_reported(
                 RECEIVER,
                 Report::Own(EngineEvent::Unrestorable { record, reason, spells: None }),

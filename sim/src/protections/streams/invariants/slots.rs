@@ -1,7 +1,6 @@
 //! `streams/slots`: the shares of the receiver table hold under any flood.
 //!
-//! Each stream is *charged* to its introducer: a connection's slot, the inbox or the node itself. A slot is
-//! guaranteed a *floor* of streams, and above that a *fair share* of a common pool. The violations are:
+//! The violations are:
 //!
 //! - A stream is refused although its slot is below its floor, or below its fair share while the pool has
 //!   room. This applies only if the table is large enough for all shares.
@@ -9,10 +8,7 @@
 //! - A share, the pool or the table exceeds its limit.
 //! - A connection is given a slot although a free one has fewer streams.
 //!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! The slot model, `ReferenceSlots`, reads only those events and connection changes, so it cannot know the
-//! exact charges. It keeps a lower bound (the *certain* charges) and an upper bound for each introducer, and
-//! reports what an event reveals as a `SlotFinding`. This invariant judges those findings.
+//! This invariant judges the findings of `ReferenceSlots`, which knows only bounds on the charges.
 
 use super::available::CAPACITY;
 use super::prelude::*;
@@ -58,8 +54,6 @@ fn check_refusal(
     now: &Now<'_>,
     findings: &mut Found,
 ) -> Option<String> {
-    // `max_streams` is the upper bound on the introducer's charges. `moved_streams` counts the streams that
-    // changed introducer between the arrival and the answer.
     let RefusedNew {
         introducer, most: max_streams, own: started_by_connection, moved: moved_streams, ..
     } = *refused;

@@ -1,12 +1,6 @@
 //! Tests of `streams/slots`.
 //!
-//! A new stream is charged to its *introducer*: the slot of the connection that it arrived through, the relay
-//! inbox, or the node's own signalling. A slot is guaranteed its *floor* of streams, and its further streams
-//! come from a common *pool*. Its *share* of the pool is the pool divided by the number of slots above their
-//! floor, rounded up.
-//!
-//! The receiver has three slots, and each origin starts one stream. Each test feeds scripted events to the
-//! invariant through a fake `Ledger`, whose `finish` returns the violations.
+//! The receiver has three slots, and each origin starts one stream.
 
 use super::*;
 use crate::protections::streams::Config;
@@ -27,8 +21,7 @@ fn ledger() -> Ledger {
 }
 
 fn ledger_with_pool(pool: u32) -> Ledger {
-    let floor = 2;
-    ledger_with(floor, pool)
+    ledger_with(2, pool)
 }
 
 fn ledger_with(floor: u32, pool: u32) -> Ledger {
@@ -123,8 +116,7 @@ fn a_connection_gets_the_least_used_free_slot() {
         // With a floor of 0 no stream counts, so slot 0 is as good as any although it has one.
         (0, one_stream_in_slot_0, &[0], 0),
     ] {
-        let pool = 2;
-        let mut ledger = ledger_with(floor, pool);
+        let mut ledger = ledger_with(floor, 2);
         let node = NodeId(RECEIVER);
         let life = ledger.life(RECEIVER);
         for (origin, index) in (0..).zip(streams) {

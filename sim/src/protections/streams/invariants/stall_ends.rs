@@ -1,14 +1,12 @@
 //! `streams/stall-ends`: custody holds at most `custody_entries` mails, 64 by default, and refuses mail only
-//! while it is full. A period of such refusals is a *stall*. Mail leaves custody at the latest when it is
-//! spent, which makes room for the next one and ends the stall.
+//! while it is full. Mail leaves custody at the latest when it is spent, which makes room for the next one
+//! and ends the custody stall.
 //!
 //! The observed events do not always show whether a mail is in custody, so the check uses two bounds. A
 //! refusal is right only if the mails that *may* be in custody (`may_have_entered`) reach the limit. An
 //! admission is right only if those that *certainly* are (`is_held`) stay below it.
 //!
-//! The shared custody model keeps a *delivery* for each mail that has come from the inbox. Its `first_wall`
-//! and `wall` are the node's clock at the mail's first and latest arrival. Both bounds are taken at the
-//! `wall` of the mail that is being answered.
+//! Both bounds are taken at the node's clock at the latest arrival of the mail that is being answered.
 
 use super::prelude::*;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};

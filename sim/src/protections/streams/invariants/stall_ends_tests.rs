@@ -1,8 +1,6 @@
 //! Tests of `streams/stall-ends`.
 //!
 //! Each test fills the receiver's custody, whose limit is 64 mails, and then admits or refuses one more mail.
-//! A *stall* is the time in which full custody refuses mail. The fake `Ledger` passes scripted events to the
-//! invariant, and its `finish` returns the violations.
 
 use super::*;
 use crate::invariants::EffectCause;

@@ -1,17 +1,7 @@
 //! `streams/store-bounds`: a store stays within its limits on records and bytes, and a running node removes
 //! record files only by retirement.
 //!
-//! Each store is checked when its node becomes *ready*, having opened the store, and when the run ends. To
-//! *retire* a stream is to remove its record once none of its transactions can be valid.
-//!
-//! An *image* is one version of a record's file; the *visible* one is what a read would return. An *effect*
-//! is the simulator's note of what a fault did to a file. It can excuse a violation only if its cause is
-//! *unavoidable*: even a correct engine cannot defend against a lying flush, but it can against a power
-//! failure or a failed write.
-//!
-//! `now` is the model of the run at the current event. `now.view` shows the simulated disks, `now.numbers`
-//! maps between the names of records and the model's numbers for them, and `now.lifespans` knows when each
-//! stream may be retired.
+//! Each store is checked when its node becomes ready, and when the run ends.
 
 use super::excuses;
 use super::prelude::*;
@@ -53,7 +43,6 @@ fn added_by_faults(node: NodeId, now: &Now<'_>) -> StoreUse {
     let mut added = StoreUse::default();
     for (record, _) in now.view.visible_records(node) {
         let effects = now.view.effects_on(node, FileId::Record(record), now.life(node));
-        // `lost` is the file before the fault, and `left` the file after it.
         let is_addition =
             |effect: &&Effect| effect.cause.is_unavoidable() && effect.lost == FileVersion::Absent;
         if let Some(Effect { left: FileVersion::Content(content), .. }) = effects.iter().rfind(is_addition) {
@@ -95,7 +84,6 @@ fn check_kept(node: NodeId, initial_records: &[InitialRecord], now: &Now<'_>, fi
     let visible = now.view.visible_records(node);
     for &InitialRecord { record, can_retire } in initial_records {
         let is_visible = visible.binary_search_by_key(&record, |(name, _)| *name).is_ok();
-        // `of_name` looks up the model's number for the record.
         let may_be_retired = || now.lifespans.may_be_retired(node, now.numbers.of_name(node, record));
         if is_visible || (can_retire && may_be_retired()) {
             continue;
@@ -120,7 +108,6 @@ impl Monitor for StoreLimits {
                 findings.checked();
                 check_size(*node, now, findings);
                 let can_retire = |name| {
-                    // `open.restored` holds the records that the node could restore at this boot.
                     let restored = now.store(*node).and_then(|store| store.open.restored.get(&name));
                     restored.is_some_and(|restored| restored.stored.table() == Table::Receiver)
                 };

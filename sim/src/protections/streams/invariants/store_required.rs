@@ -1,7 +1,6 @@
 //! `streams/store-required`: a node refuses every call for lack of a store if and only if it has none.
 //!
-//! The calls are admissions (`Answered`) and reservations of sequences (`ReserveAnswered`). The plan lists
-//! the nodes that run without a store.
+//! The calls are admissions and reservations. The plan lists the nodes that run without a store.
 
 use super::prelude::*;
 

@@ -1,9 +1,5 @@
 //! `commit/two-batches`: a node has at most two unfinished batches, so a call waits for at most two writes.
 //!
-//! A *transition* is the engine's handling of one call, which reserves sequences, admits a transaction or
-//! takes mail out of custody. It *stages* its changes by adding them to a batch. A batch *gathers* changes
-//! until it *closes*, and is then *in flight* until it is durable or fails.
-//!
 //! A batch may close only after the previous one has ended. Every staged change must join the one gathering
 //! batch, and that batch must be the next to close unless it was rolled back.
 

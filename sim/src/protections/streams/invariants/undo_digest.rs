@@ -8,8 +8,7 @@
 //! The disk does not always show what the tables must hold. A failed batch is therefore not checked if it has
 //! overwritten a durable value, if a fault has changed a record, or if custody has expired only in memory.
 //!
-//! A file's *generation* is the number of the batch that wrote it, which identifies the durable value among
-//! the versions on disk.
+//! A file's generation identifies the durable value among the versions on disk.
 
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::ReferenceQuota;

@@ -1,10 +1,4 @@
-//! Tests of `commit/undo-digest`, which checks that the engine rolls a failed batch back correctly.
-//!
-//! With each failed batch, the engine reports a digest of its in-memory tables and quota. The invariant
-//! computes the expected digest from the durable records and from a reference model of the quota. A record's
-//! *generation* is the number of the batch that wrote it.
-//!
-//! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
+//! Tests of `commit/undo-digest`.
 
 use super::*;
 use crate::protections::streams::invariants::fake::{

@@ -9,7 +9,6 @@ pub struct Answers {
     verdicts: BTreeMap<&'static str, u64>,
     /// The number of refused admissions, refused sequence reservations and failed opens, by reason.
     reasons: BTreeMap<&'static str, u64>,
-    /// Divides the run into time slices.
     slices: Slices,
     /// The number of admissions in each time slice that led to no dispatch.
     undispatched: Vec<u64>,
@@ -36,7 +35,6 @@ impl Monitor for Answers {
                     Answer::Unscheduled => "unscheduled",
                 };
                 *self.verdicts.entry(verdict).or_default() += 1;
-                // `entry` returns the element of the vector for the current time slice.
                 *self.slices.entry(&mut self.undispatched, now.at) += u64::from(!answer.dispatches());
             }
             Event::Seen(Observed::ReserveAnswered { refusal: Some(reason), .. })

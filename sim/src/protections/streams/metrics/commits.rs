@@ -1,8 +1,7 @@
 //! Measures group commits and the size of each store.
 //!
 //! A node's store is sampled once in each time slice in which one of its batches becomes durable, at each of
-//! its crashes, and at the end of the run. The time slices are the equal intervals into which a run is
-//! divided for charts.
+//! its crashes, and at the end of the run.
 
 use super::*;
 use std::collections::BTreeMap;

@@ -1,11 +1,10 @@
 //! Measures the streams that floods from new accounts open, and their effect on honest senders.
 //!
-//! The monitor runs only if the plan has a flood. It reads two events: a transaction *arrives* when it
-//! reaches admission, and is *answered* when admission returns its result. A transaction is honest if and
-//! only if it belongs to the workload.
+//! The monitor runs only if the plan has a flood. A transaction is honest if and only if it belongs to the
+//! workload.
 //!
-//! `now` is the model of the run at the current event. Its slot model knows only a lower and an upper bound
-//! on the number of streams that are charged to each introducer.
+//! The slot model knows only a lower and an upper bound on the number of streams that are charged to each
+//! introducer.
 
 use super::Figures;
 use crate::figures::{Cell, Figure, LimitUse, Shape, add_row};
@@ -24,7 +23,6 @@ const COLUMNS: &[&str] = &[
     "fullest table and its limit",
 ];
 
-/// The counts of one flooded node.
 #[derive(Default)]
 struct Victim {
     /// The nodes that flood it. Each has its own connection and slot.
@@ -103,7 +101,6 @@ impl Victim {
     /// Counts an answer that refuses a new stream for lack of room, or that opens one.
     fn count_answer(&mut self, is_honest: bool, answer: Answer, node: NodeId, now: &Now<'_>) {
         let introducer = self.unanswered.remove(&now.transaction());
-        // `told` is what the slot model has concluded from this answer.
         if let Some(SlotFinding::Refused(refused)) = &now.told {
             self.count_refusal(is_honest, refused, now);
         } else if answer == Answer::Verdict(VerdictKind::First) {

@@ -40,7 +40,6 @@ struct QuotaBuckets {
     bytes: TokenBucket,
 }
 
-/// The measuring state of one run.
 pub(crate) struct StreamsInstrument {
     config: Config,
     tuning: Tuning,
@@ -71,7 +70,7 @@ impl StreamsInstrument {
             // This message is held mail, which is dispatched with `NO_LATENCY` in place of its send times.
             Observed::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
                 if let Some(latency_ns) = metrics.delivered_in_class(message, MAIL_CLASS) {
-                    // `record` takes the latencies from the intended and the actual send. Mail has only one.
+                    // Mail has only one latency, which serves for both the intended and the actual send.
                     self.mail_latency.record(latency_ns, latency_ns);
                 }
             }

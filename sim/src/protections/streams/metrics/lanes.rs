@@ -111,9 +111,7 @@ mod tests {
     }
 
     fn counted(events: &[Event<'_>]) -> Counts {
-        let nodes = 2;
-        let messages = 8;
-        let mut ledger = TestLedger::new(&plan(nodes, messages, vec![]), vec![], LedgerOptions::default());
+        let mut ledger = TestLedger::new(&plan(2, 8, vec![]), vec![], LedgerOptions::default());
         events.iter().for_each(|event| ledger.record(SimTime(1), event, &EMPTY_STORE));
         let outcome = ledger.finish(SimTime(2), &EMPTY_STORE);
         let Shape::Limit { used, .. } = &outcome.figures["busiest-lane"].shape else {

@@ -20,7 +20,6 @@ impl Monitor for Latencies {
             && now.is_first_dispatch
             && intended_ns != NO_LATENCY
         {
-            // `intended_ns` is when the workload meant to send the message, and `sent_ns` is when it did.
             let elapsed_since = |start_ns| now.at.0.saturating_sub(start_ns);
             self.by_class[transaction.stream.class.index()]
                 .record(elapsed_since(intended_ns), elapsed_since(sent_ns));

@@ -1,8 +1,7 @@
 //! Counts the outcomes of mail, and measures custody stalls.
 //!
-//! An admitted mail is in *custody* until the application takes it, and custody has a limited size. A *stall*
-//! lasts from the first refusal due to full custody until the node next admits a mail, or until the end of
-//! the run.
+//! A stall lasts from the first refusal due to full custody until the node next admits a mail, or until the
+//! end of the run.
 
 use super::*;
 use crate::figures::Span;
@@ -10,7 +9,6 @@ use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::sorted::SortedMap;
 use std::collections::BTreeMap;
 
-/// A custody stall that has not ended yet.
 struct OngoingStall {
     from: SimTime,
     /// The number of deliveries refused in it.
@@ -21,9 +19,7 @@ struct OngoingStall {
 #[derive(Default)]
 pub struct Mail {
     counts: BTreeMap<&'static str, u64>,
-    /// Each node's current stall.
     stalled: SortedMap<NodeId, OngoingStall>,
-    /// The stalls that have ended.
     stalls: Vec<Span>,
 }
 
@@ -58,7 +54,7 @@ impl Monitor for Mail {
                 };
                 *self.counts.entry(outcome).or_default() += 1;
             }
-            // `passage` is the way by which the transaction arrived. Only mail comes from the relay inbox.
+            // Only mail comes from the relay inbox.
             Event::Seen(Observed::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
                 match answer {
                     Answer::Refused(CUSTODY_FULL) => {

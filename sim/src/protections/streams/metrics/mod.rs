@@ -56,7 +56,6 @@ impl Collector {
     /// The outcome, without the results of the monitors.
     pub fn finish(&mut self, now: &Now<'_>) -> Outcome {
         let Self(totals) = self;
-        // `endings` gives the status that each message has if the run ends now.
         let delivery_statuses = now.fates.endings().map(|(_, status)| status);
         Outcome {
             slice_ns: Slices::for_plan(&now.plan).width_ns(),

@@ -24,7 +24,6 @@ const LIMITS: [(&str, &str, &str); 6] = [
 #[derive(Default)]
 pub struct Usage {
     slices: Slices,
-    /// Each node's last report.
     latest: SortedMap<NodeId, UsePerLimit>,
     /// The peak use in each time slice.
     over_time: Vec<UsePerLimit>,

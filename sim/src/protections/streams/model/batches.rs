@@ -1,10 +1,6 @@
 //! Tracks the phase of each node's batches, from the reports of its engine. Checkers use it to find out which
 //! step of a group commit a crash has interrupted.
 //!
-//! A *transition* is one change to a stream's state, such as an admission or a reservation of sequences. It
-//! *stages* its record in a batch. The batch is *closed* when it stops accepting records and its writing
-//! starts. A transition's result is *released* when it is returned to the caller that waits for it.
-//!
 //! A batch is in exactly one phase:
 //!
 //! - `Gathering`, from the first transition that stages a record in it, until it is closed.
@@ -37,7 +33,6 @@ pub enum BatchPhase {
     BeforeRelease,
 }
 
-/// A batch that is being written.
 #[derive(Clone, Debug, Default)]
 struct Writing {
     batch: BatchNumber,
@@ -102,7 +97,6 @@ impl Batches {
     pub fn event(&mut self, node: NodeId, event: &Report<'_>) {
         let batches = self.at(node);
         match *event {
-            // `staged` is the batch to which the transition has added its record.
             Report::Own(EngineEvent::Transition { table, staged: Some(batch), .. }) => {
                 batches.note_gathering(batch, Roles::of([table]))
             }

@@ -1,8 +1,7 @@
 //! Determines whether each message of the workload was dispatched, is held as mail, or was lost, and why.
 //!
 //! No event lists the messages that a crashed node held, so this module follows each one through senders,
-//! relays and carriers. It reads only what the simulator observes, and none of the engine's reports. An
-//! *incarnation* is one boot of a node, and a `Life` is its number.
+//! relays and carriers. It reads only what the simulator observes, and none of the engine's reports.
 //!
 //! The simulator labels each honest frame with the workload's message that it carries. An attacker's copy has
 //! no label, so the events that it causes have `message: None`.
@@ -39,7 +38,6 @@ enum Stage {
     Dispatched,
 }
 
-/// The delivery state of one message.
 #[derive(Clone, Copy, Debug, Default)]
 struct MessageState {
     stage: Stage,
@@ -132,7 +130,6 @@ impl Deliveries {
             Event::Seen(Observed::Mail { message, step, .. }) => self.note_mail_step(message, step),
             Event::Seen(Observed::Dispatched { message, node, life, .. }) => {
                 self.advance(message, Stage::Dispatched, node, Some(life));
-                // `dispatch` records the dispatch, and returns whether it is the first.
                 return self.state_mut(message).is_some_and(|state| state.observed.dispatch());
             }
             _ => {}

@@ -1,11 +1,6 @@
-//! Tests of `Deliveries`, which finds whether each message was dispatched, or else the one cause of its loss.
-//! A message with neither is `Unexplained`.
+//! Tests of `Deliveries`.
 //!
-//! The helpers build events about message 0, which `SENDER` sends to `RECEIVER`. `boot`, `crash` and
-//! `dispatched` take the number of the boot, and `sent` takes the number of the copy.
-//!
-//! `Deliveries::ending` returns the status that a message would have if the run ended now. A message is
-//! *intended* once the workload has asked its node to send it.
+//! The helpers build events about message 0, which `SENDER` sends to `RECEIVER`.
 
 use super::*;
 use crate::plan::Death;
@@ -99,9 +94,7 @@ const REPLAY: Answer = Answer::Verdict(VerdictKind::Replay);
 
 /// The status of message 0 after all three nodes have booted and `events` have occurred.
 fn final_status(events: &[Event<'_>]) -> DeliveryStatus {
-    let nodes = 3;
-    let messages = 2;
-    let mut deliveries = Deliveries::new(&parse_plan(plan(nodes, messages, vec![])));
+    let mut deliveries = Deliveries::new(&parse_plan(plan(3, 2, vec![])));
     [boot(SENDER, 0), boot(RECEIVER, 0), boot(NodeId(2), 0)].iter().chain(events).for_each(|event| {
         deliveries.event(event);
     });
@@ -214,11 +207,9 @@ fn a_relay_that_sent_a_message_on_no_longer_holds_it() {
 
 #[test]
 fn each_message_is_tallied_once_and_its_first_dispatch_is_reported() {
-    let nodes = 2;
     let messages = 3;
-    let mut deliveries = Deliveries::new(&parse_plan(plan(nodes, messages, vec![])));
+    let mut deliveries = Deliveries::new(&parse_plan(plan(2, messages, vec![])));
     let events = [boot(SENDER, 0), boot(RECEIVER, 0), intended()];
-    // `event` returns whether the event is the first dispatch of its message.
     assert!(events.iter().all(|event| !deliveries.event(event)));
     assert!(deliveries.event(&dispatched(0)));
     assert!(!deliveries.event(&dispatched(0)), "the second dispatch is not the first");
@@ -230,9 +221,8 @@ fn each_message_is_tallied_once_and_its_first_dispatch_is_reported() {
         to: RECEIVER,
         lane: STREAM.class.into(),
     }));
-    let dispatched_count = 1;
     let lost_by_cause = [("unexplained", 1)];
-    assert_eq!(deliveries.tally(), (dispatched_count, lost_by_cause.into()));
+    assert_eq!(deliveries.tally(), (1, lost_by_cause.into()));
     // Neither of these messages is in the plan.
     let unknown = MessageId { action: ActionId(99), ordinal: 0 };
     assert_eq!(

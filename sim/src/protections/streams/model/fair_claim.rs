@@ -1,10 +1,8 @@
-//! Checks each slot's fair share of the pool (its *claim*) against the bounds of the slot model.
+//! Checks each slot's fair share of the pool (its claim) against the bounds of the slot model.
 //!
 //! A *claimant* is an introducer that is above its floor, and so uses the pool.
 //!
-//! The slot model knows only which streams are *certainly* charged to an introducer (`certain_charges`) and
-//! which are *possibly* charged (`upper_bounds`). One check here finds a stream that should have been
-//! refused, and the other finds a refusal that was wrong.
+//! One check here finds a stream that should have been refused, and the other finds a refusal that was wrong.
 //!
 //! Both checks are conservative. A claim counts as used up only if the streams certainly charged before the
 //! arrival fill it. A refusal counts as wrong only if all possibly charged streams leave the slot within its
@@ -90,7 +88,6 @@ impl ReferenceSlots {
         limits: &SlotLimits,
         capacity: u64,
     ) -> Option<String> {
-        // `max_charged` is an upper bound on the introducer's streams at the time of the refusal.
         let RefusedNew { introducer, most: max_charged, .. } = *refused;
         let floor = floor_of(introducer, limits)?;
         let max_pool_use = max_charged.saturating_sub(floor);

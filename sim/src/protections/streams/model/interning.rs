@@ -100,11 +100,9 @@ struct EventNumbers {
 /// The numbers assigned so far, and those that the current event refers to.
 #[derive(Debug, Default)]
 pub struct Interner {
-    /// The key of each stream, by its number.
     streams: IndexSet<StreamKey, FxBuildHasher>,
     /// The numbers for the record that a node has of a stream in a table.
     records: FxHashMap<(NodeId, Table, StreamKey), (StreamNumber, RecordNumber)>,
-    /// The file name of each record, by its number.
     record_names: Vec<RecordName>,
     /// The table and stream of each record, by its number.
     record_identities: Vec<(Table, StreamNumber)>,

@@ -3,8 +3,6 @@
 //! It uses only signed fields and clock readings, and shares no code with the engine. A node may retire a
 //! stream only during an admission, and only if its clock is then past the last instant at which any
 //! transaction that the stream admitted could be delivered.
-//!
-//! The maps here are dense vectors, whose `at` returns an entry and creates it if necessary.
 
 use super::prelude::*;
 
@@ -14,8 +12,8 @@ pub const CLOCK_TOLERANCE_MS: u64 = 3_000;
 /// How long mail may wait in a relay inbox, in milliseconds.
 pub const RELAY_INBOX_MAX_MS: u64 = 604_800_000;
 
-/// The transaction's *spent time*: the last instant at which a node whose clock is behind by the tolerance
-/// can still deliver it. An application message may also wait as mail, which extends this.
+/// The transaction's spent time: the last instant at which a node whose clock is behind by the tolerance can
+/// still deliver it. An application message may also wait as mail, which extends this.
 pub const fn spent(transaction: &Transaction) -> WallMs {
     let spent = transaction.expires.plus_ms(CLOCK_TOLERANCE_MS);
     match transaction.stream.class {

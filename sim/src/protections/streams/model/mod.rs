@@ -1,13 +1,11 @@
 //! State that is derived from events once and shared by all monitors.
 //!
-//! A *monitor* checks an invariant or collects metrics. The models of batches and quotas are built from the
-//! engine's own reports. Invariants about outcomes must not use these two models, so that an engine that
-//! misreports is still caught. Everything else comes from what the simulator observes, and from what each
-//! node read when it opened its store.
+//! The models of batches and quotas are built from the engine's own reports. Invariants about outcomes must
+//! not use these two models, so that an engine that misreports is still caught. Everything else comes from
+//! what the simulator observes, and from what each node read when it opened its store.
 //!
 //! For each event, `SharedModel::before_monitors` runs first, then the monitors, then
-//! `SharedModel::after_monitors`. A *store act* is a fault that edits a node's store, and a *bad record* is
-//! one that its node could not restore.
+//! `SharedModel::after_monitors`.
 
 pub mod batches;
 pub mod deliveries;

@@ -8,8 +8,7 @@
 //! | Sender record | 0, stream key, last leased sequence |
 //! | Receiver record | 1, stream key, highest sequence, 32 optional digests, custody list, introducer, spent time |
 //!
-//! After the *spent time*, no copy of the stream's transactions can be valid. `Stored` is a decoded record of
-//! either kind.
+//! `Stored` is a decoded record of either kind.
 
 use super::prelude::*;
 use super::stored_records::WINDOW_SLOTS;

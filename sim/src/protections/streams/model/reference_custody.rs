@@ -4,10 +4,6 @@
 //! A mail enters custody when its admission is durable, and leaves when the application takes it or it is
 //! spent. If an admission is never answered or its batch fails, the mail may or may not be on disk. The model
 //! therefore distinguishes mail that is certainly held from mail that may be held.
-//!
-//! A mail can *arrive* from the inbox several times, and the engine *answers* each arrival with a verdict or
-//! a refusal, unless the node crashes first. A [`Delivery`] is the state of one mail after all of its
-//! arrivals so far. An *incarnation*, or `Life`, is one boot of the node.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::reference_custody::*;

@@ -3,15 +3,13 @@
 //! It predicts the result of each charge and the contents of the buckets, so that invariants can compare them
 //! with the engine's. It uses none of the engine's arithmetic.
 //!
-//! A *record* is one stream's pair of buckets, for messages and for bytes. Unlike a *store record*, it exists
-//! only in memory. A message's limit is *delegated* if its namespace limits its own message rate: it then
-//! uses no message token, but pays a minimum number of bytes.
+//! A quota record is one stream's pair of buckets, for messages and for bytes. Unlike a store record, it
+//! exists only in memory. A message whose limit is delegated to its namespace uses no message token, but pays
+//! a minimum number of bytes.
 //!
-//! A charge belongs to a *transition*: the engine's processing of one call, such as an admission. The
-//! transition waits for the newest unfinished batch, and is undone if that fails. There are at most two: the
-//! batch *in flight* is being written, and the *gathering* one collects the changes that arrive meanwhile.
-//! If the engine's reports do not show which batch a charge waits for, the model's state is unknown until the
-//! node restarts.
+//! A charge belongs to a transition, which waits for the newest unfinished batch, and is undone if that
+//! fails. If the engine's reports do not show which batch a charge waits for, the model's state is unknown
+//! until the node restarts.
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
@@ -82,7 +80,6 @@ impl ReferenceQuota {
             // Retiring a stream removes its store record, which starts a batch if none is gathering.
             Report::Own(EngineEvent::Retired { .. }) => _ = self.gathering.get_or_insert_default(),
             Report::Own(EngineEvent::Transition { transition, staged, .. }) => {
-                // `staged` is set if the transition has added a store record to the gathering batch.
                 if staged.is_some() {
                     self.gathering.get_or_insert_default();
                 }
@@ -101,8 +98,8 @@ impl ReferenceQuota {
         None
     }
 
-    /// Every record, encoded as for the *state digest*: a hash of the engine's tables and buckets, which
-    /// shows whether a failed batch was rolled back exactly. `None` if the state is unknown.
+    /// Every record, encoded as for the state digest: a hash of the engine's tables and buckets, which shows
+    /// whether a failed batch was rolled back exactly. `None` if the state is unknown.
     pub fn encoded(&self) -> Option<impl Iterator<Item = Vec<u8>>> {
         (!self.is_unknown).then(|| self.records.iter().map(|(stream, buckets)| digest_input(stream, buckets)))
     }

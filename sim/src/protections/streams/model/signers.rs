@@ -1,7 +1,6 @@
 //! Tracks which nodes sign in each stream, and in which incarnation each sequence was reserved.
 //!
-//! A stream normally has one signer. It has two if a second node runs with the same account. A transaction is
-//! *exposed* when its signature first leaves the node that made it.
+//! A stream normally has one signer. It has two if a second node runs with the same account.
 
 use super::interning::Interner;
 use super::prelude::*;
@@ -13,7 +12,6 @@ struct StreamSigners {
     has_second: bool,
 }
 
-/// The signers of every stream.
 #[derive(Default)]
 pub(crate) struct Signers {
     streams: DenseMap<StreamNumber, Option<StreamSigners>>,
@@ -34,7 +32,6 @@ impl Signers {
             }
             Event::Seen(Observed::Exposed { message, node, life, .. }) => {
                 self.reserved_in = self.unsent.remove(&message).unwrap_or(life);
-                // `numbers.stream()` is the number that the model has given to this event's stream.
                 let signers = self.streams.at(numbers.stream());
                 let signers = signers.get_or_insert(StreamSigners { first: node, has_second: false });
                 signers.has_second |= signers.first != node;

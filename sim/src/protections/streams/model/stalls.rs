@@ -33,7 +33,6 @@ impl Stall {
                 fault: LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel },
                 ..
             } => Some(Self::Channel { from, to, one_way, channel }),
-            // `own` returns the fault if it is one that only streams defines.
             _ => match plan.own(fault)? {
                 OwnFault::StallHandler { node, class } => Some(Self::Handler(*node, *class)),
                 OwnFault::Store { .. } => None,

@@ -1,5 +1,4 @@
-//! Lists a plan's *store acts*, with the records that each one names. A store act is a fault that edits a
-//! node's store, for example by removing or truncating a record.
+//! Lists a plan's store acts, with the records that each one names.
 //!
 //! Coverage points count these. Invariants must not read them, because an act may have no effect.
 
@@ -66,7 +65,6 @@ pub fn of_run(plan: &Plan, names: &Names) -> StoreActs {
         let stream = names.key(plan, endpoints)?;
         Some((record_name_of(record.table, &stream), stream, record.table))
     };
-    // `stopped_us` is how long the node is stopped for the act.
     let changes = plan.store_acts().map(|(fault, node, act, stopped_us)| {
         let records = act.records().iter().filter_map(resolve).collect();
         (fault, StoreChange { node, act: *act, while_it_runs: stopped_us == 0, records, has_begun: false })

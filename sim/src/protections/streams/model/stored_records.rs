@@ -2,7 +2,7 @@
 //!
 //! The reference window shares no code with the engine's. It has one *slot* per sequence, unrelated to the
 //! slots of connections. A slot holds a digest as a *word*: its first 64 bits, with 0 replaced by 1 so that 0
-//! can mark an empty slot. A record's *image* is the state of its file on the simulated disk.
+//! can mark an empty slot.
 
 use super::prelude::*;
 use super::record_format::{parse, storage_key};

@@ -1,13 +1,13 @@
 //! Models what each node found in its store when it opened it, so that the invariants know which state the
 //! node must start from.
 //!
-//! A node *opens* its store once per boot (`Life`): it reads every record, and then works from memory. The
+//! A node opens its store once per boot (`Life`): it reads every record, and then works from memory. The
 //! models therefore ignore changes to the disk until the next open. Then they reload the records that a fault
-//! has touched from what that open really read, which the [`View`] provides as the *image* of each file.
+//! has touched from what that open really read, which the [`View`] provides as the image of each file.
 //!
-//! A record that cannot be restored is *bad*. An invariant may excuse it if an [`Effect`] explains it: a
-//! change that a fault made to its file. Only an *unavoidable* effect counts, which is one that makes even a
-//! correct program lose data. A power failure or a reported disk error is avoidable.
+//! A record that cannot be restored is bad. An invariant may excuse it if an [`Effect`] explains it: a change
+//! that a fault made to its file. Only an *unavoidable* effect counts, which is one that makes even a correct
+//! program lose data. A power failure or a reported disk error is avoidable.
 
 use super::prelude::*;
 use crate::invariants::{Effect, EffectKind, FileId, LoadedRecord};
@@ -40,7 +40,6 @@ pub(crate) struct Open {
     pub previous: Option<(Life, SortedMap<RecordName, BadRecord>)>,
 }
 
-/// The model of one node's store.
 #[derive(Default)]
 pub(crate) struct Store {
     /// The node's latest boot.
@@ -116,7 +115,7 @@ fn restore(loaded: &LoadedRecord) -> Result<RestoredRecord, &'static str> {
         RecordImage::Whole { generation, .. } => generation,
     };
     let stored = read_record(&loaded.image).ok_or("not a valid record")?;
-    // `is_misfiled` is the result of checking the file. The stream in its value must match the name too.
+    // The stream in the file's value must match the name too.
     if loaded.is_misfiled || record_name_of(stored.table(), stored.key()) != loaded.name {
         return Err("the record of another stream");
     }

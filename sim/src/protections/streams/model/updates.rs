@@ -1,12 +1,12 @@
-//! Updates the `SharedModel`, the state that the monitors of streams share, from each event.
+//! Updates the `SharedModel` from each event.
 //!
 //! Most parts are updated before the monitors run, so monitors see the event's effect on them. The others are
 //! updated afterwards, so monitors can compare the event with the state that preceded it. These are custody,
 //! readiness, the count of arrivals, and `lifespans`, which predicts when a stream may be retired.
 //!
-//! An *arrival* is the start of an admission, and its *answer* is the verdict or refusal. `self.link` is the
-//! connection of the event's transaction if that is link-local. Such a transaction is checked only in memory
-//! and has no record, so it is charged to no slot and is left out of the count of arrivals.
+//! `self.link` is the connection of the event's transaction if that is link-local. Such a transaction is
+//! checked only in memory and has no record, so it is charged to no slot and is left out of the count of
+//! arrivals.
 
 use super::SharedModel;
 use super::batches::NodeBatches;
@@ -22,7 +22,6 @@ impl SharedModel {
         self.numbers.event(event);
         self.budget.event(event);
         self.signers.event(event, &self.numbers);
-        // `fates` tracks what becomes of each message.
         self.is_first_dispatch = self.fates.event(event);
         // The slot model's finding (`told`) and the link describe only the current event.
         self.told = None;
@@ -38,7 +37,6 @@ impl SharedModel {
             Event::World(World::Ready { node, .. }) => self.load_store(*node, view),
             Event::World(World::FaultBegan { fault }) => self.note_fault_began(*fault),
             Event::World(World::FaultEnded { fault }) => self.stalls.retain(|(id, _)| id != fault),
-            // `passage` describes how the transaction reached admission.
             Event::Seen(Observed::Arrived { node, passage, .. }) => {
                 self.link = passage.link;
                 self.update_slots(*node, event);
@@ -129,8 +127,8 @@ impl SharedModel {
         if touched_records.is_empty() {
             return;
         }
-        // `open.restored` holds the intact records that the node read. One may belong to a stream that no
-        // event has named at this node, so give it an index first.
+        // A restored record may belong to a stream that no event has named at this node, so give it an index
+        // first.
         for restored in touched_records.iter().filter_map(|name| store.open.restored.get(name)) {
             self.numbers.intern_record(node, restored.stored.table(), restored.stored.key());
         }

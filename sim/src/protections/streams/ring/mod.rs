@@ -12,7 +12,6 @@ mod tests;
 use crate::units::NodeId;
 use groundhog_engine::identity::Did;
 
-/// The number of bits in a position.
 const BITS: u32 = 160;
 
 /// A position: a DID read as a number, most significant byte first.
@@ -20,7 +19,6 @@ const BITS: u32 = 160;
 pub struct Position {
     /// The upper 32 bits. They come first, so that the derived order is the numeric one.
     high: u32,
-    /// The lower 128 bits.
     low: u128,
 }
 
@@ -73,7 +71,6 @@ impl Position {
 #[derive(Clone, Debug, Default)]
 pub struct Order {
     clockwise: Vec<(Position, NodeId)>,
-    /// The index of each node in `clockwise`.
     indices: Vec<usize>,
 }
 

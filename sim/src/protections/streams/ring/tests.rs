@@ -1,9 +1,4 @@
 //! Tests of ring arithmetic, views and routing.
-//!
-//! As in Chord, each node has a 160-bit *position* on a ring. An `Order` lists all nodes by position, and the
-//! *members* are those that are currently present. A `View` is what one member knows of the ring: its
-//! predecessor, its next few successors, and its *fingers*. To find its fingers, a member goes half way
-//! around the ring, then a quarter, an eighth and so on, and takes the first member at or after each point.
 
 use super::*;
 use crate::units::NodeId;
@@ -23,7 +18,6 @@ fn position(high: u32, low: u128) -> Position {
     Position::of(&did(high, low))
 }
 
-/// The length of every successor list.
 const SUCCESSORS: usize = 3;
 
 /// Places nodes 0, 1, ... at these positions, in units of 1/256 of the ring.
@@ -68,7 +62,6 @@ fn a_member_owns_the_positions_after_its_predecessor_up_to_its_own() {
         (10, 10, 10, true),
         (10, 10, 99, true),
     ] {
-        // `is_answered_by` tests whether the member at `own` is responsible for the position.
         let is_owned = position(0, queried).is_answered_by(position(0, predecessor), position(0, own));
         assert_eq!(is_owned, expected, "{queried} in ({predecessor}, {own}]");
     }

@@ -12,9 +12,7 @@ use groundhog_engine::streams::key::Class;
 
 /// A plan without actions or faults, whose fault period ends at 60 ms.
 fn empty_plan() -> Plan {
-    let messages_per_stream = 1;
-    let mut plan =
-        benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, messages_per_stream, Crypto::KeyedHash);
+    let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
     plan.actions.clear();
     plan.quiesce_us = 60_000;
     plan

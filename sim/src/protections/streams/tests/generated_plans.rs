@@ -1,8 +1,4 @@
 //! Tests of the properties that every generated plan must have.
-//!
-//! A scenario's `draws` map each key to a `Draw`, the distribution of its value. `Draw::OneOf` lists pairs of
-//! a value and its weight. *Quiescence* is the time at which all faults end, `plan.quiesce_us`. The rest of
-//! the run is the *settling time*, in which *final bursts* of messages test that the nodes have recovered.
 
 use crate::plan::{
     ClockFault, Crypto, DiskProfile, Draw, Entry, FaultKind, Plan, Scenario, When, generate, generate_swarm,
@@ -122,11 +118,10 @@ fn max_clock_error_us(plan: &Plan) -> Vec<i128> {
 
 #[test]
 fn enabling_a_quota_changes_nothing_else_in_the_plan() {
-    let seed = 3;
     let mut scenario = scenario_with_common_faults(6, 500);
     let mut plan_with_rate = |messages_per_s| {
         scenario.draws.insert("config.quota_messages_per_s", Draw::Fixed(messages_per_s));
-        generate(&scenario, seed)
+        generate(&scenario, 3)
     };
     let without_quota = plan_with_rate(0);
     let with_quota = plan_with_rate(9);
@@ -276,8 +271,7 @@ fn signers_with_short_delegations_rotate_keys_before_the_final_bursts() {
     scenario.draws.insert("config.delegation_lifetime_ms", Draw::Fixed(900));
     scenario.draws.insert("links.hubs", Draw::Fixed(3));
     scenario.draws.insert("load.relayed_per_mille", Draw::Fixed(1_000));
-    let seed = 3;
-    let plan = generate(&scenario, seed);
+    let plan = generate(&scenario, 3);
     for action in plan.actions.iter().filter(|action| action.at_us >= plan.quiesce_us) {
         let Ok(Act::Send(burst)) = action.act.read() else { continue };
         for signer in [Some(action.node), burst.via].into_iter().flatten() {

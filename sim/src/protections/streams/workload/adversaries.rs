@@ -1,15 +1,8 @@
 //! Declares the `[adversaries]` keys, and generates replays, reconnections and restored backups. `flooders`
 //! and `second_runtimes` generate the other attacks of this section.
 //!
-//! Each generator adds actions to the `Draft`, the plan under construction. They all strike in the *fault
-//! period*, which is the start of the run, up to `draft.chaos_us`.
-//!
-//! A generator first asks `fault_count` how often its attack occurs in this seed. `occurrence_streams` then
-//! gives each occurrence its own random stream, `dice`, with which `roll` and `chance` sample scenario keys.
-//! The strings that are passed to the first two name their random streams.
-//!
-//! If the scenario has steady traffic, `dice.aim` holds the time at which the occurrence must strike.
-//! Otherwise the time is random.
+//! All attacks strike in the fault period: at a random time, or at `dice.aim` if the scenario has steady
+//! traffic.
 
 use super::draft::prelude::*;
 use crate::plan::generator::crashes::CRASHES;
@@ -68,7 +61,6 @@ section! {
     }
 }
 
-/// Generates replays of recorded frames.
 pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
     let recorded_bursts = recorded_bursts(draft);
     let count = draft.fault_count(&ADVERSARIES.replays, "replays");

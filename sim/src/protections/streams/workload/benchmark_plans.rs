@@ -89,7 +89,6 @@ const SETTLE_US: u64 = 1_000_000;
 
 /// Makes the run long enough for traffic that lasts `traffic_us`.
 fn set_duration(plan: &mut Plan, traffic_us: u64) {
-    // `quiesce_us` starts the quiet period at the end of the run.
     plan.quiesce_us = OPEN_US + traffic_us;
     plan.end_us = plan.quiesce_us + SETTLE_US;
 }

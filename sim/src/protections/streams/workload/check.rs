@@ -1,5 +1,5 @@
-//! Validates the streams-specific parts of a plan: its limits, ring (the routing overlay), links, actions and
-//! faults. Plans can be written by hand, so each error names the entry that is wrong and the reason.
+//! Validates the streams-specific parts of a plan: its limits, ring, links, actions and faults. Plans can be
+//! written by hand, so each error names the entry that is wrong and the reason.
 
 use super::acts::ActionContext;
 use super::rewrites::Rewrite;
@@ -12,7 +12,6 @@ use crate::protections::streams::{
 use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES};
 use groundhog_engine::streams::transaction::LIFETIME_MAX_MS;
 
-/// The maximum number of streams in a table.
 const MAX_STREAM_CAPACITY: u64 = 1 << 20;
 
 /// The smallest budget of a store: 1 KiB.
@@ -35,7 +34,6 @@ const MAX_MAINTENANCE_MS: u64 = 86_400_000;
 /// signalling exactly fill the default table of 16,384 streams.
 const MAX_SUCCESSORS: u64 = 15;
 
-/// The maximum number of channels of a connection.
 const MAX_CHANNELS: u64 = 4;
 
 impl Plan {
@@ -89,7 +87,6 @@ impl Plan {
         ensure_in_range("ring.hand_off_ms", ring.hand_off_ms, 0, MAX_MAINTENANCE_MS)?;
         ensure_in_range("ring.hop_budget", ring.hop_budget.into(), 1, HOP_BUDGET.into())?;
         check_link_template(&ring.links)?;
-        // `outside` lists the nodes that are not members of the ring at the start.
         let all_exist = ring.outside.iter().all(|node| node.index() < self.nodes.len());
         let is_strictly_sorted = ring.outside.is_sorted_by(|one, next| one < next);
         let problem = "a node in `outside` does not exist, is out of order, or is listed twice";

@@ -1,8 +1,5 @@
 //! Lists the scenario keys of streams that have an effect only together with other keys, so that a run can
 //! warn about a setting that it ignores. A key that ends with `*` is a prefix.
-//!
-//! The keys in `[scenes]` stall a handler or a channel, or send long bursts. *Hubs* are the nodes that
-//! `links.hubs` counts, to which the other nodes connect.
 
 use super::draft::prelude::*;
 use crate::plan::generator::adjust::Dependency;

@@ -153,7 +153,6 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
         None => shared.draw_links(),
         Some(ring) => shared.near = ring::peer_pairs(shared, ring),
     }
-    // A *wave* is a set of a hub's bursts that start together.
     let hub_streams = load::sample_hub_streams_and_waves(shared);
     let config = config::sample(shared);
     shared.config = config::to_plan_entry(shared, &config);
@@ -184,7 +183,6 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     let hostile_actions = hostile::generate(draft);
     super::dependencies::report_unused_keys(draft);
 
-    // Serialize the results into the shared draft. `own` holds the plan's fields that only streams has.
     let ring = draft.ring.take();
     draft.own = Entry::of(&Own { ring });
     let serialize = |Action { id, at_us, node, act }| plan::Action { id, at_us, node, act: act.into() };

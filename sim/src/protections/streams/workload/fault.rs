@@ -1,8 +1,7 @@
 //! The faults that only streams has: stalled handlers and changes to a store. A plan stores them as JSON in
 //! [`FaultKind::Own`].
 //!
-//! This file also generates the `[handlers]` section: stalled handlers and slow processors. They are added
-//! to a `Draft`, the plan under construction, whose `roll` samples a scenario key.
+//! This file also generates the `[handlers]` section: stalled handlers and slow processors.
 
 use super::draft::prelude::*;
 use crate::plan::{Entry, FaultDescription, Span};
@@ -43,7 +42,6 @@ impl OwnFault {
             OwnFault::StallHandler { node, class } => {
                 let sentence_start = format!("the {class} handler of {node} is stalled");
                 FaultDescription {
-                    // `whom` names what is affected, which by default is only the node.
                     whom: format!("{node} {class}"),
                     ..FaultDescription::lasting("stalled-handler", *node, sentence_start)
                 }

@@ -1,12 +1,9 @@
 //! Generates traffic and faults at a flood's victim while the flood lasts. Faults that are placed
 //! independently in a long run would almost never coincide.
 //!
-//! A flood comes in `adversaries.flood_waves` *waves*, and each wave is divided into *episodes* of equal
+//! A flood comes in `adversaries.flood_waves` waves, and each wave is divided into *episodes* of equal
 //! length. In an episode, honest neighbours send to the victim, one of its handlers or channels stalls, and
 //! it crashes.
-//!
-//! Episodes are added to a `Draft`, the plan under construction, within its *fault period*: the start of the
-//! run, up to `draft.chaos_us`.
 
 use super::adversaries::ADVERSARIES;
 use super::draft::prelude::*;
@@ -20,7 +17,6 @@ section! {
     }
 }
 
-/// Honest senders in one episode.
 const SENDERS_PER_EPISODE: usize = 4;
 
 /// Messages of each sender in each class. The production quota admits a burst of this size.
@@ -121,8 +117,7 @@ impl Episode<'_> {
         } else {
             let link = (self.senders[0], self.victim);
             let channel = (class.index() % usize::from(draft.channels(link))) as u8;
-            let one_way = true;
-            draft.link_fault(link, one_way, self.span, LinkFault::StallChannel { channel });
+            draft.link_fault(link, true, self.span, LinkFault::StallChannel { channel });
         }
     }
 

@@ -1,18 +1,11 @@
 //! Generates floods: transactions from many new accounts, which try to fill a victim's table of streams.
 //!
-//! A *party* is one attacker, with its own nodes, connections, accounts and rate. It floods in *waves*, in
-//! which all of its nodes send at once. Its victim depends on the topology:
+//! Each party has its own nodes, connections, accounts and rate. It floods in *waves*, in which all of its
+//! nodes send at once. Its victim depends on the topology:
 //!
-//! - Without a ring, the victim is a *hub*, a node with many honest neighbours (*spokes*). The party's nodes
-//!   are neither hubs nor spokes.
-//! - On a *ring*, an overlay that routes messages between its members, the victim is a random member. The
-//!   party's nodes are ordinary members that reach it directly or through its predecessor.
-//!
-//! The `draft` is the plan under construction. Its *fault period* lasts from the start of the run until
-//! `draft.chaos_us`. `draft.roll` samples a scenario key from `dice`, which is a seeded random stream.
-//!
-//! Swarm testing gives each kind of fault a *swarm level* in each seed, which can turn it off or multiply it.
-//! `draft.intensity` returns that level for a key, and its methods scale a sampled value accordingly.
+//! - Without a ring, the victim is a hub. The party's nodes are neither hubs nor spokes.
+//! - On a ring, the victim is a random member. The party's nodes are ordinary members that reach it directly
+//!   or through its predecessor.
 //!
 //! An account is a signing key, so `flood_keys` and `first_key` count accounts. Accounts come in numbered
 //! *series*, and the field `keys` of an action selects one.
@@ -134,7 +127,6 @@ fn add_flood_waves(draft: &mut Draft<'_>, party: &Party) {
 /// Samples the start time of each wave.
 fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     let key = &ADVERSARIES.flood_waves;
-    // `count_per_run` converts a rate to a number for the whole run.
     let waves = draft.count_per_run(key, draft.roll(key, dice));
     let interval_us = draft.roll::<u64>(&ADVERSARIES.flood_wave_ms, dice) * 1_000;
     // Start at a random time between 1/16 and 1/8 of the fault period.
@@ -150,8 +142,6 @@ fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     {
         if !scenario_sets(&ADVERSARIES.flood_wave_ms) {
             // Without an interval, the waves are spread over the measured time like other faults.
-            // `occurrence_streams` returns one `Dice` per wave, and only its `aim`, the chosen time, is
-            // needed.
             let occurrences = draft.occurrence_streams(key, waves, "flood-wave");
             return occurrences.iter().filter_map(|dice| Some(dice.aim?.at_us)).collect();
         }
@@ -269,7 +259,7 @@ fn saturating_u32(value: u64) -> u32 {
 }
 
 /// Adds out-of-band signals from new accounts to the party's victim, starting in the first half of the fault
-/// period. A *signal* is a control message that uses no connection, so its stream is charged to the victim's
+/// period. A signal is a control message that uses no connection, so its stream is charged to the victim's
 /// own share instead of a slot.
 fn add_signals(draft: &mut Draft<'_>, party: &Party) {
     let mut dice = draft.dice("signals", party.number.into());

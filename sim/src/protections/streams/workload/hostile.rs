@@ -2,10 +2,6 @@
 //!
 //! The released [`Act`] cannot gain a variant, so a plan stores each such burst as a flood with the option
 //! `hostile`. The option names the kind of invalid input, which is built when the action runs.
-//!
-//! The *fault period* is the start of the run, up to `draft.chaos_us`. `draft.roll` samples a scenario key.
-//! A *party* is one attacker's set of accounts. `Action` is a parsed action of streams, and `plan::Action` is
-//! its serialized form in a plan.
 
 use super::draft::prelude::*;
 use crate::plan::check::ensure;
@@ -138,8 +134,7 @@ pub(crate) fn read_hostilities(
         let place = format_args!("options of action {}", action.id.0);
         let options = serialized.act.options().map_err(|error| PlanError::wrong(place, error))?;
         let Some(FloodOptions { hostile }) = options else { continue };
-        // Only these five fields apply to a hostile flood, so the others must have their defaults. `keys` is
-        // the party number.
+        // Only these five fields apply to a hostile flood, so the others must have their defaults.
         let &Flood { to, keys, count, every_us, bytes, .. } = flood;
         let with_defaults = Flood { count, every_us, bytes, ..Flood::one(to, Class::Application, keys) };
         let rule = "a hostile flood must have class application and no via, first_key, sequence, stamp_ms or forgery";

@@ -1,9 +1,7 @@
 //! The optional features of connections: link-local namespaces, delegation references and chunks.
 //!
 //! This file defines their settings in a plan, and generates the `[peers]` section: the settings, bursts that
-//! use the features, and dropped connections. `draft.roll` samples a scenario key from `dice`, a seeded
-//! random stream, of which each burst and fault has its own. The *fault period* is the start of the run, up
-//! to `draft.chaos_us`.
+//! use the features, and dropped connections. Each burst and fault has its own random stream.
 
 use super::draft::prelude::*;
 use crate::plan::is_default;
@@ -200,8 +198,7 @@ pub(crate) fn generate_dropped_connections(draft: &mut Draft<'_>) {
     for mut dice in draft.each_fault(&PEERS.dropped_connections, "dropped-connection") {
         let ends = draft.busy_link(&mut dice);
         let span = draft.sample_span(&PEERS.dropped_ms, &mut dice);
-        let one_way = false;
-        draft.link_fault(ends, one_way, span, LinkFault::DropConnection);
+        draft.link_fault(ends, false, span, LinkFault::DropConnection);
     }
 }
 

@@ -2,14 +2,10 @@
 //! ended.
 //!
 //! Most bursts run between a *hub* and one of its neighbours, its *spokes*. They start in *waves*, so that
-//! the hub commits many streams in one batch. The *fault period* is the start of the run, up to
-//! `draft.chaos_us`. `draft.roll` samples a scenario key from `dice`, a seeded random stream.
+//! the hub commits many streams in one batch.
 //!
-//! If the scenario also has *steady traffic*, a continuous background load, then each burst's start time, and
-//! possibly its sender, are chosen in advance. `dice.aim` holds them.
-//!
-//! `Draft` is the streams plan under construction. It dereferences to `plan::Draft`, the part that all
-//! protections share. Its `report_*` methods tell the user that a key was changed or has no effect.
+//! If the scenario also has steady traffic, then each burst's start time, and possibly its sender, are chosen
+//! in advance. `dice.aim` holds them.
 
 use super::draft::prelude::*;
 use super::ring::RING;
@@ -107,15 +103,13 @@ fn sample_wave_starts_us(dice: &mut Dice, waves: u64, chaos_us: u64) -> Vec<u64>
     (0..waves).map(wave_start_us).collect()
 }
 
-/// Generates all traffic of the `[load]` section.
 pub(crate) fn generate(draft: &mut Draft<'_>) {
     let count = draft.count(&LOAD.bursts, "bursts");
     let dice_per_burst = draft.occurrence_streams(&LOAD.bursts, count, "burst");
     for (mut dice, burst_index) in dice_per_burst.into_iter().zip(0..) {
         let BurstPath { sender, template, wave_us } = pick_path(draft, &mut dice, burst_index);
         let spread_us: u64 = draft.roll(&LOAD.wave_spread_us, &mut dice);
-        // `start_us` returns the time in `dice.aim`, or else a random one. It gets no duration, because a
-        // burst only has to start within the fault period.
+        // Pass no duration, because a burst only has to start within the fault period.
         let at_us = match wave_us {
             Some(wave_us) if dice.aim.is_none() => wave_us.saturating_add(dice.below(spread_us + 1)),
             _ => draft.start_us(&mut dice, draft.chaos_us, NO_DURATION),

@@ -1,9 +1,8 @@
 //! Generates mail that is lost at a steady rate, to test how long custody lasts.
 //!
-//! The receiver is the first hub (a node with many neighbours), whose application takes no mail meanwhile.
-//! For each mail, the hub crashes, and a neighbour sends it a message while it is down. After its restart,
-//! the hub fetches that mail into custody. Every carrier then loses the mail, so its custody entry stays
-//! occupied until the mail is spent.
+//! The receiver is the first hub, whose application takes no mail meanwhile. For each mail, the hub crashes,
+//! and a neighbour sends it a message while it is down. After its restart, the hub fetches that mail into
+//! custody. Every carrier then loses the mail, so its custody entry stays occupied until the mail is spent.
 
 use super::draft::prelude::*;
 use super::mail::MAIL;
@@ -28,7 +27,6 @@ const DAY_US: u64 = 86_400_000_000;
 /// How long the hub is down for each mail. Only a message to a node that is down becomes mail.
 const DOWN_US: u64 = 10_000_000;
 
-/// The mail loss of one seed.
 pub(crate) struct LostMail {
     /// The time between two mails.
     interval_us: u64,
@@ -63,7 +61,6 @@ impl LostMail {
             Some(_) => ((1..draft.scenario.nodes as u16).map(NodeId).collect(), Route::Ring),
             None => (draft.neighbours(hub), Route::Links),
         };
-        // `after_us` is the delay before the application takes a mail. With `None`, it takes none.
         let stop_taking = MailAct::Taking { after_us: None };
         draft.add_action(0, hub, Act::Mail(stop_taking));
         let mail_count = self.until_us.div_ceil(self.interval_us);

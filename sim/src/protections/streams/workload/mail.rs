@@ -1,9 +1,5 @@
 //! The mail settings and mail actions of a plan, and the scenario keys of the `[mail]` section.
 //! `mail_episodes` generates the traffic and faults that those keys ask for.
-//!
-//! *Mail* is a message for an offline node, which other nodes keep as its *carriers*. In a *drain pass*, the
-//! node fetches its mail and admits it. The mail is then in *custody* until the application *takes* it. A
-//! *hub* is a node that many others send to.
 
 use super::acts::ActionContext;
 use crate::plan::check::ensure;
@@ -31,7 +27,6 @@ pub struct MailPlan {
 }
 
 impl MailPlan {
-    /// Validates the settings.
     pub(crate) fn check(&self) -> Result<(), PlanError> {
         let place = "config.mail";
         let lifetime_ms = self.lifetime_ms;
@@ -82,7 +77,6 @@ impl MailAct {
         context.ensure((1..=MAX_FLOOD_MAILS).contains(&mails), problem)
     }
 
-    /// Describes the action in a sentence.
     pub(crate) fn describe(&self, node: NodeId) -> String {
         match *self {
             Self::Lose {} => format!("every carrier loses its mail for {node}"),

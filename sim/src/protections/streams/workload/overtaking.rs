@@ -4,9 +4,6 @@
 //! While one class or channel between two nodes is stalled, the other traffic overtakes it by more than a
 //! replay window. The stalled messages must still be admitted when they arrive, and must not delay the
 //! others.
-//!
-//! `draft.each_fault` returns a random stream (`dice`) for each fault, and `draft.roll` samples a scenario
-//! key from it. The *fault period* is the start of the run, up to `draft.chaos_us`.
 
 use super::draft::prelude::*;
 use super::load::LOAD;
@@ -54,7 +51,7 @@ pub(crate) fn scenario_for_seed(scenario: &Scenario, seed: u64) -> Scenario {
     if !is_quiet {
         return adapted;
     }
-    // `draws` holds the keys that the scenario sets, so removing one restores its default.
+    // Removing a key restores its default.
     let fault_sections = ["crashes.", "disks.", "network.", "handlers.", "clocks."];
     let reset_keys = [LINKS.jitter_us.path, LOAD.bytes.path];
     adapted.draws.retain(|path, _| {
@@ -72,7 +69,6 @@ pub(crate) fn scenario_for_seed(scenario: &Scenario, seed: u64) -> Scenario {
 /// The latest start of the other classes' traffic, measured from the start of a stall.
 const MAX_OVERTAKING_DELAY_US: u64 = 100_000;
 
-/// The component that a stall stops.
 enum Stalled {
     /// The destination's handler of the class.
     Handler,
@@ -82,7 +78,6 @@ enum Stalled {
     Receiver,
 }
 
-/// Generates the stalls and the long bursts.
 pub(crate) fn generate(draft: &mut Draft<'_>) {
     for dice in draft.each_fault(&SCENES.stalled_classes, "stalled-class") {
         add_stall(draft, dice, Stalled::Handler, &SCENES.behind);
@@ -98,8 +93,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     }
     for mut dice in draft.each_fault(&SCENES.floods, "flood") {
         let (from, to) = draft.busy_link(&mut dice);
-        // Start in the first three quarters of the fault period; the bound is exclusive. `NO_DURATION` means
-        // that only the start of the burst has to fall into that period.
+        // Start in the first three quarters of the fault period; the bound is exclusive.
         let at_us = draft.start_us(&mut dice, draft.chaos_us * 3 / 4 + 1, NO_DURATION);
         let class = any_class(&mut dice);
         let count = draft.roll(&SCENES.flood, &mut dice);

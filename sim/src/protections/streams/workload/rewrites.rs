@@ -22,7 +22,6 @@ struct Options {
     rewrite: Rewrite,
 }
 
-/// The value that replaces a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Rewrite {
@@ -56,7 +55,6 @@ impl Rewrite {
         let FaultKind::Own(fault) = fault else { return Ok(None) };
         let options = fault.options().map_err(|error| format!("options: {error}"))?;
         let Some(Options { rewrite }) = options else { return Ok(None) };
-        // `of` identifies the record, and `stopped_us` is how long its node is stopped for the act.
         let Ok(OwnFault::Store { act: StoreAct::WithoutCharge { of }, stopped_us: 1.., .. }) = fault.read()
         else {
             return Err("`rewrite` needs the act `without-charge` and a `stopped_us` of at least 1".into());
@@ -111,7 +109,7 @@ impl Rewrite {
 
 /// What [`receiver_value`] puts into a record.
 struct Contents {
-    /// The number of used slots, counted from the top of the window. A window has one *slot* per sequence,
+    /// The number of used slots, counted from the top of the window. A window has one slot per sequence,
     /// which is unrelated to the slot of a connection.
     digests: usize,
     custody_entries: u8,

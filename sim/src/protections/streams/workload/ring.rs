@@ -1,13 +1,7 @@
 //! The ring in a plan: its settings, its links, and the generation of joins and departures.
 //!
-//! The ring is a Chord overlay: each member knows its predecessor, a list of successors, and distant members
-//! called *fingers*.
-//!
 //! Any two members of a ring can connect, so the plan does not list their links. It holds a [`LinkTemplate`],
 //! from which a link's properties are sampled using only the seed and its two nodes.
-//!
-//! A *draft* is a plan under construction. `plan::Draft` is the part that all protections share, and `Draft`
-//! adds the part for streams. `draft.roll` samples a scenario key from `dice`, a seeded random stream.
 
 use super::draft::prelude::*;
 use crate::accounts::account;
@@ -159,7 +153,7 @@ fn sample_link_template(draft: &plan::Draft) -> LinkTemplate {
         bandwidth_bytes_per_s: bounds_of(&LINKS.bandwidth_bytes_per_s),
         channels: bounds_of(&LINKS.channels),
         ordered_per_mille: draft.ordered_per_mille(&mut dice) as u16,
-        // `thin_share` samples a share per 1,000. Swarm testing may multiply it, but not beyond 500.
+        // Swarm testing may multiply the share, but not beyond 500 per 1,000.
         loss_per_mille: draft.thin_share(&LINKS.loss_per_mille, &mut dice),
         duplicate_per_mille: draft.thin_share(&LINKS.duplicate_per_mille, &mut dice),
     }
@@ -169,7 +163,6 @@ fn sample_link_template(draft: &plan::Draft) -> LinkTemplate {
 /// are present.
 pub(crate) fn peer_pairs(draft: &plan::Draft, ring: &RingPlan) -> Vec<(NodeId, NodeId)> {
     let nodes = || (0..draft.scenario.nodes as u16).map(NodeId);
-    // `order` places the nodes on the ring by account. `view` holds the peers of one node at a time.
     let order = Order::new(nodes().map(|node| account(draft.seed, node)));
     let mut view = View::default();
     let mut pairs = Vec::new();
@@ -181,7 +174,6 @@ pub(crate) fn peer_pairs(draft: &plan::Draft, ring: &RingPlan) -> Vec<(NodeId, N
     pairs
 }
 
-/// Generates joins and departures.
 pub(crate) fn generate_membership_changes(draft: &mut Draft<'_>) {
     let Some(ring) = &draft.ring else { return };
     // Late joiners arrive in the first three quarters of the fault period, which ends at `chaos_us`.
@@ -194,7 +186,7 @@ pub(crate) fn generate_membership_changes(draft: &mut Draft<'_>) {
     let departures = draft.fault_count(&RING.leaves, "leaves");
     // Each departure has its own random stream.
     for mut dice in draft.random_streams(departures, "leave") {
-        // `pair` picks two random nodes, of which only one is needed.
+        // Only one of the two random nodes is needed.
         let (node, _) = draft.pair(&mut dice);
         let at_us = dice.below(draft.chaos_us * 9 / 10 + 1);
         let hand_off = draft.chance(&RING.hand_off_per_mille, &mut dice);
@@ -232,8 +224,7 @@ mod tests {
             loss_per_mille: 0,
             duplicate_per_mille: 7,
         };
-        let seed = 3;
-        let link = |one, other| template.link(seed, NodeId(one), NodeId(other));
+        let link = |one, other| template.link(3, NodeId(one), NodeId(other));
         assert_eq!(link(4, 9), link(9, 4));
         assert_ne!(link(4, 9).latency_us, link(4, 8).latency_us);
         for other in 1..200 {

@@ -1,9 +1,6 @@
 //! Generates *second runtimes*. Each is an extra node that runs with the account of another node, the *first
 //! runtime*, and a copy of its disk. The two compete on one stream, so they can sign different messages with
 //! the same sequence, which the receiver must refuse as forks. They also share some other traffic.
-//!
-//! The `Draft` is the plan under construction. Its *fault period* is the start of the run, up to
-//! `draft.chaos_us`. Each second runtime samples from its own random stream, `dice`.
 
 use super::adversaries::ADVERSARIES;
 use super::draft::{Draft, PlannedBurst};
@@ -28,7 +25,6 @@ const COMPETING_JITTER_US: u64 = 20_000;
 /// The bound on the random delay between a burst of the first runtime and its repetition.
 const REPEAT_JITTER_US: u64 = 5_000;
 
-/// Generates all second runtimes of a seed.
 pub(crate) fn generate(draft: &mut Draft<'_>) {
     let count = draft.fault_count(&ADVERSARIES.second_runtimes, "second-runtimes");
     for mut dice in draft.random_streams(count, "second-runtime") {
@@ -58,7 +54,6 @@ fn copyable_bursts(draft: &Draft<'_>) -> Vec<PlannedBurst> {
     let scenario_nodes = draft.scenario.nodes as usize;
     let is_candidate = |PlannedBurst { from, burst, .. }: &PlannedBurst| {
         let is_direct = burst.via.is_none() && burst.route == Route::Links;
-        // `envelopes` is the number of consecutive messages that carry the same namespace payload.
         let uses_namespace = burst.envelopes > 0;
         is_direct && !uses_namespace && from.index() < scenario_nodes
     };
@@ -67,7 +62,6 @@ fn copyable_bursts(draft: &Draft<'_>) -> Vec<PlannedBurst> {
 
 /// Adds an extra node that copies `original`. Returns `None` if the plan has no room for another node.
 fn add_copy_of_node(draft: &mut Draft<'_>, original: NodeId) -> Option<NodeId> {
-    // `draft.more` lists, for each extra node, the node that it copies.
     let index = draft.scenario.nodes as usize + draft.more.len();
     if index >= MAX_NODES {
         return None;
@@ -121,7 +115,6 @@ impl Runtimes {
         for runtime in [self.first, self.second] {
             let count = dice.between(*COMPETING_MESSAGES.start(), *COMPETING_MESSAGES.end()) as u32;
             let every_us = dice.between(50, 1_000);
-            // A `cancel_reserve_every` of 0 means that the sender cancels no reservation.
             let burst = Burst { count, every_us, cancel_reserve_every: 0, ..shared_burst.clone() };
             draft.add_action(compete_us + dice.below(COMPETING_JITTER_US), runtime, Act::Send(burst));
         }

@@ -74,8 +74,7 @@ pub(crate) fn idle_latency_us(plan: &Plan) -> u64 {
     // Four commits: the sender's reservation of a sequence, the receiver's admission, and the batch in flight
     // that each of them waits for.
     let disks_ns = plan.record_commit_ns().saturating_mul(4);
-    let frames = 1;
-    let work_ns = plan.profile.processor_time_ns(frames, RELAYED_VERIFICATIONS, FRAME_OVERHEAD_BYTES);
+    let work_ns = plan.profile.processor_time_ns(1, RELAYED_VERIFICATIONS, FRAME_OVERHEAD_BYTES);
     let processors_ns = work_ns.saturating_add(plan.profile.costs.handler_ns).saturating_mul(hops);
     links_ns.saturating_add(disks_ns).saturating_add(processors_ns).div_ceil(1_000)
 }
@@ -123,8 +122,7 @@ impl Backlog<'_> {
             &Act::Flood(Flood { to, via, class, count, bytes, .. }) => {
                 let route = if via.is_some() { Route::Links } else { Route::Ring };
                 let burst = Burst { via, route, count, bytes, ..Burst::one(to, class) };
-                let frames_per_message = 1;
-                self.add_burst(action, &burst, frames_per_message);
+                self.add_burst(action, &burst, 1);
             }
             _ => {}
         }
@@ -146,7 +144,6 @@ impl Backlog<'_> {
         let verifications = if burst.is_relayed() { RELAYED_VERIFICATIONS } else { VERIFICATIONS };
         let work_ns = self.plan.profile.processor_time_ns(frames, verifications, bytes);
         let handler_work_ns = frames.saturating_mul(self.plan.profile.costs.handler_ns);
-        // `via` is the relay, if the burst has one.
         let path: Vec<NodeId> = [Some(from), via, Some(to)].into_iter().flatten().collect();
         for (index, node) in path.iter().enumerate() {
             let work_us = work_ns.div_ceil(1_000 * u64::from(self.plan.nodes[node.index()].cores));
@@ -226,12 +223,7 @@ mod tests {
     /// The time at which a modified benchmark plan becomes idle, in milliseconds. In that plan, each node
     /// sends one burst on each of its 16 streams, and all bursts start together.
     fn idle_at_ms(edit: impl FnOnce(&mut Plan)) -> u64 {
-        let messages_per_stream = 10;
-        let mut plan = benchmark_plans::admissions(
-            benchmark_plans::FEWEST_NODES,
-            messages_per_stream,
-            Crypto::KeyedHash,
-        );
+        let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 10, Crypto::KeyedHash);
         plan.quiesce_us = 0;
         edit(&mut plan);
         estimate_idle_us(&streams::Plan::of(&plan.into()).unwrap()) / 1_000

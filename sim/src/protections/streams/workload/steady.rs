@@ -2,8 +2,7 @@
 //! stream to the receiver, directly or through a relay.
 //!
 //! The shared [`Traffic`] decides who sends and when. This file adds the relays, the links and one send
-//! action per sender to the `Draft`, the plan under construction. `draft.roll` samples a scenario key from
-//! a random stream, and `draft.dice(purpose, 0)` is the first such stream for that purpose.
+//! action per sender to the `Draft`.
 
 use super::adversaries::add_reconnect;
 use super::draft::prelude::*;
@@ -98,8 +97,8 @@ fn choose_relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> us
     relays
 }
 
-/// Attaches each sender's *schedule*, the timing of its messages, to its first action. Those actions are in
-/// the order of the senders.
+/// Attaches each sender's schedule, the timing of its messages, to its first action. Those actions are in the
+/// order of the senders.
 pub(crate) fn attach_schedules(actions: &mut [plan::Action], senders: &[Sender]) {
     let mut actions = actions.iter_mut();
     for sender in senders {

@@ -2,7 +2,6 @@
 //! stream and table, and is durable at once.
 //!
 //! This file also declares the scenario keys of the `[store]` section, whose faults `store_faults` generates.
-//! After a key, `=> "kind" x 2` names its kind of fault for swarm testing, which may disable or double it.
 
 use crate::plan::scenario::COUNT;
 use crate::section;

@@ -1,13 +1,8 @@
 //! Generates the faults of the `[store]` section, each at a different node. The affected stream has traffic
 //! before and after the fault, and one of its earlier frames is then replayed, to reveal lost replay state.
 //!
-//! Most of these faults are *acts*: changes to a node's store, such as removing or damaging a record, for
-//! which the node is stopped for `stopped_us`. An act is aimed at the record of a *burst*, which is a planned
-//! series of messages in one stream. A record's *holder*, unlike that of mail, is the node that stores it.
-//!
-//! The `Draft` is the plan under construction. Its *fault period* is the start of the run, up to
-//! `draft.chaos_us`. Each fault has its own random stream, `dice`, from which `draft.roll` samples a scenario
-//! key.
+//! Most of these faults are store acts, each aimed at the record of a burst. A record's *holder*, unlike that
+//! of mail, is the node that stores it.
 
 use super::draft::{Draft, PlannedBurst, PlannedStream};
 use super::rewrites::Rewrite;
@@ -110,7 +105,6 @@ fn lower_budget(_: &mut Dice, _: RecordOf, _: RecordOf) -> StoreAct {
     StoreAct::LowerBudget { to_bytes: LOWERED_BUDGET_BYTES }
 }
 
-/// Generates all faults of the `[store]` section.
 pub(crate) fn generate(draft: &mut Draft<'_>) {
     // Each fault that is placed adds one node to this list, so its growth is the number of placed faults.
     let mut targeted_nodes = Vec::new();
@@ -125,7 +119,6 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     add_listing_failures(draft, &mut targeted_nodes);
 }
 
-/// Generates the acts of one kind.
 fn add_acts(draft: &mut Draft<'_>, kind: &ActKind, targeted_nodes: &mut Vec<NodeId>) {
     let targeted_before = targeted_nodes.len();
     for mut dice in draft.each_fault(kind.key, kind.purpose) {
@@ -156,7 +149,6 @@ fn add_act(draft: &mut Draft<'_>, kind: &ActKind, table: Table, bursts: &BurstPa
     let has_duration = matches!(act, StoreAct::LowerBudget { .. });
     let until_us = has_duration.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
     let fault = OwnFault::Store { node: record.holder(), act, stopped_us };
-    // `pick` returns `None` for the kinds that have no rewrites.
     let fault = match dice.pick(kind.rewrites) {
         Some(rewrite) => rewrite.attach_to(&fault),
         None => fault.into(),

@@ -1,8 +1,8 @@
 //! Faults specific to streams: stalled handlers, tampering with a store, restored backups and second
 //! runtimes.
 //!
-//! Changes to a store are durable immediately, and the engine is not notified. A second runtime shares a
-//! node's account and starts from a copy of its durable data, with its own clock, processor and connections.
+//! Changes to a store are durable immediately, and the engine is not notified. A second runtime has its own
+//! clock, processor and connections.
 //!
 //! `index` is the position of a fault or an action in the plan.
 
@@ -53,7 +53,6 @@ impl StreamsWorld<'_> {
     /// A store's budget is fixed at boot, so restoring it restarts the node.
     fn restore_budget(&mut self, node: NodeId) {
         self.node_state(node).lowered_budget_bytes = None;
-        // `has_low_budget` is set if the current boot started with the lowered budget.
         if self.is_up(node) && self.node_state(node).has_low_budget {
             self.crash_without_downtime(node);
         }
@@ -64,7 +63,6 @@ impl StreamsWorld<'_> {
         match plan.own(&plan.faults[index]).expect("the plan was checked") {
             OwnFault::Store { node, act: StoreAct::LowerBudget { .. }, .. } => {
                 // A second runtime inherits the lowered budget when it starts, so restore its budget too.
-                // `accounts.of` returns the node whose account a runtime uses.
                 let accounts = plan.accounts();
                 for runtime in plan.nodes.iter().map(|planned| planned.id) {
                     if runtime == *node || accounts.of(runtime) == *node {

@@ -91,7 +91,6 @@ impl DerefMut for StreamsWorld<'_> {
 }
 
 impl StreamsWorld<'_> {
-    /// The state that the world keeps for streams.
     #[inline]
     fn streams(&self) -> &RunState {
         self.protection_state()
@@ -113,7 +112,6 @@ impl StreamsWorld<'_> {
         &mut self.node_state(node).volatile
     }
 
-    /// Records an event in the ledger.
     #[inline]
     fn record_observed(&mut self, event: &Observed) {
         self.0.record_event(event);
@@ -121,8 +119,7 @@ impl StreamsWorld<'_> {
 
     /// Crashes a node's process. The node boots again immediately, unless it should no longer run.
     fn crash_without_downtime(&mut self, node: NodeId) {
-        let down_us = 0;
-        self.crash_and_reboot(node, Death::Process, down_us);
+        self.crash_and_reboot(node, Death::Process, 0);
     }
 
     /// The handle that compares one of a node's components with its reference model, and reports a
@@ -133,10 +130,8 @@ impl StreamsWorld<'_> {
 
     /// Checks that no node is stuck with work that nothing will wake it for.
     fn check_idle_nodes(&mut self) {
-        // An idle node waits for neither its disk nor its processor. Its engine must hold no received
-        // frame. It must also have finished every mail call: each *drain pass*, which fetches its relay
-        // inbox, and each *take*, by which the application removes mail from custody.
-        // `compare(subject, actual, expected)` reports a violation if the two values differ.
+        // An idle node waits for neither its disk nor its processor. Its engine must hold no received frame.
+        // It must also have finished every mail call: each drain pass and each take.
         for node in self.idle_nodes() {
             let volatile = self.volatile(node);
             let unfinished_mail_calls = volatile.unfinished_mail_calls;
@@ -148,7 +143,6 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// The account of a node.
     fn account_of(&self, node: NodeId) -> Did {
         self.streams().nodes[node.index()].identity.did
     }

@@ -3,8 +3,6 @@
 //!
 //! The callbacks receive a `GeneralPlan`, which holds a protection's own parts as JSON. `StreamsPlan::of`
 //! parses those parts into the types of streams.
-//!
-//! A plan can have a *ring*, an overlay network whose members route messages for each other.
 
 use super::node;
 use super::prelude::*;
@@ -68,7 +66,6 @@ impl Protection for Streams {
         StreamsPlan::of(&Arc::new(plan.clone()))?.check()
     }
 
-    /// Describes an action for reports.
     fn told(&self, node: NodeId, act: &Entry) -> String {
         if let Some(description) = describe_hostile(node, act) {
             return description;
@@ -81,7 +78,6 @@ impl Protection for Streams {
         let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
         let description = own.read::<OwnFault>().expect("the plan was checked").describe(&until);
         match Rewrite::read(&fault.kind) {
-            // A *rewrite* is an option that makes the fault replace the value of `record`.
             Ok(Some((rewrite, record))) => rewrite.describe(record, description),
             _ => description,
         }
@@ -93,7 +89,6 @@ impl Protection for Streams {
         if !is_valid_pair {
             return None;
         }
-        // `own` is the part of the plan that is specific to streams.
         let Own { ring } = plan.own.read::<Own>().ok()?;
         Some(ring?.links.link(plan.seed, node, peer))
     }
@@ -119,7 +114,6 @@ impl Protection for Streams {
         is_hostile(act)
     }
 
-    /// Runs one boot of a node.
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {
         Box::pin(node::run_boot(node))
     }
@@ -151,7 +145,6 @@ impl Protection for Streams {
         StreamsWorld(world).replay_recent(node);
     }
 
-    /// Called when a node crashes.
     fn died(&self, world: &mut World, node: NodeId) {
         StreamsWorld(world).discard_volatile_state(node);
     }

@@ -6,8 +6,6 @@
 //! A dispatched message occupies the application's *mailbox* for its class until it is handled. This is
 //! unrelated to mail for offline nodes. A message that does not fit is dropped and counted, and its admission
 //! is not undone.
-//!
-//! `self.volatile(node)` is the state that the node loses when it crashes.
 
 use super::prelude::*;
 use super::queue::Queue;

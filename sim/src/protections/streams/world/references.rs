@@ -1,13 +1,9 @@
 //! Delegation references in the simulated transport.
 //!
-//! A sender may replace a delegation by a short reference once the receiver has *answered* that it has cached
-//! it. A reference *misses* if the receiver has evicted the delegation since, and the frame is then dropped.
 //! This module passes frames through the engine's reference tables at both ends of a connection, and carries
 //! the answers back.
 //!
-//! `duplicate` marks the second delivery of a frame that the network has duplicated. A frame's `ReturnPath`
-//! names the node that sent it (`origin_end`) and the one that received it (`receiving_end`). Its
-//! `generation` tells successive connections between the two apart.
+//! `duplicate` marks the second delivery of a frame that the network has duplicated.
 
 use super::prelude::*;
 use super::signals::Answers;

@@ -1,8 +1,7 @@
 //! Ring membership, connections between members, and routing.
 //!
-//! Nodes are ordered on a ring by account, and a node's *successor* is the next member in that order. A
-//! member is *present* from when it is ready until it crashes or announces its departure. Its *view* is the
-//! set of members that it knows, and a periodic *maintenance pass* refreshes it.
+//! A member is *present* from when it is ready until it crashes or announces its departure. A periodic
+//! *maintenance pass* refreshes its view.
 //!
 //! A *hand-off* moves held mail to the member that becomes responsible for it: from the successor to a node
 //! that joins, or from a node that leaves to its successor. It runs after the planned delay, and only if the
@@ -30,7 +29,6 @@ enum MembershipChange {
     Leave,
 }
 
-/// The ring state of one node.
 #[derive(Debug, Default)]
 pub(super) struct Member {
     /// Whether it is ready and has not announced its departure. A partition does not change this.
@@ -171,7 +169,6 @@ impl StreamsWorld<'_> {
 
     /// Makes the node a member and boots it, unless it is a member already.
     pub(super) fn join(&mut self, node: NodeId) {
-        // `should_run` is true from the time that a node joins until it leaves.
         let was_member = std::mem::replace(&mut self.node_state(node).should_run, true);
         if !was_member {
             self.record_observed(&Observed::Joined { node });

@@ -19,7 +19,6 @@ impl StreamsWorld<'_> {
         if !self.is_ready(signed.from) {
             return;
         }
-        // `via` is the burst's fixed relay, if it has one.
         let &Burst { to, via, route, class, .. } = burst_of(plan, message);
         let from = signed.from;
         let sequence = signed.transaction.sequence.0;
@@ -71,7 +70,7 @@ impl StreamsWorld<'_> {
     }
 
     /// Queues a message for its next hop on the ring. There is none if the node knows no route, or if the
-    /// message has already made the maximum number of hops (its *hop budget*).
+    /// message has already made the maximum number of hops (its hop budget).
     fn push_over_ring(&mut self, node: NodeId, mut frames: SmallVec<[QueuedFrame; 1]>) {
         let QueuedFrame { message, tag: FrameTag { name, hops, .. }, .. } = frames[0];
         match self.next_hop(node, message, name.destination, hops) {
@@ -93,8 +92,7 @@ impl StreamsWorld<'_> {
             _ => return self.record_not_sent(message, name.copy, node, cause),
         };
         if node == name.origin {
-            // A message is *exposed* once it has left its origin. `send_frame` normally records that, but
-            // mail does not pass through it.
+            // `send_frame` normally records the exposure, but mail does not pass through it.
             self.mark_exposed(mail);
         }
         if !self.give_to_holder(node, queued) {

@@ -3,8 +3,7 @@
 //! The world's timers carry only a number. Each event is therefore stored in a slab, and its key is that
 //! number.
 //!
-//! `life` is the boot of the node that scheduled the event, which is dropped if that boot has ended. A
-//! [`LinkGeneration`] distinguishes successive connections between two nodes.
+//! `life` is the boot of the node that scheduled the event, which is dropped if that boot has ended.
 
 use super::prelude::*;
 use super::signals::LaneProgress;
@@ -78,7 +77,6 @@ impl StreamsWorld<'_> {
             ScheduledEvent::Signal(signal, notice) => self.signal_arrives(signal, notice),
             ScheduledEvent::SendCopy { message, copy } => self.push_copy(message, copy),
             ScheduledEvent::CallerGivesUp { node, class, .. } => {
-                // `jobs` is the node's in-memory queue of messages to send, one for each class.
                 self.volatile(node).jobs[class.index()].wake()
             }
             ScheduledEvent::Maintain { node, life } => self.maintain(node, life),

@@ -1,6 +1,6 @@
 //! The outbound lanes of the simulated transport. Each direction of a connection has one lane per class.
 //!
-//! A message is queued as one *transfer*: a single frame, or one frame per chunk. The engine's scheduler
+//! A message is queued as one transfer: a single frame, or one frame per chunk. The engine's scheduler
 //! decides when each frame may leave. When a connection closes, its queued messages are recorded as lost.
 //!
 //! `routing` chooses the connection for a message, and `signals` unblocks a lane when the receiver responds.
@@ -190,7 +190,7 @@ impl StreamsWorld<'_> {
     }
 
     /// Sends a frame, and saves it if the adversary will replay it. A message that leaves its origin is
-    /// recorded as *exposed*.
+    /// recorded as exposed.
     pub(super) fn send_frame(&mut self, outgoing: Outgoing) {
         let tag = *FrameTag::of_frame(&outgoing);
         self.streams_mut().recorder.record_frame(&tag.name, &outgoing.bytes);

@@ -73,8 +73,7 @@ pub(super) fn set_up_run(
     })
 }
 
-/// Maps each account to the node after which reports name it. This leaves out any *second runtime*, which is
-/// an extra node that runs with another node's account and a copy of its disk.
+/// Maps each account to the node after which reports name it. This leaves out any second runtime.
 fn index_nodes_by_account(plan: &StreamsPlan, state: &RunState) -> NodesByAccount {
     let account_owner = plan.accounts();
     let node_ids = plan.nodes.iter().map(|node| node.id);

@@ -1,13 +1,11 @@
 //! Flow control: the *signals* that a receiver sends back, and their effect on the sender's lanes. They are
 //! unrelated to the out-of-band signalling that sets up connections.
 //!
-//! A lane limits both its *transfers* (messages) in flight and its unhandled frames. Each frame uses one
-//! *credit*, which returns when the receiver has handled the frame. A lost frame causes no signal, so the
-//! sender gives up on it after a while.
+//! A lane limits both its transfers in flight and its unhandled frames. Each frame uses one credit, which
+//! returns when the receiver has handled the frame. A lost frame causes no signal, so the sender gives up on
+//! it after a while.
 //!
-//! A signal follows the frame's `ReturnPath`, from the `receiving_end` of the link to the `origin_end`, which
-//! sent the frame. A `generation` identifies one connection between the two, and signals for a closed
-//! connection are ignored.
+//! A signal follows the frame's `ReturnPath`. Signals for a closed connection are ignored.
 
 use super::prelude::*;
 use crate::world::network::{Signal, SignalArrival, SignalKind};
@@ -15,7 +13,6 @@ use groundhog_engine::streams::lanes::TransferId;
 use groundhog_engine::streams::references::Answer as ReferenceAnswer;
 use smallvec::SmallVec;
 
-/// The content of a signal.
 #[derive(Clone, Debug)]
 pub(super) enum Notice {
     /// A transfer has reached the receiver's transport.

@@ -3,11 +3,6 @@
 //!
 //! This file only declares and initialises it. The sibling modules named in the imports implement each part.
 //! Arrays of four have one element per class.
-//!
-//! The *ring* is the overlay along which nodes route messages, and a *member* is a node that takes part in
-//! it. *Mail* is a message for an offline node. A *holder* admits it, and *carriers* store it. The
-//! destination later *drains* its inbox, which fetches and dispatches the mail, and its application then
-//! *takes* it.
 
 use super::adversary::{AcceptedFrame, Recorder};
 use super::hostile::HostilePeer;
@@ -34,7 +29,6 @@ use groundhog_engine::streams::window::Digest;
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
-/// The state of streams in one run.
 pub(super) struct RunState {
     pub plan: Arc<Plan>,
     pub bugs: Bugs,
@@ -162,8 +156,7 @@ impl RunState {
         recently_accepted: RecentlyAccepted<AcceptedFrame>,
         audit: Arc<Audit>,
     ) -> Self {
-        // A node normally has its own account. The exception is a *second runtime*, which models a second
-        // process that runs under another node's account. It stays down until an action boots it.
+        // A second runtime runs under another node's account, and stays down until an action boots it.
         let account_owners = plan.accounts();
         let mail = plan.config.mail;
         // If the plan has no mail, the carriers have no room and the lifetime is a placeholder.

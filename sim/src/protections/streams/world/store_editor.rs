@@ -1,9 +1,4 @@
 //! Changes a store's files as an operator or another program would. Every change is durable at once.
-//!
-//! Each stream has a *record* file, and an empty *marker* file that reveals if the record is lost. A record
-//! file holds one `frame`: a header, a key and a value, with a checksum.
-//!
-//! `disk.visible` returns a file's current bytes, or `None` if there is no such file.
 
 use crate::protections::streams::StoreAct;
 use crate::protections::streams::workload::rewrites::Rewrite;
@@ -15,7 +10,7 @@ use groundhog_engine::store::name::{marker_path, record_name, record_path};
 use groundhog_engine::store::{Record, frame};
 use groundhog_engine::streams::record::{RecordError, SHARED_SNAPSHOT_KEY, decode};
 
-/// Converts a record's value to the older format, which ends before the *charge*: the introducer that the
+/// Converts a record's value to the older format, which ends before the charge: the introducer that the
 /// stream is charged to. The result is the longest prefix that the engine recognises as that format.
 fn without_charge(value: &[u8]) -> Option<Vec<u8>> {
     let is_older_format = |end: &usize| decode(&value[..*end]) == Err(RecordError::WithoutCharge);
@@ -93,7 +88,6 @@ impl StoreEditor<'_> {
     fn write_shared_snapshot(&mut self) {
         // An older build made its directory durable before it wrote anything there. When the engine opens a
         // store that holds files, it assumes the same, so do not create a state that no build could leave.
-        // `surviving` lists what a power failure could leave at a path, where `None` means nothing.
         let could_lose_directory = self.disk.surviving(&self.root).contains(&None);
         if could_lose_directory {
             return;
@@ -108,8 +102,7 @@ impl StoreEditor<'_> {
 
     /// Performs a disk request. Ignores errors, because the target may not exist.
     fn apply(&mut self, request: DiskRequest) -> Option<DiskAnswer> {
-        let injected_fault = None;
-        self.disk.apply(&request, injected_fault).ok()
+        self.disk.apply(&request, None).ok()
     }
 
     fn flush_directory(&mut self) {
@@ -126,7 +119,6 @@ impl StoreEditor<'_> {
         self.flush_directory();
     }
 
-    /// Creates or overwrites a file.
     fn write(&mut self, path: &DiskPath, bytes: Bytes) {
         let created = self.apply(DiskRequest::Create { path: path.clone() });
         let Some(DiskAnswer::File(file)) = created else { return };

@@ -18,7 +18,6 @@ pub(super) struct FramePath {
     pub generation: LinkGeneration,
 }
 
-/// The metadata of one frame.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FrameTag {
     /// Identifies the transaction and the copy that the frame carries.
@@ -80,15 +79,12 @@ impl FrameTag {
     ) -> Outgoing {
         let channel = class as u8 % connection.channels;
         let path = FramePath { from, to: connection.peer, class, channel, generation: connection.generation };
-        // The frame carries no message of the workload.
-        let message = None;
-        self.into_frame(path, message, bytes)
+        self.into_frame(path, None, bytes)
     }
 
     /// Builds a frame for the network.
     pub fn into_frame(self, path: FramePath, message: Option<MessageId>, bytes: Bytes) -> Outgoing {
         let FramePath { from, to, class, channel, generation } = path;
-        // `REPLAYED` is the copy number that marks any frame of an adversary.
         let copy = if self.attack.is_some() { REPLAYED } else { self.name.copy };
         let lane = class.into();
         let identity = self.identity(from, to);

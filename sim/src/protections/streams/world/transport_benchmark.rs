@@ -32,7 +32,6 @@ pub fn run_transport_alone(plan: &plan::Plan, options: RunOptions) -> Result<Out
     Ok(outcome)
 }
 
-/// The number of messages in the plan's bursts.
 fn planned_messages(plan: &plan::Plan) -> u64 {
     let counts = plan.actions.iter().map(|action| match action.act.read() {
         Ok(Act::Send(burst)) => u64::from(burst.count),

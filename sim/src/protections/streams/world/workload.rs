@@ -1,8 +1,8 @@
 //! Executes the plan's actions.
 //!
-//! An action can repeat, and `ordinal` counts its repetitions from 0. A *burst* is an action that sends one
-//! message per repetition. Each message becomes a [`SendJob`] for its node's sending task, which has it
-//! signed and hands it back as a [`SignedMessage`].
+//! An action can repeat, and `ordinal` counts its repetitions from 0. A burst sends one message per
+//! repetition. Each message becomes a [`SendJob`] for its node's sending task, which has it signed and hands
+//! it back as a [`SignedMessage`].
 //!
 //! A node sends the messages of a class in the planned order. A burst may send several *copies* of each
 //! message. A copy repeats the same signed bytes, regardless of what happened to earlier copies.
@@ -23,8 +23,8 @@ const START_AND_END: u32 = 2;
 #[derive(Clone, Copy, Debug)]
 pub struct SendJob {
     pub(super) message: MessageId,
-    /// The destination that the origin signs. A *lookup* searches the ring for its final node, so it is
-    /// signed for its first hop.
+    /// The destination that the origin signs. A lookup searches the ring for its final node, so it is signed
+    /// for its first hop.
     pub(super) signed_for: NodeId,
     /// When the workload meant to send it. Latency is measured from this time.
     pub(super) intended_at: SimTime,
@@ -85,7 +85,6 @@ impl StreamsWorld<'_> {
                 Some(hostility) => self.run_hostile_action(action, ordinal, flood, *hostility),
                 None => self.send_flood_transaction(action, ordinal, flood),
             },
-            // `keys` identifies the attacker whose accounts sign the messages.
             Act::Signalling { keys, .. } => self.deliver_signalling(action, ordinal, *keys),
             // The first repetition closes the connection, and the second opens it again.
             Act::Reconnect { peer, after_us } if ordinal == 0 => {
@@ -95,7 +94,6 @@ impl StreamsWorld<'_> {
             Act::Reconnect { peer, .. } => _ = self.connect(node, *peer),
             // The first repetition backs up the node's disk, and the second restores that backup.
             Act::PutBack { down_us, .. } => self.back_up_or_restore(action, index, ordinal, *down_us),
-            // `node` starts as a second running copy of `original`, and may stop after `lasts_us`.
             Act::SecondRuntime { of: original, lasts_us } if ordinal == 0 => {
                 self.begin_second_runtime(node, *original);
                 if let Some(lasts_us) = lasts_us {
@@ -133,7 +131,6 @@ impl StreamsWorld<'_> {
                 ScheduledEvent::CallerGivesUp { node, life, class: burst.class },
             );
         }
-        // `Route::Search` marks a lookup.
         let first_hop = if burst.route == Route::Search { self.hop_towards(node, burst.to) } else { None };
         let signed_for = first_hop.unwrap_or(burst.to);
         // The queue is part of the node's volatile state, which a crash discards.
@@ -172,7 +169,7 @@ impl StreamsWorld<'_> {
         self.push_copy(message, 0);
     }
 
-    /// Records that a message is *exposed*: it has left its origin. Frees it if no copy follows.
+    /// Records that a message has left its origin. Frees it if no copy follows.
     pub(super) fn mark_exposed(&mut self, message: MessageId) {
         let Some(signed) = self.streams_mut().signed_messages.get_mut(&message) else { return };
         let was_exposed = std::mem::replace(&mut signed.exposed, true);
@@ -215,7 +212,6 @@ fn pop_in_hash_order(
     jobs.pop_front()
 }
 
-/// The burst of a plan that a message belongs to.
 pub(super) fn burst_of(plan: &Plan, message: MessageId) -> &Burst {
     let actions = &plan.actions;
     let id = message.action;

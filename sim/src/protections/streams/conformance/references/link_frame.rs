@@ -1,7 +1,6 @@
 //! Reads the delegations of a link frame, independently of the engine's decoder.
 //!
-//! A link frame carries two delegations, the origin's and the hop's. Each is either *inline* (sent in full)
-//! or a *reference* (only its digest). Numbers are unsigned LEB128.
+//! A link frame carries two delegations, the origin's and the hop's. Numbers are unsigned LEB128.
 //!
 //! | Part | Encoding |
 //! |---|---|
@@ -30,7 +29,6 @@ pub struct Mention {
 
 /// Returns the origin's and the hop's delegation, or `None` if the frame is malformed.
 pub fn mentions(frame: &[u8]) -> Option<[Mention; 2]> {
-    // `split_off` removes bytes from the front of `rest`, and returns `None` if too few remain.
     let rest = &mut frame.strip_prefix(MARKER)?;
     let mentions = [read_mention(rest)?, read_mention(rest)?];
     let transaction_bytes = usize::try_from(read_varint(rest)?).ok()?;

@@ -1,8 +1,5 @@
 //! A model of the delegations that a receiver caches for each connection.
 //!
-//! A *link frame* starts with `MARKER` and carries two delegations: the origin's and the last hop's. Each is
-//! either inline, with a timestamp (its *stamp*), or a reference to an earlier one by its digest.
-//!
 //! The receiver answers each inline delegation with `Known` if it has kept it, and with `Disclaimed` if it
 //! has no room. It drops a frame with a reference that it cannot resolve. It keeps a delegation until it
 //! needs the space and no reference to it can still be in flight.
@@ -49,7 +46,6 @@ impl ResolutionSummary {
     }
 }
 
-/// The table of one connection.
 #[derive(Default)]
 struct Connection {
     /// Increases with each connection to the same peer.

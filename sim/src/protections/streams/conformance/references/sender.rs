@@ -1,12 +1,8 @@
 //! A model of how a sender chooses between sending a delegation inline and sending a reference to it.
 //!
-//! An inline delegation carries a *stamp*, the sender's clock. If the receiver answers that it has kept the
-//! delegation, it echoes the stamp, and the sender holds a *lease* until [`LEASE_NS`] after the stamp. The
-//! sender must use a reference if and only if it holds a lease. A full table evicts its least recently used
-//! delegation.
-//!
-//! This lease is unrelated to a sender's lease of sequences. The `Auditor` reports each difference between
-//! the engine and the model: `compare` takes a description, the engine's value and the model's value.
+//! If the receiver answers that it has kept an inline delegation, it echoes its stamp, and the sender holds a
+//! lease until [`LEASE_NS`] after the stamp. The sender must use a reference if and only if it holds a lease.
+//! A full table evicts its least recently used delegation.
 
 use super::RecentUses;
 use super::link_frame::{Mention, mentions};

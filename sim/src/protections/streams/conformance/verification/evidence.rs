@@ -1,13 +1,8 @@
 //! Checks the invariant `streams/fork-evidence`: the evidence that comes with a fork is true, and a third
 //! party can verify it.
 //!
-//! A fork is a second, different transaction with a sequence that is already used. The destination, as the
-//! *witness*, signs evidence that holds the digest that it had accepted and the whole incoming transaction.
-//!
-//! The [`Oracle`] is a node's independent verifier. It decodes the evidence as a [`WireEvidence`], and
-//! `Auditor::compare(subject, actual, expected)` reports each difference. A *seal* is a signature with its
-//! delegation, and a [`Claim`] is the content that it signs. `delegator` returns the account that signed a
-//! delegation, or `None` if the delegation is forged.
+//! The destination, as the witness, signs evidence that holds the digest that it had accepted and the whole
+//! incoming transaction.
 
 use super::claims::Claim;
 use super::wire::WireEvidence;
@@ -19,7 +14,6 @@ use groundhog_engine::streams::verify::Verified;
 impl Oracle {
     /// Checks the evidence that this node returned when it refused `incoming`.
     pub fn check_evidence(&mut self, evidence: &ForkEvidence, incoming: &Verified, auditor: &Auditor) {
-        // `call` reports a panic of the engine as a violation, and then returns `None`.
         let Some(bytes) = auditor.call(|| evidence.encode()) else { return };
         let decoded = WireEvidence::decode(&bytes);
         auditor.compare("the decoding of fork evidence", decoded.is_some(), true);

@@ -1,16 +1,7 @@
 //! Predicts what a node must do with a received frame, and checks each step that its engine reports.
 //!
 //! [`Oracle::predict_frame`] returns the first [`Expected`] step. Each check consumes that prediction and
-//! replaces it with the next, until the engine *releases* the frame, which means that it has finished with
-//! it.
-//!
-//! An *envelope* is the transaction that carries one chunk of a long message. A *lookup* is a message that
-//! ends wherever its route does, instead of at the destination that it was signed for. The [`Route`] is the
-//! transport's decision to deliver a frame locally, to forward it, or to hold it as mail.
-//!
-//! The `Oracle` verifies frames for one node, whose account is `self.account`, without using the engine.
-//! `delegator` returns the account behind a delegation. `auditor.compare(what, actual, expected)` reports a
-//! violation if the two values differ.
+//! replaces it with the next, until the engine releases the frame.
 
 use super::wire::{CHUNK, LOOKUPS, WirePayload, WireTransaction};
 use super::{ADMITTED, Auditor, Defects, Facts, Oracle, UNDECODABLE, expected_defect, unmet_requirements};
@@ -47,7 +38,6 @@ impl Oracle {
             return Expected::Reject(vec![UNDECODABLE]);
         };
         let mut defects = self.payload_defects(&payload, now.0);
-        // `encoded` holds the bytes of this transaction, which a relay must pass on unchanged.
         let transaction = payload.transaction;
         let ends_here = self.ends_here(&transaction, route);
         if !ends_here && route != Route::Forward {

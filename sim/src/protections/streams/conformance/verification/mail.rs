@@ -2,8 +2,8 @@
 //! verdict.
 //!
 //! A mail has three signatures: the origin's, the last hop's and the holder's. All are verified as of the
-//! *hold time*, at which the holder stored the mail, however much later it is fetched. The [`Oracle`], a
-//! node's independent verifier, lists a mail's *defects*: the ids of all errors that the engine may return.
+//! hold time, however much later the mail is fetched. The [`Oracle`] lists a mail's *defects*: the ids of all
+//! errors that the engine may return.
 
 use super::claims::Claim;
 use super::wire::{CUSTOM, WireMail, WirePayload};

@@ -2,8 +2,7 @@
 //!
 //! Each node has an [`Oracle`], which predicts from the received bytes and the node's clock whether the
 //! engine must admit or reject them. This file has the checks of signatures and lifetimes that `frames`,
-//! `mail` and `evidence` share. A *seal* is a signature together with the delegation that authorises its key.
-//! All times are wall clock milliseconds.
+//! `mail` and `evidence` share. All times are wall clock milliseconds.
 //!
 //! The specification does not order the checks, so input with several defects may be rejected for any of
 //! them.
@@ -79,7 +78,6 @@ pub struct Oracle {
     /// The network and the signature scheme, which are needed to verify the signature of a `Claim`. A claim
     /// is a statement that a key signs.
     domain: Domain,
-    /// The node's own account.
     account: Did,
     /// Caches the account that signed each valid delegation, so that its signature is not verified again.
     delegators: FxHashMap<Delegation, Did>,

@@ -1,8 +1,4 @@
-//! Tests of the verification *oracle*: the checkers' own implementation, which predicts what the engine must
-//! do with each frame, mail and piece of fork evidence.
-//!
-//! `violated_by` runs a closure with an auditor, which collects the differences from those predictions.
-//! `violated_by` then returns one invariant id for each difference.
+//! Tests of the verification oracle.
 
 use super::claims::Domain;
 use super::frames::Expected;
@@ -95,7 +91,6 @@ fn altering_any_byte_of_a_payload_makes_it_invalid() {
 #[test]
 fn dropping_a_valid_frame_is_a_violation() {
     let violated = violated_by(Component::Verification, |auditor| {
-        // `check_released` tells the oracle that the engine is done with the frame, which it never admitted.
         oracle().predict_frame(payload().encoded(), Route::Local, ISSUED).check_released(&auditor);
     });
     assert_eq!(violated, ["streams/verification"]);
@@ -105,7 +100,6 @@ fn dropping_a_valid_frame_is_a_violation() {
 fn mail_is_judged_as_of_its_hold_time() {
     let mail = HeldMail::sign(payload(), ISSUED, &signer(HOLDER), DOMAIN.network_id, DOMAIN.crypto);
     assert_eq!(WireMail::decode(mail.encoded()).unwrap().encode(), *mail.encoded());
-    // `verdict` is the engine's supposed result for the mail, and `now` is the node's clock.
     let violation_count = |verdict, now| {
         let check = |auditor| oracle().check_mail(mail.encoded(), verdict, Some(WallMs(now)), &auditor);
         violated_by(Component::Verification, check).len()
@@ -121,7 +115,7 @@ fn mail_is_judged_as_of_its_hold_time() {
 
 #[test]
 fn evidence_must_be_signed_by_this_node_at_the_time_of_verification() {
-    // `witness` signs the evidence, and gives `witnessed` as its time. `verified()` was checked at `ISSUED`.
+    // `verified()` was checked at `ISSUED`.
     let violation_count = |witness, witnessed| {
         let Domain { network_id, crypto } = DOMAIN;
         let incoming = payload().transaction;

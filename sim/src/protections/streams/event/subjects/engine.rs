@@ -1,10 +1,7 @@
 //! Finds the streams that the reports of one node's engine concern.
 //!
-//! A *transition* is one reservation, admission or other operation on the engine's tables. Its report names
-//! its stream, its record, and the batch in which its change is *staged* to be written. The later reports of
-//! the group commit name only the transition or the batch, so their streams are remembered here.
-//!
-//! A stream is represented as a `Subject`: its origin node, its destination node and its lane.
+//! A transition's report names its stream, its record, and the batch in which its change is staged. The later
+//! reports of the group commit name only the transition or the batch, so their streams are remembered here.
 
 use crate::ledger::names::AccountOf;
 use crate::ledger::observer::Subject;

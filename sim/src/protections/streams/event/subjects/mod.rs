@@ -3,10 +3,6 @@
 //! A [`Subject`] names a stream by its two nodes and its lane. Many events carry only the id of a message,
 //! frame or batch. [`Subjects`] learns the stream of each id from earlier events, so it must be given every
 //! event, in order.
-//!
-//! An [`Event`] comes from the simulated world (`World`), is observed outside the engine (`Seen`), or is a
-//! report of the engine (`Engine`), which the submodule `engine` handles. [`AccountOf`] maps an account to
-//! its node.
 
 mod engine;
 #[cfg(test)]

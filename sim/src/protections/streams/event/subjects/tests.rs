@@ -1,8 +1,4 @@
 //! Tests that `Subjects` finds the stream of an event that names only a message, frame, transition or batch.
-//!
-//! A `Subject` is a stream, identified by its two nodes and its lane. The engine identifies streams by
-//! accounts instead, which `accounts` maps to nodes. `TRANSACTION` is an arbitrary transaction, and
-//! `message(1)` is an arbitrary message id.
 
 use super::*;
 use crate::plan::Action;

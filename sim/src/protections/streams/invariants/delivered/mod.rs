@@ -5,9 +5,6 @@
 //! be lost for a cause that is not a fault: a link that always loses some frames, a cancelled request, a
 //! refusal with a stated reason or, on a relayed route, a window that other transactions of its stream have
 //! advanced. `is_permitted` has the full list.
-//!
-//! `reads!` lists the events that this invariant receives. `Quiesced` marks the end of all faults, and
-//! `Intended` the moment at which the workload asks a node to send a message.
 
 mod doomed_batches;
 mod rejections;
@@ -30,7 +27,6 @@ pub const CLEARED_SENDER: &str = "cleared-sender";
 /// made meanwhile fail with it.
 const SETTLING_NS: u64 = 10_000_000;
 
-/// A message that must be dispatched.
 struct DueMessage {
     message: MessageId,
     /// Its origin, destination and class.
@@ -70,7 +66,6 @@ impl Monitor for Delivered {
             Event::World(World::Intended { message, node, to, lane }) => {
                 let relay = now.burst(*message).and_then(|(_, burst)| burst.via);
                 let mut path = [Some(*node), Some(*to), relay].into_iter().flatten();
-                // `ready` holds the nodes that have opened their engines.
                 if path.all(|node| now.ready.contains(&node)) {
                     let message = *message;
                     let ends = (*node, *to, (*lane).into());
@@ -83,7 +78,7 @@ impl Monitor for Delivered {
                 self.rejections.insert(*message, Rejection { at: now.at, reason });
             }
             // A store at its budget can fail the receiver's admission, or the sender's reservation of a
-            // sequence. The `if` applies to both patterns.
+            // sequence.
             Event::Seen(Observed::Answered {
                 message: Some(message),
                 node,

@@ -1,9 +1,4 @@
-//! Tests of `streams/delivered`, which requires that each *due* message is dispatched. A message is due if it
-//! is sent at least `SETTLING_NS` (10 ms) after all faults have ended, which the event `Quiesced` marks. That
-//! time lets a batch that has just failed roll back.
-//!
-//! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
-//! `SENDER` is node 1 and `RECEIVER` is node 3.
+//! Tests of `streams/delivered`.
 
 use super::{Delivered, SETTLING_NS};
 use crate::plan::{DiskOperation, Plan as RunPlan};
@@ -16,8 +11,7 @@ use crate::protections::streams::world::SET_UP_BEFORE_MS;
 use groundhog_engine::host::disk::DiskErrorKind;
 
 fn plan() -> RunPlan {
-    let message_count = 3;
-    plan_of_a_burst(SENDER, RECEIVER, message_count)
+    plan_of_a_burst(SENDER, RECEIVER, 3)
 }
 
 /// Only messages between ready nodes are checked, and a restart leaves a node ready.

@@ -12,7 +12,6 @@ mod bound;
 use super::prelude::*;
 pub use crate::protections::streams::model::stalls::Stall;
 
-/// A message that is being timed.
 #[derive(Clone, Copy)]
 struct TimedMessage {
     sent_at: SimTime,

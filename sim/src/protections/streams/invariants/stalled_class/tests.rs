@@ -1,7 +1,4 @@
-//! Tests of `streams/stalled-class`: while one class is stalled, a message on another channel must still be
-//! dispatched within a time *bound*, which the invariant derives from the plan.
-//!
-//! The fake `Ledger` passes scripted events to the invariant, and its `finish` returns the violations.
+//! Tests of `streams/stalled-class`.
 
 use super::*;
 use crate::plan::{Fault, FaultKind, LinkPlan, When};
@@ -33,8 +30,7 @@ enum Fate {
 /// A plan with three faults at the receiver: a stalled control handler, a slow processor and a stalled
 /// e2e handler.
 fn plan() -> crate::plan::Plan {
-    let message_count = 9;
-    let mut plan = plan_of_a_burst(SENDER, RECEIVER, message_count);
+    let mut plan = plan_of_a_burst(SENDER, RECEIVER, 9);
     plan.links.push(LinkPlan {
         a: NodeId(SENDER),
         b: NodeId(RECEIVER),

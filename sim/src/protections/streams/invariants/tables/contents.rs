@@ -2,8 +2,6 @@
 //!
 //! Every change is a [`Write`]. Applying one yields its inverse, which the journal keeps until the batch is
 //! durable.
-//!
-//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};

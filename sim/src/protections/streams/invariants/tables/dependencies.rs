@@ -1,10 +1,8 @@
 //! Checks that each result lists all the records that it was computed from.
 //!
-//! When the engine *releases* a result to its caller, it reports the records that the result depends on.
+//! When the engine releases a result to its caller, it reports the records that the result depends on.
 //! `commit/release` checks that those are durable, but cannot notice one that is omitted. The model of the
 //! tables therefore notes each record that a decision reads, and this file compares the two lists.
-//!
-//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
 
 use crate::protections::streams::invariants::prelude::*;
 use smallvec::SmallVec;

@@ -4,9 +4,6 @@
 //! Invariants that see only calls and results can only bound the contents of a table. This model also reads
 //! the engine's reports of the order of transitions and of which batches fail. It starts from what each open
 //! has read, and therefore holds under any fault of disks or clocks.
-//!
-//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. An
-//! *open* is the reading of the store at boot. A record is *bad* if the node could not restore it at boot.
 
 mod contents;
 mod dependencies;
@@ -127,9 +124,8 @@ impl Monitor for Tables {
             }
             Event::Seen(Observed::Mail { node, transaction, step: MailStep::Taking, .. }) => {
                 // A take of mail from custody has no introducer.
-                let introducer = None;
                 let wall = now.view.wall_clock(*node, now.at);
-                self.note_call(*node, wall.map(|wall| Call::new(transaction, wall, introducer)));
+                self.note_call(*node, wall.map(|wall| Call::new(transaction, wall, None)));
             }
             Event::Engine { node, event, .. } => self.check_report(*node, event, now, findings),
             _ => {}

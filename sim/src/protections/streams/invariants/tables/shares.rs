@@ -1,8 +1,7 @@
 //! The specified shares of the receiver table, recomputed from the number of streams per introducer.
 //!
-//! This is the model's own version of the slot rules, for `streams/tables`. An introducer is *slotless* if it
-//! has no slot of its own, so it has no floor and can use only the pool. A *claim* is a slot's fair share of
-//! the pool.
+//! This is the model's own version of the slot rules, for `streams/tables`. An introducer is slotless if it
+//! has no slot of its own, so it has no floor and can use only the pool.
 
 use super::contents::Contents;
 use crate::protections::streams::invariants::prelude::*;

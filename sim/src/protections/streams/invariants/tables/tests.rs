@@ -1,13 +1,7 @@
 //! Tests of `streams/tables`.
 //!
-//! The invariant compares each decision that an engine reports with a model of its tables. Each test scripts
-//! the reports of one node, `RECEIVER`, and `ledger.finish()` returns the violations. New streams arrive by
-//! the node's own signalling, so `self_share` limits their number.
-//!
-//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. An
-//! *open* is the reading of the store at boot.
-//!
-//! `short_lived(origin, destination, sequence)` is a transaction that is spent after `SHORT_LIVED_SPENT_MS`.
+//! Each test scripts the reports of one node, `RECEIVER`. New streams arrive by the node's own signalling, so
+//! `self_share` limits their number.
 
 use super::*;
 use crate::protections::streams::Config;
@@ -141,8 +135,7 @@ fn a_failed_batch_frees_its_share() {
     let share = SHARE_OF_ONE;
     for (outcome, expected_violations) in [(NewStream::Admitted, 0), (NewStream::RefusedAtShare(share), 1)] {
         let mut ledger = with_one_stream(share, CORRECT_USAGE);
-        let undone_transitions = 1;
-        ledger.batch_failed(RECEIVER, BatchNumber(1), undone_transitions);
+        ledger.batch_failed(RECEIVER, BatchNumber(1), 1);
         assert_eq!(violations_after_second_stream(ledger, outcome), expected_violations);
     }
 }
@@ -167,8 +160,7 @@ fn a_stream_is_retired_in_the_first_millisecond_after_it_is_spent() {
     for (late_ms, retires, expected_violations) in [(0, false, 0), (0, true, 1), (1, false, 1), (1, true, 0)]
     {
         let mut ledger = with_one_stream(SHARE_OF_TWO, CORRECT_USAGE);
-        let other_digest_tag = 2;
-        let other = transaction(OTHER_SENDER, RECEIVER, 0, other_digest_tag);
+        let other = transaction(OTHER_SENDER, RECEIVER, 0, 2);
         arrive(&mut ledger, &other, SHORT_LIVED_SPENT_MS + late_ms);
         if retires {
             ledger.stream_retired(RECEIVER, &short_lived(SENDER, RECEIVER, 1), BatchNumber(2));
@@ -204,10 +196,9 @@ fn a_result_names_the_record_that_it_was_computed_from() {
     {
         let mut ledger = opened(SHARE_OF_ONE);
         reserve_first_sequence(&mut ledger);
-        let transition = 0;
         let batch = 1;
         // The result of the reservation is released, and claims to depend on this record and batch.
-        ledger.result_released(RECEIVER, transition, &[(named_record, batch)]);
+        ledger.result_released(RECEIVER, 0, &[(named_record, batch)]);
         assert_eq!(ledger.finish().len(), expected_violations);
     }
 }
@@ -240,8 +231,7 @@ fn a_retirement_excuses_the_omission_of_its_own_record_only() {
             };
             ledger.engine_reported(RECEIVER, reservation.report());
         }
-        let other_digest_tag = 2;
-        let other = transaction(OTHER_SENDER, RECEIVER, 0, other_digest_tag);
+        let other = transaction(OTHER_SENDER, RECEIVER, 0, 2);
         arrive(&mut ledger, &other, SHORT_LIVED_SPENT_MS + 1);
         ledger.stream_retired(RECEIVER, &retired, BatchNumber(1));
         decide(&mut ledger, &other, NewStream::Admitted);

@@ -217,8 +217,7 @@ impl Ledger {
 
     /// Ends the run as if it had reached the end of its plan, and returns its outcome.
     pub fn outcome(mut self) -> Outcome {
-        let is_complete = true;
-        let outcome = self.monitor.finish(self.now, &self.view, is_complete, &mut self.violations);
+        let outcome = self.monitor.finish(self.now, &self.view, true, &mut self.violations);
         Outcome { violations: self.violations, ..outcome }
     }
 }

@@ -1,10 +1,6 @@
 //! Shorthands that feed one event of a message, an admission or a batch to the fake ledger.
 //!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! Its `Passage` describes how it got there, for example as the original or as a replay.
-//!
-//! A *transition* is the engine's handling of one call, which reserves a sequence, admits a transaction or
-//! takes mail out of custody. Each event is stamped with its node's current boot (`life`).
+//! Each event is stamped with its node's current boot (`life`).
 
 use super::Ledger;
 use super::values::{RECEIVER, RETRANSMITTED, SENDER, message, record_of, transaction};
@@ -135,9 +131,7 @@ impl Ledger {
     /// Shows the invariants that the clock of [`RECEIVER`] reads `wall_ms`. An arrival carries the wall time,
     /// so this records one in an unrelated stream.
     pub fn receiver_reads_clock_ms(&mut self, wall_ms: u64) {
-        let unrelated_origin = 7;
-        let unrelated_digest_tag = 77;
-        let unrelated = transaction(unrelated_origin, RECEIVER, 0, unrelated_digest_tag);
+        let unrelated = transaction(7, RECEIVER, 0, 77);
         self.arrived_at(RECEIVER, WallMs(wall_ms), &unrelated, RETRANSMITTED);
     }
 

@@ -1,8 +1,7 @@
 //! Builds the streams, transactions, record names and engine reports that tests of invariants use.
 //!
 //! Tests refer to nodes by number, and most use the stream from `SENDER` to `RECEIVER`. A digest is given as
-//! a one-byte *tag*: transactions with different tags have different digests. A *transition* is the engine's
-//! handling of one call: a reservation, an admission or a take of mail.
+//! a one-byte *tag*: transactions with different tags have different digests.
 
 use super::SHORT_LIVED_SPENT_MS;
 use crate::protections::streams::event::Report;
@@ -62,9 +61,7 @@ pub fn transaction(origin: u16, destination: u16, sequence: u64, tag: u8) -> Tra
 
 /// Sequence 41 from [`SENDER`] to [`RECEIVER`], with the digest tag 7.
 pub fn sample_transaction() -> Transaction {
-    let sequence = 41;
-    let tag = 7;
-    transaction(SENDER, RECEIVER, sequence, tag)
+    transaction(SENDER, RECEIVER, 41, 7)
 }
 
 /// Sequence 0 from [`SENDER`] to [`RECEIVER`], with [`DIGEST_TAG`].

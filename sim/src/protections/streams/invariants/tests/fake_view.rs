@@ -1,11 +1,10 @@
 //! A fake `View`, through which the invariants read the disks and counters that a test has set.
 //!
-//! A test sets what a read of each record returns (its *visible* version) and what a power failure could
-//! leave (its *surviving* versions). It describes each version as an `Image`. A record's *generation* is the
-//! number of the batch that wrote it. A *tag* is the byte from which a fake digest is built.
+//! A test sets what a read of each record returns (its visible version) and what a power failure could leave
+//! (its surviving versions). It describes each version as an `Image`.
 //!
-//! A test can also damage a file. The view then keeps an *effect*, a note of what the fault did, which
-//! invariants consult to excuse a violation.
+//! A test can also damage a file. The view then keeps an effect, which invariants consult to excuse a
+//! violation.
 
 use super::fake::stream;
 use crate::invariants::{
@@ -115,11 +114,10 @@ fn encode_window(
         // Admit the sequence with the engine's own window code.
         observe(&mut window, Sequence(*sequence), &[*tag; 32]);
     }
-    let custody = &[];
     encode_receiver(
         &stream,
         &window.expect("a window has at least one entry"),
-        custody,
+        &[],
         Introducer::Inbox,
         WallMs(spent_ms),
     )
@@ -251,8 +249,7 @@ impl View for FakeView {
         // If the test has not restarted the node, treat the visible version as the one that it loaded.
         let Some(loaded) = self.loaded.get(&node) else { return load_visible_record(self, node, name) };
         let record = loaded.iter().find(|record| record.name == name).cloned();
-        let has_marker = false;
-        record.unwrap_or_else(|| LoadedRecord::new(name, RecordImage::Absent, has_marker))
+        record.unwrap_or_else(|| LoadedRecord::new(name, RecordImage::Absent, false))
     }
 
     fn loaded_records(&self, node: NodeId) -> Vec<LoadedRecord> {

@@ -3,8 +3,8 @@
 //! There is usually one candidate. In two cases the state is ambiguous, and both candidates are kept until a
 //! verdict rules one out:
 //!
-//! - An admission is *abandoned* if its caller stops waiting, so that its result is never observed. It still
-//!   takes effect, unless a disk error has failed its batch.
+//! - An abandoned admission's result is never observed. It still takes effect, unless a disk error has failed
+//!   its batch.
 //! - Any admission can retire a spent stream, and a wall clock can be set back. If an earlier admission read
 //!   a time at which the stream was spent, and the current one does not, the stream may or may not have been
 //!   retired.
@@ -16,7 +16,6 @@ use smallvec::{SmallVec, smallvec};
 /// The most candidate windows for one stream. Beyond this, the stream is not checked until its node restarts.
 const MAX_CANDIDATES: usize = 8;
 
-/// One possible state of a stream.
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Candidate {
     window: Box<ReferenceWindow>,

@@ -5,9 +5,7 @@
 //! after a restart it starts from the record that the node has read. It is emptied if the stream is spent
 //! when a transaction arrives.
 //!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the call returns. The
-//! answer is the window's verdict, a refusal or a failure. An admission is *abandoned* if its caller stops
-//! waiting, so that its answer is never observed.
+//! An admission is *abandoned* if its caller stops waiting, so that its answer is never observed.
 //!
 //! This file passes events to each stream's `WindowModel`. Answers can come in another order than arrivals,
 //! so a verdict waits there until all earlier arrivals have ended.

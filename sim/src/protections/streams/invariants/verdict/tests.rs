@@ -1,18 +1,8 @@
-//! Tests of `streams/verdict`, which checks each verdict against the window that earlier arrivals imply.
-//!
-//! Each test feeds scripted events to the invariant through a fake `Ledger`, whose `finish` returns the
-//! violations. A transaction *arrives* when it is submitted for admission, and is *answered* when the result
-//! is returned. An admission is *abandoned* if its caller stops waiting for the result.
+//! Tests of `streams/verdict`.
 //!
 //! `HONEST` labels an arrival as the original copy, and `RETRANSMITTED` as a later one. The label does not
 //! affect the expected verdict. It only matches an answer with its arrival, and an abandoned admission with
 //! an original.
-//!
-//! A *digest tag* is the byte from which a fake digest is built. A `short_lived` transaction is spent once
-//! the clock is past `SHORT_LIVED_SPENT_MS`.
-//!
-//! An `Image` is the content of a record on the fake disk, and `Torn` means damaged. Its `generation` is the
-//! batch that wrote it, and its `ends` are the stream's origin and destination.
 
 use super::*;
 use crate::invariants::EffectCause;
@@ -84,10 +74,9 @@ fn verdicts_follow_from_what_arrived() {
     judged(&mut good, 7, VerdictKind::Advance);
     judged(&mut good, 6, VerdictKind::Late);
     judged(&mut good, 6, VerdictKind::Replay);
-    let other_digest_tag = 99;
     good.arrived_and_judged(
         RECEIVER,
-        &transaction(SENDER, RECEIVER, 6, other_digest_tag),
+        &transaction(SENDER, RECEIVER, 6, 99),
         RETRANSMITTED,
         VerdictKind::Fork,
     );

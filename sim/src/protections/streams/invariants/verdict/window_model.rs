@@ -1,13 +1,11 @@
 //! Checks the verdicts of one stream against a model of its replay window.
 //!
-//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
-//! Its *passage* records which copy of the message it is, and how that was delivered. The model must apply
-//! transactions in order of arrival, but answers can come in another order. The arrivals therefore wait in a
-//! queue, and are checked from the front as their answers become known.
+//! The model must apply transactions in order of arrival, but answers can come in another order. The arrivals
+//! therefore wait in a queue, and are checked from the front as their answers become known.
 //!
-//! The window's state is not always certain. For example, an admission is *abandoned* if its caller stops
-//! waiting for the result, and it then takes effect unless its batch fails. The model keeps every state that
-//! is still possible as a *candidate*. A verdict that no candidate gives is a *mismatch*.
+//! The window's state is not always certain. For example, an abandoned admission takes effect unless its
+//! batch fails. The model keeps every state that is still possible as a candidate. A verdict that no
+//! candidate gives is a mismatch.
 
 use super::candidates::{Candidates, Mismatch};
 use crate::protections::streams::invariants::prelude::*;

@@ -1,18 +1,11 @@
 //! Follows each admission from its arrival to its answer, to keep bounds on the number of streams that are
-//! *charged* to each introducer, that is, count against its share of the table.
-//!
-//! A stream's *spent time*, `spent` in the code, is when all its transactions have become invalid. The engine
-//! may then retire it, and a later transaction *restarts* it, possibly under another introducer. The model
-//! cannot see a retirement, so it keeps two sets. The streams that are *certainly* charged give the lower
-//! bounds, and those that are *possibly* charged give the upper bounds.
+//! charged to each introducer.
 //!
 //! While an arrival is pending, it raises the upper bound of every introducer that it may be charged to. Its
 //! answer shows whether it started the stream, continued it or was refused. After a failed batch, a shutdown
 //! or a crash, the admission may have reached the disk, so it remains a possible charge.
 //!
-//! A stream's `charge` is its introducer and spent time according to the answers so far. `list_as_possible`
-//! adds that charge to the possible set, `list_as_certain` adds it to both sets, and `mark_uncertain` removes
-//! it from the certain set. If the answers leave an alternative open, `add_possible_charge` adds that too.
+//! A stream's `charge` is its introducer and spent time according to the answers so far.
 
 use super::{ReferenceSlots, RefusedNew};
 use crate::protections::streams::model::fair_claim::OverClaim;
@@ -37,7 +30,6 @@ impl CopyId {
     }
 }
 
-/// An arrival that has no answer yet.
 pub(super) struct PendingArrival {
     copy: CopyId,
     introducer: Introducer,
@@ -140,7 +132,6 @@ impl ReferenceSlots {
             Answer::Refused(CAPACITY) if copy_introducers.is_empty() => {
                 return Some(SlotFinding::Refused(self.bounds_at_refusal(&arrival)));
             }
-            // `Unscheduled` means that the engine was shutting down.
             Answer::FailedBatch | Answer::Unscheduled => self.note_possibly_durable(stream, &arrival),
             Answer::Verdict(_) | Answer::Refused(_) => {}
         }
@@ -178,7 +169,6 @@ impl ReferenceSlots {
             .take()
             .map_or(arrival.spent, |early_spent| early_spent.max(arrival.spent));
         // If the stream existed before, it was retired and has restarted, so its old charge ends.
-        // `possible_key` is the time under which the possible set lists that charge.
         if let (Some(key), Some((introducer, _))) = (state.possible_key.take(), state.charge) {
             self.possible.entry(introducer).or_default().remove(&(key, stream));
             self.introducer_moves += u64::from(introducer != arrival.introducer);

@@ -1,10 +1,8 @@
 //! Upper and lower bounds on the number of streams that are charged to each introducer. Invariants use them
 //! to check that a node neither refuses a new stream within its introducer's share, nor admits one beyond it.
 //!
-//! A *charge* is a stream that counts against its introducer's share of the table. An *arrival* is the start
-//! of an admission, and its *answer* is the verdict or refusal. A stream's *spent time* is the wall-clock
-//! time after which all its transactions are spent. A spent stream may be retired, and a later transaction
-//! then *restarts* it, possibly under another introducer.
+//! A spent stream may be retired, and a later transaction then *restarts* it, possibly under another
+//! introducer.
 //!
 //! The model reads arrivals, answers and connection changes, but not the engine's reports, so it cannot see
 //! when a spent stream is retired. It therefore tracks two sets:
@@ -48,7 +46,6 @@ use std::collections::BTreeMap;
 /// to save work the key is corrected only once the clock has passed it.
 type SpentSet = SortedSet<(WallMs, usize)>;
 
-/// The charge state of one stream.
 #[derive(Default)]
 struct StreamCharge {
     /// Its introducer and spent time, according to the answers so far.

@@ -1,15 +1,7 @@
-//! Maintains a lower and an upper bound on the number of streams that are charged to each introducer.
+//! Maintains the sets of certainly and possibly charged streams.
 //!
-//! The model cannot see when the engine retires a spent stream, so it cannot know the exact number. It keeps
-//! the *certainly* charged streams for the lower bound, and the *possibly* charged ones for the upper bound.
-//!
-//! Each set holds entries `(key, stream)`, where `stream` is an index into `ReferenceSlots::streams`. The
-//! *key* is the stream's spent time when the entry was inserted. A stream's state has its current introducer
-//! and spent time in `charge`, and locates its entries by `certain_key` and `possible_key`.
-//!
-//! Among the possible charges, a stream has one *main entry*, which follows its `charge`. If the results of
-//! its admissions leave the charge in doubt, for example because two introducers delivered identical copies,
-//! it also has an *extra entry* for each alternative. Extra entries are never updated.
+//! A stream's state has its current introducer and spent time in `charge`, and locates its entries by
+//! `certain_key` and `possible_key`. Its main entry follows its `charge`. Extra entries are never updated.
 //!
 //! A key has *passed* once it is below `highest_clock`, the highest wall clock reading at any admission. An
 //! admission can extend a stream's spent time without updating its key. A passed key is therefore corrected

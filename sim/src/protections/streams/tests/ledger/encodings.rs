@@ -1,7 +1,4 @@
 //! Tests that different events have different encodings, so that they give different fingerprints.
-//!
-//! `distinct_events()` returns sample events that cover every kind and field. `with_ledger_event` converts
-//! one to the ledger's untyped form.
 
 use crate::ledger::event::EventKind;
 use crate::ledger::mask::KIND_NUMBERS;

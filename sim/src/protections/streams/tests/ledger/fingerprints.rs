@@ -1,10 +1,4 @@
 //! Tests fingerprints, and the search for the first event at which two runs differ.
-//!
-//! The ledger keeps a *checkpoint* of its hash every 1,024 events, which narrows a difference down to one
-//! interval. A `Lockstep` finds the exact event, by comparing a live run with a recorded one.
-//!
-//! `distinct_events()` returns sample events that cover every kind and field. `EMPTY_STORE` is a fake view
-//! of a disk without files. A *sink* is a callback to which the ledger passes each line of the timeline.
 
 use super::fault_free_plan;
 use crate::ledger::LedgerOptions;
@@ -50,9 +44,7 @@ fn run_without_sink(count: u64) -> Outcome {
 fn run_with_sink(count: u64, replacement: Option<Replacement>, sink: Option<Sink>) -> Outcome {
     let samples = distinct_events();
     let options = LedgerOptions { sink, ..LedgerOptions::default() };
-    let node_count = 4;
-    let message_count = 8;
-    let mut ledger = Ledger::new(&parse_plan(fault_free_plan(node_count, message_count)), vec![], options);
+    let mut ledger = Ledger::new(&parse_plan(fault_free_plan(4, 8)), vec![], options);
     for index in 0..count {
         let event = match replacement {
             Some(replacement) if replacement.index == index => replacement.event,

@@ -1,7 +1,4 @@
 //! Tests that the ledger passes events to the selected invariants, and their violations to the sink.
-//!
-//! `distinct_events()` returns sample events that cover every kind and field. `EMPTY_STORE` is a fake view
-//! of a disk without files.
 
 use super::fault_free_plan;
 use crate::invariants::{About, InvariantKind, InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT};
@@ -59,7 +56,7 @@ fn an_invariant_reads_the_kinds_that_it_names_and_no_other() {
     kinds.dedup();
     assert_eq!(kinds, [EventKind::Quiesced as u8, CommitKind::CallerGone as u8]);
     let outcome = ledger.finish(SimTime(2), &EMPTY_STORE);
-    // `saw` is a violation's description. The last one comes from `AlwaysViolated::end`.
+    // The last violation comes from `AlwaysViolated::end`.
     assert_eq!(outcome.violations.last().map(|last| last.saw.as_str()), Some("end"));
     assert!(!outcome.has_passed());
 }

@@ -1,7 +1,4 @@
 //! Tests how an event is formatted as one line of a timeline.
-//!
-//! `distinct_events()` returns sample events that cover every kind and field. `with_ledger_event` converts
-//! one to the ledger's untyped form.
 
 use super::fault_free_plan;
 use crate::ledger::names::{HEAD_COLUMNS, Names, without_time_and_place};

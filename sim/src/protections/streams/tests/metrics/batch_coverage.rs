@@ -1,8 +1,4 @@
 //! Tests the coverage points for batches that fail or are interrupted by a crash.
-//!
-//! A batch of the group commit gathers changes, closes, writes temporary files, renames them, flushes the
-//! directory, and then releases its callers. A crash during a batch reaches the point
-//! `death/KIND/ROLE/PHASE`, in which the *role* is the table that the batch changes: sender or receiver.
 
 use super::{
     NODE, TWO_RECORDS, batch_closed, batch_durable, batch_failed, booted, change_staged, commit_step,

@@ -1,9 +1,7 @@
-//! Tests the coverage points for windows, leases, clocks and stalls, and the list of all points. A point is a
-//! rare state that a scenario must reach, and a case is *covered* if it reaches one. Most tests show events
-//! that reach a point, and similar events that do not.
+//! Tests the coverage points for windows, leases, clocks and stalls, and the list of all points. Most tests
+//! show events that reach a point, and similar events that do not.
 //!
-//! `NODE` is the receiver, and node 0 is its peer. `dispatched()` is the dispatch of `TRANSACTION`, an
-//! application message, in the first boot of `NODE`.
+//! `NODE` is the receiver, and node 0 is its peer.
 
 use super::{NODE, booted, commit_step, crashed, dispatched, run_timed_events, two_node_plan};
 use crate::plan::{ClockFault, Death, FaultKind, LinkFault, Plan};
@@ -78,7 +76,6 @@ fn an_advance_is_covered_only_over_a_gap_and_a_late_verdict_always() {
 #[test]
 fn a_gap_in_signed_sequences_is_covered_only_across_a_restart() {
     let [low, next, far] = [41, 42, 50].map(with_sequence);
-    // A transaction is *exposed* when it is signed.
     let exposed = |life, transaction| {
         Event::Seen(Observed::Exposed { message: message(0), node: NodeId(0), life, transaction })
     };

@@ -24,7 +24,7 @@ fn latency_is_measured_to_the_first_dispatch_from_intended_and_actual_send() {
     let Shape::Latency(latencies) = &outcome.figures["latency"].shape else { panic!("unexpected shape") };
     let latency = &latencies[Class::Application.id()];
     assert_eq!((latency.from_intended.len(), latency.from_sent.len()), (1, 1));
-    // A histogram rounds its values. `equivalent` tests whether two values fall into the same bucket.
+    // A histogram rounds its values, so compare their buckets.
     assert!(latency.from_intended.equivalent(latency.from_intended.max(), 600_000));
     assert!(latency.from_sent.equivalent(latency.from_sent.max(), 100_000));
     assert!(latencies.values().all(|other| std::ptr::eq(other, latency) || other.from_sent.is_empty()));
@@ -60,9 +60,7 @@ fn batches_are_counted_when_durable_with_their_records_and_sizes_when_closed() {
 #[test]
 fn the_fullest_store_is_reported_against_its_limits() {
     let store = Store { bytes: 5_000, records: 50, generation: 0 };
-    let nodes = 3;
-    let messages = 1;
-    let outcome = run_timed_events(&plan(nodes, messages, vec![]), &store, &[]);
+    let outcome = run_timed_events(&plan(3, 1, vec![]), &store, &[]);
     let uses = ["largest-store", "fullest-store"].map(|figure| peak_and_limit(&outcome, figure));
     // The fake view adds a node's id to its bytes and records, so node 2 has the fullest store. The sample
     // plan allows 1,000,000 bytes, and 100 streams in each of the two tables.
@@ -96,9 +94,7 @@ fn a_fault_span_lasts_until_the_fault_ends_or_its_node_reboots() {
         (15, booted(Life(1), WallMs(1))),
         (20, Event::World(World::Quiesced)),
     ];
-    let nodes = 2;
-    let messages = 1;
-    let outcome = run_timed_events(&plan(nodes, messages, faults), &EMPTY_STORE, &events);
+    let outcome = run_timed_events(&plan(2, 1, faults), &EMPTY_STORE, &events);
     let spans: Vec<_> = outcome
         .fault_spans
         .iter()
@@ -119,9 +115,8 @@ fn a_fault_span_lasts_until_the_fault_ends_or_its_node_reboots() {
 
 #[test]
 fn verdicts_refusals_and_messages_are_counted() {
-    // `distinct_events` is a fixed list of sample events. Its answers to admissions include one stale
-    // transaction, two refusals and one failed batch. It also has one reservation of a sequence that is
-    // refused as "exhausted".
+    // The samples' answers to admissions include one stale transaction, two refusals and one failed batch.
+    // There is also one reservation of a sequence that is refused as "exhausted".
     let outcome = run_events(&distinct_events());
     assert_eq!(outcome.events, distinct_events().len() as u64);
     let answers =

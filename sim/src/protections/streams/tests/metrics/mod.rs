@@ -1,8 +1,7 @@
 //! Tests that events produce the expected metrics and coverage points. Each test feeds a list of events to a
 //! ledger without invariants, and inspects the outcome.
 //!
-//! This file has the shared set-up, and functions that build one event each at `NODE`. A `Life` is the number
-//! of a boot. `EMPTY_STORE` is a fake view of a disk without files.
+//! This file has the shared set-up, and functions that build one event each at `NODE`.
 
 mod batch_coverage;
 mod coverage_points;
@@ -25,7 +24,6 @@ use groundhog_engine::units::WallMs;
 
 const NODE: NodeId = NodeId(1);
 
-/// A plan with two nodes and eight messages.
 fn two_node_plan(faults: Vec<FaultKind>) -> Plan {
     plan(2, 8, faults)
 }
@@ -49,7 +47,7 @@ fn engine_event(event: Report<'_>) -> Event<'_> {
     Event::Engine { node: NODE, life: Life(0), event }
 }
 
-/// A change to a record of `table` is *staged*: it joins `batch`, which is still gathering changes.
+/// A change to a record of `table` is staged in `batch`.
 fn change_staged(batch: BatchNumber, table: Table) -> Event<'static> {
     // The batch model ignores the decision.
     let decision = Decision::Refused { reason: "none" };

@@ -1,12 +1,10 @@
-//! Sample events that engines report. A *transition* is one call that may change a record, such as an
-//! admission.
+//! Sample events that engines report.
 //!
 //! Each group varies one field at a time, so that an encoding that omits a field makes two samples equal. The
 //! values have no other meaning. A test fixes the fingerprint of all samples, so their order matters.
 //!
-//! The parent module defines the other constants. Each `OTHER_X` is a second value for `X`. The streams of
-//! `OTHER_TRANSACTIONS[0]` and `[1]` differ from `STREAM` in their network and their origin. `Report::Commit`
-//! wraps an event of the record store, and `Report::Own` wraps one that is specific to streams.
+//! Each `OTHER_X` is a second value for `X`. The streams of `OTHER_TRANSACTIONS[0]` and `[1]` differ from
+//! `STREAM` in their network and their origin.
 
 use super::*;
 use crate::protections::streams::event::Report;
@@ -15,7 +13,6 @@ use groundhog_engine::host::observe::CommitEvent;
 const TRANSITION: TransitionNumber = TransitionNumber(2);
 const OTHER_TRANSITION: TransitionNumber = TransitionNumber(3);
 
-/// All samples of this file.
 pub(super) fn engine_reports() -> Vec<Report<'static>> {
     let mut all = table_use();
     all.extend(store_opens());
@@ -64,7 +61,6 @@ fn store_opens() -> Vec<Report<'static>> {
 fn decisions() -> Vec<Report<'static>> {
     let advance =
         Decision::Verdict { verdict: VerdictKind::Advance, sequence: Sequence(41), digest: [9; 32] };
-    // `staged` is the batch to which the transition has added its record, if any.
     let transition = |transition, stream, table, record, decision, staged| {
         Report::Own(EngineEvent::Transition { transition, stream, table, record, decision, staged })
     };
@@ -257,7 +253,6 @@ fn link_local_decisions() -> Vec<Report<'static>> {
 
 /// A message is charged to its origin's quota.
 fn quota_charges() -> Vec<Report<'static>> {
-    // `limit` is how the message rate is limited, and `refused` is the reason for a refusal, if any.
     let charge = |transition, stream, at_ns, data_bytes, limit, refused| {
         let charge = QuotaCharge { at: MonotonicNs(at_ns), data_bytes, limit, refused };
         Report::Own(EngineEvent::Quota { transition, stream, charge })
@@ -276,7 +271,6 @@ fn quota_charges() -> Vec<Report<'static>> {
 
 /// Records and stores that cannot be loaded, and the refusals that follow.
 fn damaged_stores() -> Vec<Report<'static>> {
-    // `spells` is the stream whose record a misfiled file really holds.
     let unrestorable_record = |record, reason, stream_in_file| {
         Report::Own(EngineEvent::Unrestorable { record, reason, spells: stream_in_file })
     };
@@ -299,8 +293,7 @@ fn damaged_stores() -> Vec<Report<'static>> {
     ]
 }
 
-/// Mail enters custody (`TakenIn`) or leaves it, as when the application has `Taken` it. Custody *stalls*
-/// while it is full.
+/// Mail enters or leaves custody, and custody stalls.
 fn custody_changes() -> Vec<Report<'static>> {
     let taken = |sequence, digest_byte| {
         Report::Own(EngineEvent::Transition {
@@ -312,7 +305,6 @@ fn custody_changes() -> Vec<Report<'static>> {
             staged: Some(BATCH),
         })
     };
-    // `held` is the number of mails in custody.
     let custody = |transition, stream, sequence, digest_byte, change, held| {
         Report::Own(EngineEvent::Custody {
             transition,

@@ -2,8 +2,6 @@
 //!
 //! Each group varies one field at a time, so that an encoding that omits a field makes two samples equal. The
 //! values have no other meaning. A test fixes the fingerprint of all samples, so their order matters.
-//!
-//! The constants come from the parent module. `life` is the number of a boot, and `death` a kind of crash.
 
 use super::*;
 use crate::ledger::event::LastStep;
@@ -18,8 +16,7 @@ pub(super) fn node_events() -> Vec<Event<'static>> {
     all.extend(fault_periods());
     all.extend(link_events());
     all.push(Event::World(World::Booted { node: OTHER_NODE, life: OTHER_BOOT, wall: WallMs(u64::MAX) }));
-    // `ThreadStarted` reports a task that tried to start a thread, which node code must not do. There is a
-    // sample for each kind of task. `does` is a task's role, and `of` the class that it serves.
+    // There is a sample for each kind of task.
     let tasks = [
         Task::Open,
         Task::Program { does: "sender", of: "control", peer: None },
@@ -60,8 +57,6 @@ fn crashes() -> Vec<Event<'static>> {
     let crashed = |node, life, death, last_step, is_gathering, fault| {
         Event::World(World::Died { node, life, death, during: last_step, gathering: is_gathering, fault })
     };
-    // The last field of `LastStep` counts the sender records (leases) and receiver records (windows) that the
-    // step touched. `MAX_ROLES` has the highest value for both.
     let after_rename = Some(LastStep(Step::Renamed, BATCH, ONE_LEASE));
     vec![
         crashed(NODE, BOOT, Death::Process, None, false, None),
@@ -113,9 +108,7 @@ fn incidents() -> Vec<Event<'static>> {
     ]
 }
 
-/// The results of disk operations.
 fn disk_operations() -> Vec<Event<'static>> {
-    // `number` counts the node's operations, and `injected` is whether a fault caused the result.
     let disk = |node, life, number, operation, bytes, error, injected| {
         Event::World(World::DiskAnswered { node, life, number, operation, bytes, error, injected })
     };
@@ -141,7 +134,6 @@ fn disk_operations() -> Vec<Event<'static>> {
     ]
 }
 
-/// Faults begin and end.
 fn fault_periods() -> Vec<Event<'static>> {
     vec![
         Event::World(World::FaultBegan { fault: FaultId(0) }),
@@ -152,7 +144,6 @@ fn fault_periods() -> Vec<Event<'static>> {
     ]
 }
 
-/// The events of the ring's members.
 pub(super) fn ring_events() -> Vec<Event<'static>> {
     let mut all = membership_changes();
     all.extend(routing_steps());
@@ -186,7 +177,6 @@ fn routing_steps() -> Vec<Event<'static>> {
     ]
 }
 
-/// A member hands its mail to another.
 fn hand_offs() -> Vec<Event<'static>> {
     vec![
         Event::Seen(Observed::HandedOff { from: NODE, to: OTHER_NODE, mails: 0 }),

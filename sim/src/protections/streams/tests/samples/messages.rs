@@ -2,13 +2,6 @@
 //!
 //! Each group varies one field at a time, so that an encoding that omits a field makes two samples equal. The
 //! values have no other meaning. A test fixes the fingerprint of all samples, so their order matters.
-//!
-//! The constants come from the parent module. `MESSAGE` and `message(n)` are ids of workload messages, and
-//! `None` in their place means that the event belongs to no such message. `MAX_MESSAGE` and
-//! `ZERO_MESSAGE` are the highest and the lowest id. `life` is the number of a boot.
-//!
-//! A `passage` is how a frame reached admission. `HONEST` is the original copy, sent directly and in order.
-//! `DISHONEST` clears its `honest` flag, and `LAST_COPY` has the highest copy number.
 
 use super::*;
 use crate::protections::streams::event::{Freed, World};

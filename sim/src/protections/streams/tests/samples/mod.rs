@@ -96,8 +96,7 @@ impl TestLedger {
     }
 
     pub fn finish(mut self, at: SimTime, view: &dyn View) -> Outcome {
-        let is_complete = true;
-        self.ledger.finish(at, view, is_complete)
+        self.ledger.finish(at, view, true)
     }
 }
 
@@ -238,8 +237,6 @@ const MESSAGE: Option<MessageId> = Some(message(4));
 const MAX_MESSAGE: Option<MessageId> = Some(MessageId { action: ActionId(u32::MAX), ordinal: u32::MAX });
 const ZERO_MESSAGE: Option<MessageId> = Some(MessageId { action: ActionId(0), ordinal: 0 });
 
-// A `Passage` describes how a frame reached admission. It is `honest` if it is the original copy, sent in
-// order and directly from its origin.
 const HONEST: Passage = Passage { honest: true, copy: 0, link: None };
 const DISHONEST: Passage = Passage { honest: false, copy: 0, link: None };
 const LAST_COPY: Passage = Passage { honest: true, copy: u32::MAX, link: None };
@@ -247,8 +244,6 @@ const LAST_COPY: Passage = Passage { honest: true, copy: u32::MAX, link: None };
 const BATCH: BatchNumber = BatchNumber(5);
 const OTHER_BATCH: BatchNumber = BatchNumber(u64::MAX);
 
-// `Roles` counts the sender records (`leases`) and the receiver records (`windows`) that a step of a batch
-// touches.
 const ONE_LEASE: Roles = Roles { leases: 1, windows: 0 };
 const MAX_ROLES: Roles = Roles { leases: u32::MAX, windows: u32::MAX };
 

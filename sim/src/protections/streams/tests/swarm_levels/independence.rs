@@ -1,10 +1,7 @@
 //! Tests that a swarm level changes only the parts of a plan that belong to its kind of fault.
 //!
-//! Swarm testing sets each *kind* of fault to a *level*: off, light or heavy. The tests generate the same
-//! seed at different levels of one kind, and compare the plans. `Scope` states what each kind may change.
-//!
-//! An `Act` is what an action of the plan does, such as sending a *burst*, which is a series of messages.
-//! `Scope::Acts` covers only those acts of adversaries that are not traffic, such as reconnections.
+//! The tests generate the same seed at different levels of one kind, and compare the plans. `Scope` states
+//! what each kind may change.
 
 use super::scenarios::{base_scenario, on_ring, with_adversaries, with_mail, with_second_runtimes};
 use super::scope::{Scope, scope_of};

@@ -1,5 +1,4 @@
-//! Tests of swarm testing, which sets each kind of fault to a level: off, light (the scenario's amount) or
-//! heavy.
+//! Tests of swarm testing, which sets each kind of fault to a level.
 //!
 //! This file tests what the levels mean, and how a plan stores them. `independence` tests that the level of
 //! one kind does not affect the others.
@@ -16,10 +15,8 @@ use crate::protections::streams::{Act, Streams};
 use scenarios::{base_scenario, on_ring, with_adversaries, with_mail};
 use std::collections::BTreeSet;
 
-/// The id of a kind of fault.
 type Kind = &'static str;
 
-/// Every kind of fault.
 fn kinds() -> impl Iterator<Item = Kind> {
     Streams.vocabulary().keys().filter_map(|key| Some(key.kind.as_ref()?.id))
 }
@@ -87,9 +84,8 @@ fn a_misspelt_name_in_a_plan_is_rejected_with_a_helpful_error() {
 
 #[test]
 fn a_quiet_seed_has_levels_only_for_its_remaining_kinds() {
-    // In a *quiet* seed, the only faults are the stalls that the scenario's `[scenes]` section configures.
-    // The load is unchanged. So the plan has levels for a stall and for copies, but not for other faults. A
-    // share of 1,000 per mille makes every seed quiet.
+    // A quiet seed keeps only the load and the stalls of `[scenes]`, so the plan has levels for a stall and
+    // for copies, but not for other faults. A share of 1,000 per mille makes every seed quiet.
     let mut scenario = base_scenario();
     scenario.draws.insert("scenes.quiet_per_mille", Draw::Fixed(1_000));
     let plan = generate_swarm(&scenario, 1);

@@ -1,5 +1,4 @@
-//! Scenarios that together enable every kind of fault. A scenario's `draws` map each key to the distribution
-//! of its value.
+//! Scenarios that together enable every kind of fault.
 
 use crate::plan::{Draw, Scenario};
 use crate::protections::streams::tests::generated_plans::scenario_with_common_faults;
@@ -58,7 +57,6 @@ pub(super) fn with_second_runtimes() -> Scenario {
     scenario
 }
 
-/// A scenario with a ring.
 pub(super) fn on_ring() -> Scenario {
     let mut scenario = scenario_with_common_faults(10, 2_000);
     scenario.draws.insert("ring.successors", Draw::Fixed(3));
@@ -67,7 +65,6 @@ pub(super) fn on_ring() -> Scenario {
     scenario
 }
 
-/// A scenario with mail.
 pub(super) fn with_mail() -> Scenario {
     let mut scenario = scenario_with_common_faults(10, 20_000);
     scenario.draws.insert("links.hubs", Draw::Fixed(2));

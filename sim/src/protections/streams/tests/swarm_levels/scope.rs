@@ -1,7 +1,7 @@
 //! Specifies which parts of a plan each kind of fault may change.
 //!
-//! Swarm testing sets each kind to a *level*: off, light or heavy. The `independence` tests generate one seed
-//! at different levels of a kind, and require that the plans differ only within that kind's `Scope`.
+//! The `independence` tests generate one seed at different levels of a kind, and require that the plans
+//! differ only within that kind's `Scope`.
 //!
 //! The generator aims faults and replays at the nodes and links that carry traffic. A kind that adds traffic
 //! can therefore move the faults of other kinds.

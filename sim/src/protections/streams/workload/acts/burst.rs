@@ -42,7 +42,7 @@ pub struct Burst {
     /// The delay before a reservation or admission is cancelled, in microseconds.
     pub cancel_after_us: u64,
     /// The number of consecutive messages that carry the same namespace payload. Each of them is a separately
-    /// signed *envelope* for that payload. 0 if the burst does not use the namespace.
+    /// signed envelope for that payload. 0 if the burst does not use the namespace.
     #[serde(default, skip_serializing_if = "is_default")]
     pub envelopes: u32,
 }
@@ -140,7 +140,6 @@ impl Burst {
         if self.bytes > 0 {
             text.push_str(&format!(", {}{each}", counted(self.bytes.into(), "byte")));
         }
-        // `apart` describes the interval between the messages.
         text.push_str(&apart(self.count, self.every_us));
         if self.copies > 1 {
             let every = match self.copy_every_us {

@@ -134,7 +134,6 @@ impl Flood {
         if let Some(forgery) = self.forgery {
             text.push_str(&format!(", with a forged {}", forgery.id()));
         }
-        // `apart` describes the interval between the messages.
         text + &apart(self.count, self.every_us)
     }
 }

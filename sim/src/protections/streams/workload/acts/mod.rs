@@ -3,9 +3,6 @@
 //!
 //! An action is an [`Act`] with a time and a node. Each specifies the resources that it uses: its keys, its
 //! connection, and the number and rate of its frames.
-//!
-//! The *ring* is an optional overlay that routes messages between its member nodes. Without it, only the
-//! plan's links connect nodes.
 
 mod burst;
 mod flood;
@@ -122,7 +119,6 @@ pub struct FrameName {
 }
 
 impl Act {
-    /// The minimum number of frames that it sends.
     pub(crate) fn min_frames(&self) -> u64 {
         match self {
             Self::Send(burst) => u64::from(burst.count).saturating_mul(burst.copies.into()),

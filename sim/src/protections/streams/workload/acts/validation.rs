@@ -20,7 +20,6 @@ pub(super) struct DataLimit {
 pub(super) const FRAME_LIMIT: DataLimit = DataLimit { container: "a frame", max_bytes: 61_440 };
 
 impl Act {
-    /// Validates the action against its plan.
     pub(crate) fn check(&self, context: &ActionContext<'_>) -> Result<(), PlanError> {
         let at_us = context.action.at_us;
         match self {
@@ -108,8 +107,7 @@ impl ActionContext<'_> {
         self.ensure(via.is_none(), "`via` is not allowed here: the ring finds its own relays")
     }
 
-    /// Checks that the action's node can start as a *second runtime* of `original`: a copy that runs beside
-    /// it, with the same account key and a copy of its durable data.
+    /// Checks that the action's node can start as a second runtime of `original`.
     fn check_second_runtime(&self, original: NodeId) -> Result<(), PlanError> {
         let plan = self.plan;
         let node = self.action.node;

@@ -1,9 +1,5 @@
 //! Generates an *absence*: a hub is offline while mail is sent to it, and fetches that mail after it returns.
-//! Random faults disturb the delivery. They are timed around the hub's *drain passes*, the periodic fetches
-//! of its mail.
-//!
-//! `draft.roll` samples a scenario key. The *fault period* is the start of the run, up to `draft.chaos_us`.
-//! `OPEN_US` bounds the time from a boot until the node's engine is open.
+//! Random faults disturb the delivery. They are timed around the hub's drain passes.
 
 use super::{CUSTODY_ENTRIES, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
 use crate::plan::Dice;
@@ -21,7 +17,6 @@ const UNREACHABLE_AFTER_US: u64 = 5_000;
 /// The interval between the later messages that overtake a redelivery.
 const OVERTAKING_INTERVAL_US: u64 = 200;
 
-/// The sampled size and faults of one absence.
 struct Absence {
     away_us: u64,
     origin_count: u32,

@@ -1,11 +1,6 @@
 //! Generates custody stalls and store resets. Both begin by filling a hub's custody: mail arrives while the
-//! hub is offline, and its application does not take that mail after the hub has fetched it.
-//!
-//! A *hub* is a node with many neighbours. An *episode* is a timeline of traffic and faults at one hub, and
-//! an *absence* is a time in which the hub is offline.
-//!
-//! After a boot, the hub opens its store within `OPEN_US`, which also serves as the length of a brief
-//! downtime. It then fetches its mail in a *drain pass* every `drain_every_us`.
+//! hub is offline, and its application does not take that mail after the hub has fetched it. `OPEN_US` also
+//! serves as the length of a brief downtime.
 
 use super::{CUSTODY_ENTRIES, MESSAGE_INTERVAL_US, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
 use crate::plan::When;
@@ -114,8 +109,7 @@ impl MailEpisode<'_, '_> {
     /// earlier.
     fn remove_store(&mut self, at_us: u64) {
         let when = When::Time { us: at_us.min(self.draft.chaos_us - 1) };
-        let until_us = None;
         let removal = OwnFault::Store { node: self.hub, act: StoreAct::RemoveStore, stopped_us: OPEN_US };
-        self.draft.fault(when, until_us, removal.into());
+        self.draft.fault(when, None, removal.into());
     }
 }

@@ -1,9 +1,8 @@
-//! Generates the *episodes* of the `[mail]` section. Each is a timeline of traffic and faults at one *hub*, a
-//! node with many neighbours. This file assigns episodes to hubs and generates the floods. The submodules
-//! generate the other kinds, using the shared steps defined here.
+//! Generates the *episodes* of the `[mail]` section. Each is a timeline of traffic and faults at one hub.
+//! This file assigns episodes to hubs and generates the floods. The submodules generate the other kinds,
+//! using the shared steps defined here.
 //!
-//! Episodes fall into the *fault period*, the start of the run up to `draft.chaos_us`. `draft.roll` samples a
-//! scenario key, and `draft.adjusted` warns the user if another value had to be used instead.
+//! Episodes fall into the fault period.
 
 mod absence;
 mod full_custody;

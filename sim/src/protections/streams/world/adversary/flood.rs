@@ -1,9 +1,8 @@
 //! Floods a node with transactions from newly generated accounts: as frames, as mail, or as out-of-band
 //! signalling.
 //!
-//! A *party* is one attacker's set of accounts, and [`Flood::keys`] is the number that identifies it. The
-//! accounts are derived from the plan's seed. `ordinal` counts the repetitions of an action from 0, and each
-//! repetition uses the party's next account.
+//! A party's accounts are derived from the plan's seed. Each repetition of an action uses the party's next
+//! account.
 //!
 //! The origin in a [`FrameName`] must be a node. A generated account has no node, so the name of a flood
 //! frame contains the action's node instead.
@@ -28,7 +27,6 @@ const FIRST_MAIL_PARTY: u32 = 1 << 20;
 /// Out-of-band signals do not cross a link, so their frame numbers start above those of the network.
 const FIRST_SIGNAL_FRAME: u64 = 1 << 62;
 
-/// One transaction from a generated account.
 struct FloodTransaction<'a> {
     flood: &'a Flood,
     /// The index of the account within its party.
@@ -155,15 +153,11 @@ mod tests {
 
     #[test]
     fn flood_accounts_are_distinct_and_sign_deterministically() {
-        let nodes = 10;
-        let messages_per_node = 4;
-        let every_us = 1_000;
-        let plan = Plan::of(&benchmark_plans::messages(nodes, messages_per_node, every_us).into()).unwrap();
+        let plan = Plan::of(&benchmark_plans::messages(10, 4, 1_000).into()).unwrap();
         let delegatee = KeyPair::from_seed(&[1; 32]);
-        let party = 3;
         let destination = Did([9; 20]);
         let signed_by = |account_index| {
-            let flood = Flood::one(NodeId(0), Class::Application, party);
+            let flood = Flood::one(NodeId(0), Class::Application, 3);
             let transaction = FloodTransaction { flood: &flood, account_index, issued: WallMs(1_000_000) };
             transaction.payload(&plan, destination, &delegatee)
         };

@@ -2,8 +2,6 @@
 //!
 //! This file puts an adversary's frames on the network. They bypass the sender's lanes, so flow control does
 //! not limit them, and signing them takes no simulated time.
-//!
-//! A [`FrameName`] is the simulator's label for a frame. It is not part of the signed bytes.
 
 mod flood;
 mod replay;
@@ -74,9 +72,7 @@ impl StreamsWorld<'_> {
         if self.streams().plan.ring.is_none() || to != destination || !self.can_be_reached(node) {
             return None;
         }
-        let message = None;
-        let hops_so_far = 0;
-        let next = self.next_hop(node, message, to, hops_so_far).ok()?;
+        let next = self.next_hop(node, None, to, 0).ok()?;
         Some(FirstHop { connection: self.connection(node, next)?, ring_hops: 1 })
     }
 }

@@ -1,15 +1,13 @@
 //! Generates a hostile peer's chunks, to test reassembly: in random order, with repeats, gaps, and fields at
 //! and beyond their limits.
 //!
-//! Each chunk travels in its own signed transaction, its *envelope*. All envelopes of a message must repeat
-//! the message's id, sequence and times. A `Draft` holds the fields of a transaction before it is signed.
+//! All envelopes of a message must repeat the message's id, sequence and times.
 //!
 //! Each frame is returned with its [`Form`]: the defect, if any, that the victim must find when it decodes
 //! the chunk or the reassembled message. A position, total, size or time that is out of range is not such a
 //! defect. That chunk is `WellFormed`, and the reference model of reassembly predicts its fate.
 //!
-//! A *stray* chunk is the only one that is sent of its message. `dice.per_mille(n)` is true with a
-//! probability of n in 1,000.
+//! A *stray* chunk is the only one that is sent of its message.
 
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::Auditor;
@@ -31,7 +29,6 @@ const LIFETIMES_MS: &[u64] = &[20, 60, 150];
 /// their transit time, so it guesses one between 0 and this value.
 const MAX_TRANSIT_MS: u64 = 2;
 
-/// A message whose chunks the peer is sending.
 pub(super) struct ChunkedMessage {
     envelope: Draft<'static>,
     chunks: Vec<Chunk>,

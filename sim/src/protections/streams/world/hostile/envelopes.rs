@@ -1,7 +1,6 @@
 //! Hostile pairs of chunked messages that a receiver could confuse, and envelopes that do not match their
 //! message.
 //!
-//! Each chunk travels in its own signed transaction, its *envelope*, which must repeat the message's header.
 //! A receiver groups chunks by origin and transaction id, so the messages of a pair differ in just one of
 //! those.
 

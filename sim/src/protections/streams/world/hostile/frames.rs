@@ -1,6 +1,6 @@
 //! Hostile single frames: damaged encodings, and namespace payloads with repeated or outdated headers.
 //!
-//! The header of a namespace payload holds the receiver's *epoch* and the sender's *incarnation*, which both
+//! The header of a namespace payload holds the receiver's epoch and the sender's incarnation, which both
 //! change at a restart, and a number that the receiver checks against a window.
 
 use super::{Form, HostilePeer};
@@ -27,7 +27,6 @@ const PAYLOADS_PER_INCARNATION: u64 = 12;
 /// The share of namespace payloads that end inside their header.
 const TRUNCATED_HEADER_PER_MILLE: u64 = 50;
 
-/// How a frame's encoding is damaged.
 #[derive(Clone, Copy)]
 enum Damage {
     Intact,
@@ -37,7 +36,7 @@ enum Damage {
     OverlongSequence,
     /// One bit of the last hop's signature is flipped.
     HopSignature,
-    /// Like `PayloadLength`, but in a *link frame*, the format that can carry delegation references.
+    /// Like `PayloadLength`, but in a link frame.
     LinkFrameLength,
 }
 

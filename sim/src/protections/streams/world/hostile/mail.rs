@@ -1,8 +1,7 @@
 //! Builds the invalid mail that a hostile carrier gives to its victim, the destination. Each mail has one
 //! defect, and comes with the verdict that the victim must reach.
 //!
-//! A mail is a signed message inside the proof of its *holder*, the node that accepted it for the offline
-//! destination. Here the hostile peer signs both.
+//! The hostile peer signs both the message and the holder's proof.
 
 use super::HostilePeer;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
@@ -50,9 +49,7 @@ impl HostilePeer {
     pub fn invalid_mail(&mut self, now: WallMs) -> (Bytes, MailVerdict) {
         const UNDECODABLE: MailVerdict = MailVerdict::Rejected("undecodable");
         // Start from the parts of a valid mail, then spoil one.
-        // `held_at` is when the holder claims to have accepted the mail: now, or the latest valid time.
         let mut held_at = self.pick(&[now, now.plus_ms(CLOCK_TOLERANCE_MS)]);
-        // `draft` is the transaction before it is signed.
         let mut draft = self.next_draft(held_at);
         let mut kind = MessageKind::Custom;
         let mut holder_network = self.network_id;
@@ -86,8 +83,7 @@ impl HostilePeer {
         let mail =
             HeldMail::sign(self.sign_message(draft, kind), held_at, &holder, holder_network, self.crypto);
         let bytes = if verdict == UNDECODABLE {
-            let min_truncated_length = 0;
-            self.truncate_or_pad(mail.encoded(), min_truncated_length)
+            self.truncate_or_pad(mail.encoded(), 0)
         } else {
             mail.encoded().clone()
         };

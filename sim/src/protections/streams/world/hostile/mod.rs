@@ -35,7 +35,7 @@ use std::collections::VecDeque;
 /// of other floods.
 const FRAME_SEQUENCE: u64 = 1 << 49;
 
-/// The number of frames in a *batch*, which [`Hostility::Batches`] queues on the sender's lanes at once.
+/// The number of frames in a batch, which [`Hostility::Batches`] queues on the sender's lanes at once.
 const BATCH_FRAMES: usize = 24;
 
 /// The weights of the lanes in a batch. Control is the most likely, so that it reaches the scheduler's limit
@@ -43,7 +43,6 @@ const BATCH_FRAMES: usize = 24;
 const BATCH_LANES: &[(Class, u32)] =
     &[(Class::Control, 3), (Class::Storage, 1), (Class::E2e, 1), (Class::Application, 1)];
 
-/// The state of one hostile action.
 pub(super) struct HostilePeer {
     action: ActionId,
     /// The random number generator behind all of the peer's choices.
@@ -71,7 +70,7 @@ pub(super) struct HostilePeer {
 
 impl HostilePeer {
     fn new(plan: &Plan, action: ActionId, flood: &Flood, victim: Did) -> Self {
-        // `flood.keys` identifies the attacker, so actions with the same value share an account.
+        // Actions with the same `flood.keys` share an account.
         let mut dice = Dice::new(plan.seed, "hostile-peer", flood.keys.into());
         let key = KeyPair::from_seed(&sha256(&[&dice.bits().to_le_bytes()]));
         let network_id = NetworkId(plan.config.network_id);

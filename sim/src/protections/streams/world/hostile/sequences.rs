@@ -2,7 +2,7 @@
 //!
 //! The peer sends on one stream at a time, and mixes new sequence numbers with replays and forks of recent
 //! transactions. Now and then it moves to a stream that differs in only one component of its key, to find a
-//! receiver that confuses the two. The `victim` is the node that the peer attacks.
+//! receiver that confuses the two.
 
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::verification::wire::{CUSTOM, LOOKUPS, WirePayload};
@@ -53,7 +53,6 @@ const SHORT_LIFETIME_MS: u64 = 50;
 /// How many payloads are kept for replays and forks: a little more than one window.
 const REMEMBERED_PAYLOADS: usize = 40;
 
-/// The stream that a peer is sending on.
 pub(super) struct EdgeStream {
     /// Determines the stream's origin.
     delegation: Delegation,
@@ -65,7 +64,6 @@ pub(super) struct EdgeStream {
     recent_payloads: VecDeque<WirePayload>,
 }
 
-/// A component of a stream's key.
 #[derive(Clone, Copy)]
 enum KeyComponent {
     Origin,
@@ -183,7 +181,6 @@ impl HostilePeer {
         match self.dice.weighted(CHANGES) {
             Change::Id => transaction.id[15] ^= 1,
             Change::IssueTime => transaction.issued ^= 1,
-            // `xor` removes the reply path if there is one, and adds one otherwise.
             Change::ReplyPath => transaction.reply_via = transaction.reply_via.xor(Some(self.victim)),
             // A delegation from another account would move the transaction to another stream.
             Change::OriginDelegation if transaction.seal.delegation.delegator == renewed.delegator => {

@@ -1,8 +1,7 @@
 //! False signals from a hostile receiver: acknowledgements, flow-control credit and answers about
 //! delegations.
 //!
-//! They reach the victim's sending side without delay. That side has outbound lanes, in which each message is
-//! one *transfer*, and a table of the delegations that the receiver has cached (`references`). Both run
+//! They reach the victim's sending side without delay. Its outbound lanes and its reference table both run
 //! beside a model that checks how they react, so the results are ignored here.
 
 use super::HostilePeer;
@@ -56,7 +55,6 @@ impl HostilePeer {
             (FalseSignal::EmptyTransfer, _) => _ = outbound.push(class, SmallVec::new()),
             // A victim without a reference table gets an acknowledgement in place of an answer.
             (FalseSignal::Acknowledgement, _) | (FalseSignal::DelegationAnswer, None) => {
-                // `not_in_flight` lists recent and upcoming transfer numbers that must not be acknowledged.
                 let number = self.pick(&outbound.not_in_flight(class));
                 _ = outbound.delivered(TransferId { class, number });
             }

@@ -1,8 +1,6 @@
 //! Lets a hostile peer sign arbitrary fields, including those that the engine refuses to sign.
 //!
-//! It uses the checkers' own implementation of the wire format. A payload has two *seals*, one from its
-//! origin and one from its last hop. A [`Seal`] is a delegation and a signature by the delegated key, and a
-//! [`Claim`] is the content that a signature covers.
+//! It uses the checkers' own implementation of the wire format.
 
 use super::HostilePeer;
 use crate::protections::streams::conformance::verification::claims::{Claim, Domain};

@@ -1,6 +1,6 @@
 //! How a destination gets its mail from the carriers.
 //!
-//! In a *drain pass*, the node reads its inbox and its engine dispatches the mail. The application takes each
+//! In a drain pass, the node reads its inbox and its engine dispatches the mail. The application takes each
 //! mail after a delay, and the node then deletes it from the carriers.
 
 use super::MailId;
@@ -50,7 +50,6 @@ impl StreamsWorld<'_> {
                 mail_by_digest.entry(digest).or_insert(mail);
             }
         }
-        // `known_mail` has the simulator's id of every mail that a carrier has held.
         let known_mail = &self.streams().known_mail;
         let identify = |(digest, bytes): (Digest, Bytes)| {
             let known = known_mail.get(&(node, digest))?;
@@ -82,7 +81,6 @@ impl StreamsWorld<'_> {
     pub fn next_to_take(&mut self, node: NodeId, waker: &Waker) -> Poll<NextTake> {
         let now = self.now();
         let NodeState { volatile, take_delay_us, .. } = self.node_state(node);
-        // `untaken` queues the dispatched mail. `park` registers the waker and returns `Pending`.
         let Some(delay_us) = *take_delay_us else { return volatile.untaken.park(waker) };
         let Some(&(dispatched_at, _)) = volatile.untaken.waiting.front() else {
             return volatile.untaken.park(waker);

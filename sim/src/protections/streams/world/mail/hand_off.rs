@@ -4,7 +4,6 @@ use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::inbox::Fetched;
 
-/// The two members of a hand-off.
 #[derive(Clone, Copy)]
 struct HandOff {
     source: NodeId,

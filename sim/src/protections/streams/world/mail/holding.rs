@@ -1,7 +1,7 @@
 //! Turns a message for an absent node into mail.
 //!
-//! A node that cannot route the message gives it to a *holder*. The holder's engine admits the message. The
-//! holder then signs it, and stores it on several *carriers*: itself and the next available nodes.
+//! A node that cannot route the message gives it to a holder. The holder's engine admits the message. The
+//! holder then signs it, and stores it on several carriers: itself and the next available nodes.
 
 use super::{KnownMail, MailId};
 use crate::protections::streams::event::transaction::{MailGone, MailStep};

@@ -19,7 +19,6 @@ use crate::protections::streams::event::transaction::{MailGone, MailStep, Transa
 use groundhog_engine::streams::inbox::PushedOut;
 use groundhog_engine::streams::window::Digest;
 
-/// Identifies one mail.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct MailId {
     /// The workload's message, or `None` for an adversary's mail.

@@ -1,7 +1,5 @@
 //! Configures a node's engine. A limit that the plan leaves at its documented value keeps the engine's own
 //! default, so that scenarios run what production runs.
-//!
-//! [`specified`] is the checkers' own copy of the documented values.
 
 use crate::protections::streams::model::specified;
 use crate::protections::streams::model::store_budget::OpenedWithBudget;

@@ -3,9 +3,6 @@
 //! Connections open and close while the world's lock is held, when the engine must not be called. The world
 //! therefore queues the changes, and the node applies them before each admission. On a ring, where
 //! connections change often, a task also applies them immediately.
-//!
-//! A [`Process`] is one boot of a simulated node. `world.volatile(node)` is the state that the node loses
-//! when it crashes.
 
 use super::Process;
 use crate::protections::streams::event::Freed;
@@ -53,7 +50,6 @@ impl Process {
         (connections.registrations[&(peer, generation)].slot, is_open)
     }
 
-    /// Applies all queued changes, oldest first.
     pub(super) fn apply_connection_changes(&self) {
         while let Some(change) = self.pop_connection_change() {
             self.apply_connection_change(change);
@@ -70,7 +66,6 @@ impl Process {
         let mut connections = self.connections();
         if let ChangeKind::Closed { lost } = kind {
             if let Some(OpenConnection { connection, .. }) = connections.open.remove(&peer) {
-                // `lost` counts the frames and messages that were still in flight or queued.
                 let freed = Freed { slot: connection.slot(), under_way: lost };
                 self.record(&Observed::ConnectionRetired { node, life, peer, freed });
             }

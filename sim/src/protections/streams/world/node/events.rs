@@ -1,9 +1,5 @@
 //! Translates the [`Step`]s that the engine reports for a frame or a mail into ledger events, and compares
 //! them with the reference models.
-//!
-//! `auditor.compare(subject, actual, expected)` reports a violation if the two values differ. An auditor
-//! `is_selected` if the run checks its invariant. `Process` is one boot of a node, and `if_alive` runs its
-//! closure unless that boot has crashed.
 
 use super::Process;
 use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
@@ -144,7 +140,6 @@ impl Process {
             Ok(Reassembled::Complete(_)) => CHUNK_COMPLETES,
             Err(rejected) => rejected.id(),
         };
-        // A *tombstone* remembers a completed message, so that later copies of its chunks are dropped.
         // `expired` and `overflowed` count only what happened during this chunk.
         let event = LinkEvent::Chunk {
             message,

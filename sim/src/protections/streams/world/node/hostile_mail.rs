@@ -2,14 +2,6 @@
 //!
 //! Each repetition of a hostile action queues one request. The task then has the action's peer generate mail
 //! for the node's current clock, and runs a pass of the engine over an inbox that holds only this mail.
-//!
-//! The *oracle* is an independent implementation of verification. An *auditor* reports violations of one
-//! component's invariant, such as that of framing (the encoding and decoding of messages). Its
-//! `compare(subject, actual, expected)` reports one if the two values differ.
-//!
-//! The engine *defers* a mail by leaving it in the inbox for a later pass. It does so if the *hold time*,
-//! which the mail's holder has stamped on it, is too far ahead of the clock. An [`Application`] receives the
-//! steps and the dispatches of a pass, each with a tag that the caller has attached to the mail.
 
 use super::Process;
 use crate::protections::streams::conformance::verification::mail::is_held_ahead;
@@ -49,7 +41,6 @@ async fn drain_invalid_mail(process: &Process, action: ActionId) {
         let peer = world.streams_mut().hostile_peers.get_mut(&action).expect("the action has run");
         process.framing_auditor.call(|| peer.invalid_mail(now))
     });
-    // `call` returns `None` if the engine's encoder panicked, which it has reported.
     let Some((bytes, expected)) = mail else { return };
     // The engine reports no step for a mail that it defers.
     let mut verdict = MailVerdict::Deferred;
@@ -88,8 +79,7 @@ async fn drain_mail_with_altered_fields(process: &Process, action: ActionId) {
             inbox.push((PLACEHOLDER_DIGEST, bytes, ()));
         }
     }
-    // `drain_checked` runs the pass and checks the engine's handling of each mail. No carrier stores this
-    // mail, so there is nothing to do when the engine deletes it.
+    // No carrier stores this mail, so there is nothing to do when the engine deletes it.
     process.drain_checked(inbox, &RejectionRecorder { process }, |()| {}).await;
 }
 
@@ -97,7 +87,6 @@ async fn drain_mail_with_altered_fields(process: &Process, action: ActionId) {
 fn check_without_admission(process: &Process, bytes: &Bytes, now: WallMs) {
     let config = &process.config;
     let mut verifier = Verifier::new(config.network_id, config.crypto, config.bugs);
-    // `witness` checks the mail's kind, destination, hold time and signatures.
     let verdict = match HeldMail::decode(bytes.clone()) {
         Ok(mail) => mail.witness(config.account, now, &mut verifier).map_err(|error| error.id()),
         Err(_) => Err("undecodable"),

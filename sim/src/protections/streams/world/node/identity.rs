@@ -1,4 +1,4 @@
-//! A simulated node's account and its *delegatee*, the key that signs on the account's behalf.
+//! A simulated node's account and its delegatee.
 
 use crate::accounts::key_pair;
 use crate::protections::streams::world::prelude::*;

@@ -3,13 +3,11 @@
 //! The caller attaches its own data, a *tag*, to each mail. The engine reports each step of the mail to the
 //! caller's [`Application`], together with that tag. [`CheckedPass`] wraps both, to make two checks:
 //!
-//! - `streams/verification` compares each result of verification with the prediction of the *oracle*, an
-//!   independent implementation.
+//! - `streams/verification` compares each result of verification with the prediction of the oracle.
 //! - `streams/mail-drain` requires, after the pass, a reason for each mail that was left or deleted.
 //!
-//! Each check reports differences through its *auditor*. Both need the node's clock, because a mail must wait
-//! while its *hold time*, the timestamp at which its holder accepted it, is ahead of that clock. The engine's
-//! exact readings are unknown, so the checks use bounds.
+//! Both checks need the node's clock, because a mail must wait while its hold time is ahead of that clock.
+//! The engine's exact readings are unknown, so the checks use bounds.
 
 use super::Process;
 use crate::protections::streams::conformance::drain::{DrainedMail, check_pass};

@@ -4,9 +4,7 @@
 //! dispatches it. [`take`] plays the application: it later takes each dispatched mail out of custody and
 //! deletes it from the carriers.
 //!
-//! `if_alive` accesses the simulated world unless the node has crashed, and `life` is the number of its boot.
-//! `world.volatile(node)` is the state that the node loses in a crash. Its `untaken` queue passes dispatched
-//! mail from the first task to the second.
+//! The node's `untaken` queue passes dispatched mail from the first task to the second.
 
 use super::Process;
 use super::events::Admission;
@@ -116,7 +114,6 @@ impl Application<MailId> for MailApplication<'_> {
             self.process.record(&Observed::Unverified { message, node, life, reason });
             self.process.if_alive(|world| world.record_mail(node, *mail_id, MailStep::NotTaken { reason }));
         } else {
-            // A `Passage` describes how a transaction reached the node.
             let admission =
                 Admission { message, transaction, passage: Passage::FROM_INBOX, is_link_local: false };
             self.process.record_admission(admission, step);

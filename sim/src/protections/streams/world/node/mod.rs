@@ -1,8 +1,7 @@
 //! The process of a simulated node: an `EngineNode`, connected to the simulated network and workload.
 //!
 //! The engine decides what is verified, admitted and dispatched. The code here feeds it, records what it
-//! does, and compares that with reference models. An [`Auditor`] reports a difference as a violation of its
-//! component's invariant.
+//! does, and compares that with reference models.
 //!
 //! [`run_boot`] opens the engine and starts the tasks, which the submodules implement. They share one
 //! [`Process`].

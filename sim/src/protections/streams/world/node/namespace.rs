@@ -1,10 +1,6 @@
 //! A simulated application that provides its own replay protection, using the engine's reference namespace.
 //!
-//! The namespace counts the node's boots on disk. That count, the *incarnation*, determines the *epoch* to
-//! which senders must address their payloads, so a payload for an earlier boot is refused.
-//!
-//! A [`NamespaceModel`] predicts each result of the namespace. Checks go through an `Auditor`, whose
-//! `compare(subject, actual, expected)` reports a violation if the two values differ.
+//! A [`NamespaceModel`] predicts each result of the namespace.
 
 use super::DATA_DIRECTORY;
 use crate::protections::streams::conformance::namespace::NamespaceModel;
@@ -61,7 +57,6 @@ pub struct NamespaceApplication {
 impl NamespaceApplication {
     /// Increments the boot counter on disk, which starts a new epoch. Checks that this leaves no file open.
     pub async fn open(machine: &Node, bugs: Bugs, auditor: Auditor) -> Result<Self, DiskError> {
-        // `alive` runs the closure on the world, and returns `None` if this boot has already ended.
         let open_files = || machine.alive(|world| world.disk(machine.id()).open_handles());
         let open_before = open_files();
         let result = next_incarnation(machine.host(), &DiskPath::new(DATA_DIRECTORY).join(NAME), bugs).await;
@@ -112,7 +107,6 @@ impl NamespaceApplication {
 
     /// Handles a dispatched payload, and returns the event to record.
     pub fn handle(&self, message: Option<MessageId>, origin: Did, data: &Bytes) -> LinkEvent {
-        // `act` accepts a new payload, and returns an error for one that it refuses, such as a repeat.
         let result = self.receiver.lock().expect("a panic ends the incarnation").act(origin, data);
         self.model.lock().expect("a panic ends the incarnation").check_received(origin, data, &result);
         let refused = result.err().map(|error| error.id());

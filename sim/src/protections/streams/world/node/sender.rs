@@ -1,11 +1,10 @@
 //! The sending task of one class. It has the engine number and sign the workload's messages, in order.
 //!
-//! For each [`SendJob`], the task asks the engine to *reserve* a sequence number, which completes once the
+//! For each [`SendJob`], the task asks the engine to reserve a sequence number, which completes once the
 //! number is durable. Many reservations may be pending at once. When the oldest completes, its message is
 //! signed and handed to the simulated transport.
 //!
-//! `if_alive` accesses the simulated world unless the node has crashed. `nondeterminism` is set only in runs
-//! that test the determinism check.
+//! `nondeterminism` is set only in runs that test the determinism check.
 
 use super::Process;
 use crate::protections::streams::event::transaction::Transaction;
@@ -54,7 +53,6 @@ impl Reservations {
             let job = ready!(world.take_job(process.node, class, task.waker()));
             // If the node crashes, the messages in this set are recorded as lost.
             world.volatile(process.node).unsent_messages.insert(job.message);
-            // `signed_for` is the node that the signature names as the destination.
             Poll::Ready((job, world.account_of(job.signed_for)))
         };
         while let Some(Poll::Ready((job, destination))) = process.if_alive(take_job) {
@@ -167,7 +165,6 @@ fn message_data(process: &Process, message: MessageId) -> Vec<u8> {
     let burst = burst_of(&process.plan, message);
     let injected_length = process.nondeterminism.as_ref().and_then(|nondeterminism| nondeterminism.bytes());
     let length = injected_length.unwrap_or(burst.bytes).max(1) as usize;
-    // `Route::Search` marks a lookup.
     let kind = match (burst.route, burst.class) {
         (Route::Search, Class::Control) => MessageKind::FindSuccessorRequest,
         (Route::Search, _) => MessageKind::SearchEntry,

@@ -1,8 +1,6 @@
 //! Writes and reads the fields of the wire format: numbers, byte strings and seals.
 //!
 //! This deliberately duplicates the engine's codec, so that `streams/verification` does not share its bugs.
-//!
-//! A *seal* is a signature together with the delegation that authorises its key.
 
 use bytes::Bytes;
 use groundhog_engine::identity::delegation::Delegation;

@@ -31,7 +31,7 @@ pub const EVIDENCE_MARKER: &[u8] = b"GROUNDHOG-FORK";
 
 /// The kind of an application's own message. Only this kind can be held as mail.
 pub const CUSTOM: u8 = 12;
-/// The kind of an *envelope*: a transaction that carries one chunk of a longer message.
+/// The kind of an envelope, which carries one chunk of a longer message.
 pub const CHUNK: u8 = 18;
 /// The kinds of lookup. A lookup names only its first hop as its destination, so it is admitted by whichever
 /// node its route ends at.
@@ -181,7 +181,7 @@ impl WireMail {
     }
 }
 
-/// Evidence that an origin signed two different transactions with one sequence. The *witness* is the
+/// Evidence that an origin signed two different transactions with one sequence. The witness is the
 /// destination that received both.
 #[derive(Clone, Debug)]
 pub struct WireEvidence {

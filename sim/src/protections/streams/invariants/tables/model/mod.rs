@@ -2,22 +2,11 @@
 //! incarnation (boot) of a node, to predict each decision of the engine. Windows and quotas have their own
 //! models, so their answers are taken as given.
 //!
-//! The engine decides three kinds of request, and its handling of one request is a *transition*:
+//! This file checks reservations and follows batches. The `receiver` module checks admissions and takes. For
+//! those, the invariant first stores the request in the model as a [`Call`]. The engine then reports its side
+//! effects, such as retirements, and finally its decision.
 //!
-//! - A *reservation* gives a sender its next sequences. This file checks reservations.
-//! - An *admission* accepts or refuses a transaction, and a *take* hands mail from custody to the
-//!   application. The `receiver` module checks both. The invariant first stores the request in the model as a
-//!   [`Call`]. The engine then reports its side effects, such as retirements, and finally its decision.
-//!
-//! The model applies each request to its own tables, and compares the two outcomes as a [`Ruling`]. A record
-//! is *bad* if the node could not restore it at boot.
-//!
-//! This file also follows batches. A batch *gathers* changes until it *closes*, and is then *in flight* until
-//! it is durable or fails.
-//!
-//! A decision *depends on* the records that it was computed from. The engine must not release a result to its
-//! caller before those records are durable, because a failed batch could still undo them. The engine lists
-//! them with each result, and the model keeps its own list to detect a record that the engine omits.
+//! The model applies each request to its own tables, and compares the two outcomes as a [`Ruling`].
 
 mod receiver;
 mod ruling;
@@ -214,8 +203,7 @@ impl Model {
         }
         self.depend_on(record);
         // The sender table has no shares, so the engine reports no limit for it.
-        let limit_met = None;
-        Ruling::from_decision(decision, limit_met).check_equals(expected)
+        Ruling::from_decision(decision, None).check_equals(expected)
     }
 
     fn check_usage(&self) -> Result<(), String> {

@@ -1,11 +1,8 @@
 //! Predicts the decisions of the receiver table: admissions, retirements, and takes of mail from custody.
 //!
-//! A *call* is an admission or a take, and a *transition* is the engine's handling of one call. Transitions
-//! are numbered in order. Each call is applied to the model's own tables, which yields the expected `Ruling`.
+//! Each call is applied to the model's own tables, which yields the expected `Ruling`.
 //!
-//! The model also notes the records that the ruling *depends on*, which must be durable before the engine
-//! releases its result. `dependencies.require` notes one record, and `depend_on` does so only if the record
-//! exists.
+//! The model also notes the records that the ruling depends on.
 
 use super::ruling::Ruling;
 use super::{Call, Model, UNREQUESTED};
@@ -49,8 +46,7 @@ impl Model {
         decision: Decision,
         now: &Now<'_>,
     ) -> Result<(), String> {
-        // The *usage* is how full the table, its shares and custody are. The engine reports it after a
-        // transition, so an omitted report shows only at the next one.
+        // The engine reports its usage after a transition, so an omitted report shows only at the next one.
         self.check_usage()?;
         let call = self.call.take().ok_or(UNREQUESTED)?;
         let expired = self.expire_custody(call.wall);

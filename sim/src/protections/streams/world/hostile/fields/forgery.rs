@@ -1,8 +1,6 @@
 //! Makes a signature of a payload invalid, by altering a signed field or forging a seal.
 //!
-//! A [`Seal`] is a delegation and a signature by the delegated key. A payload has one seal from its origin
-//! and one from its last hop. A [`Claim`] is the content that a signature covers. A hostile peer delegates to
-//! its own key, so `signer.key()` signs both its messages and its delegation.
+//! A hostile peer delegates to its own key, so `signer.key()` signs both its messages and its delegation.
 //!
 //! Each constant below lists the choices of one random decision, with their weights.
 
@@ -30,7 +28,6 @@ const FORGERIES: &[(Forgery, u32)] = &[
     (Forgery::AlteredField, 4),
 ];
 
-/// A signed field of a transaction.
 #[derive(Clone, Copy)]
 enum Field {
     Destination,
@@ -115,7 +112,6 @@ impl HostilePeer {
             (Field::Id, _) => self.flip_a_bit(&mut transaction.id),
             (Field::Sequence, _) => transaction.sequence ^= 1 << self.dice.below(u64::BITS.into()),
             (Field::ReplyAccount, Some(via)) => self.flip_a_bit(&mut via.0),
-            // `xor` removes the reply path if there is one, and adds one otherwise.
             (Field::ReplyAccount | Field::ReplyPresence, via) => *via = via.xor(Some(self.victim)),
             (Field::IssueTime, _) => transaction.issued ^= 1,
             (Field::Lifetime, _) => transaction.lifetime_ms ^= 1,

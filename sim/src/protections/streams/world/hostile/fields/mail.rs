@@ -1,11 +1,10 @@
 //! Generates hostile mail, to test how the victim verifies it.
 //!
-//! Mail wraps a payload with a *hold time*, at which the holder claims to have stored it, and with the
-//! holder's *seal*: a signature and its delegation. The victim checks the payload and the seal against the
-//! hold time instead of its own clock, so they are generated for that time.
+//! The victim checks the payload and the holder's seal against the hold time instead of its own clock, so
+//! they are generated for that time.
 //!
 //! The hold time and the holder's delegation may be at the edge of their validity. In addition, either the
-//! payload gets an *odd* (invalid or barely valid) field, or the mail may be altered after it was signed.
+//! payload gets an odd field, or the mail may be altered after it was signed.
 
 use super::KIND_COUNT;
 use crate::protections::streams::conformance::verification::claims::Claim;

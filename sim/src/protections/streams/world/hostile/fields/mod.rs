@@ -1,12 +1,6 @@
 //! Generates hostile payloads, to test how the victim verifies them. Each has at most one defect, its *odd
 //! field*: a forged signature, an undecodable encoding, a wrong destination, or a time at the edge of
 //! validity. `mail` wraps such payloads as mail.
-//!
-//! A *seal* is a signature with its delegation. A payload has two: the origin's, in its transaction, and that
-//! of its *hop*, the node that sent it last.
-//!
-//! `self.dice` is the peer's seeded random stream. `per_mille(n)` is true with a probability of n in 1,000,
-//! `below(n)` returns a number from 0 to n - 1, and `weighted` picks from pairs of a choice and its weight.
 
 mod edges;
 mod forgery;
@@ -105,7 +99,7 @@ impl HostilePeer {
         payload.encode().into()
     }
 
-    /// Damages the *marker*, the fixed prefix of an encoding.
+    /// Damages the fixed prefix of an encoding.
     fn with_other_marker(&mut self, mut bytes: Vec<u8>, marker: &[u8]) -> Bytes {
         self.flip_a_bit(&mut bytes[..marker.len()]);
         bytes.into()

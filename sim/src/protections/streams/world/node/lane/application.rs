@@ -1,7 +1,5 @@
 //! The simulated [`Application`] of one inbound lane. It records each [`Step`] that the engine reports as an
 //! event, and handles the messages that the engine dispatches.
-//!
-//! `if_alive` accesses the simulated world unless the node has crashed, and `life` is the number of its boot.
 
 use super::{SimLane, TrackedFrame};
 use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
@@ -108,7 +106,6 @@ impl SimLane<'_> {
     fn describe_admission(&self, inbound: &Inbound, verified: &Verified, connected: bool) -> Admission {
         let Inbound { message, tag, copy, duplicate, .. } = *inbound;
         let signed = verified.transaction();
-        // `message` is `None` for an adversary's frame.
         let origin = match message {
             // The workload's accounts are known, which saves a hash.
             Some(_) => self.process.with_world(|world| world.account_of(tag.name.origin)),
@@ -150,7 +147,6 @@ impl SimLane<'_> {
         let Process { node, life, .. } = *self.process;
         let class = self.class;
         let shared = self.process.machine.shared();
-        // `Wait` sleeps on the timer that its closure returns.
         let stall = Wait::new(shared.clone(), move |world| {
             let may_proceed = world.is_alive(node, life)
                 && StreamsWorld(world).node_state(node).handler_stalls[class.index()] == 0;

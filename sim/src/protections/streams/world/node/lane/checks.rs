@@ -1,11 +1,4 @@
 //! Checks how the engine's receive pipeline treats each frame of a lane.
-//!
-//! The engine takes a frame from the lane, reports each *step* that it performs on it, and finally *releases*
-//! it, which returns the frame's flow-control credit to the sender.
-//!
-//! The *oracle* is an independent implementation of decoding and verification, which has predicted the fate
-//! of the frame. An *auditor* reports violations: `compare(subject, actual, expected)` reports one if the two
-//! values differ.
 
 use super::{SimLane, TrackedFrame};
 use crate::protections::streams::conformance::verification::frames::Expected;
@@ -18,8 +11,7 @@ impl SimLane<'_> {
     /// Checks one step that the engine reports for a frame.
     pub(super) fn check_step(&self, frame: &mut TrackedFrame, step: &Step<'_>) {
         let process = self.process;
-        // `form` records whether the sender built the frame correctly or with a known defect. The step must
-        // agree with that.
+        // The step must agree with the form in which the sender built the frame.
         if let Some(form) = frame.inbound.tag.form {
             form.check(step, &process.framing_auditor);
         }
@@ -72,7 +64,7 @@ impl SimLane<'_> {
     }
 
     /// Checks that the previous rejected frame was released. Also checks that a frame is rejected as
-    /// *misaddressed* (signed for another node) only if its routing header names this node. A frame that is
+    /// misaddressed (signed for another node) only if its routing header names this node. A frame that is
     /// routed elsewhere must be relayed instead.
     pub(super) fn check_rejection(&self, inbound: &Inbound, error: &ReceiveError) {
         let framing = &self.process.framing_auditor;

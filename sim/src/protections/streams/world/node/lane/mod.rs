@@ -1,11 +1,8 @@
 //! One inbound lane, which carries the frames of one class from one peer to the node's engine.
 //!
 //! The engine's receive pipeline pulls each frame from the [`Transport`] in this file, reports its steps to
-//! `application`, and finally *releases* the frame, which returns its flow-control credit. `checks` compares
-//! all this with the *oracle*, an independent implementation of decoding and verification.
-//!
-//! A `Process` is one boot of the node, and `life` is the number of that boot. Its method `if_alive` accesses
-//! the simulated world unless the node has crashed.
+//! `application`, and finally releases the frame, which returns its flow-control credit. `checks` compares
+//! all this with the oracle.
 
 mod application;
 mod checks;
@@ -98,7 +95,6 @@ impl Transport for SimLane<'_> {
         // The engine must first learn of the connections that have opened or closed meanwhile.
         self.process.apply_connection_changes();
         let inbound = &frame.inbound;
-        // `path` is `None` unless the frame came over a connection.
         match inbound.path {
             // Mail that is handed to its holder without a connection cannot be charged to a slot.
             None if inbound.is_mail => Source::SLOTLESS,
@@ -139,7 +135,6 @@ impl SimLane<'_> {
         let Process { node, life, .. } = *self.process;
         let frames: SmallVec<[Bytes; 1]> = payloads.iter().map(|payload| payload.encoded().clone()).collect();
         let is_first = frame.forwarded.set(frames.clone()).is_ok();
-        // `compare` reports a violation if the actual value differs from the expected one, which is last.
         self.process.pipeline_auditor.compare("repeated forwarding of a frame", !is_first, false);
         self.process.if_alive(|world| {
             world.record_observed(&Observed::Relayed { message: frame.inbound.message, node, life });
