@@ -82,9 +82,7 @@ pub fn main_with(own: Own) -> ExitCode {
 /// program (`-- COMMAND`) takes precedence over `own`.
 fn start(own: Option<Own>) -> ExitCode {
     if let Some(own) = cli::exec::registration().or(own) {
-        // Replace the built-in protections.
         protection::bring(own.protections.clone());
-        // The commands read the caller's scenarios and regression cases from here.
         REGISTERED.set(own).expect("main_with is called only once");
     }
     let code = cli::main();

@@ -1,7 +1,4 @@
 //! Fuzz targets for the engine's wire and storage formats.
-//!
-//! Each test passes valid samples to [`check`], which calls a closure on mutations of them. The closure
-//! asserts the property under test, and returns whether a decoder accepted the input.
 
 use crate::support::fuzz::{check, check_text};
 use bytes::Bytes;
@@ -149,8 +146,7 @@ fn fuzz_store_records() {
         assert_eq!(is_valid_file, files.contains(&bytes));
         // Every valid file begins with a readable storage key.
         assert!(record_file::prefix_key(&bytes).is_some() || !is_valid_file);
-        // The values must not make any decoder panic. `decode_own` reads the guard's lease, and `SEMANTICS`
-        // is the current version of its records.
+        // The values must not make any decoder panic.
         let accepted = [
             is_valid_file,
             streams::record::decode(&bytes).is_ok(),

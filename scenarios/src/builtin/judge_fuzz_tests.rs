@@ -1,7 +1,4 @@
 //! Fuzz targets for the logs of `groundhog judge`.
-//!
-//! Each test supplies a valid log for one protection as the sample to mutate. In a record, `observed` is the
-//! verdict of the real node. The answer to it has `agrees` set to false if the judge's verdict differs.
 
 use super::{guard, receipts, registry, streams};
 use crate::runner::judge::{Judge, Options, recording};
@@ -35,7 +32,6 @@ fn fuzz_samples<J: Judge>(samples: &[String]) {
                 answers.iter().all(|answer| answer["verdict"] != "malformed" && answer["agrees"] != false)
             );
         }
-        // `fuzz::check` needs to know whether the input was accepted. The unmutated samples must be.
         passed
     });
 }

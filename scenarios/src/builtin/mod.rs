@@ -20,7 +20,6 @@ pub fn register() {
 
 /// The caption of an event in a sequence diagram, or `None` to omit the event.
 fn caption(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Caption> {
-    // `reported` (by the engine) and `seen` (outside it) downcast the event, here to the registry's types.
     if let Some((_, event)) = line.event.reported() {
         registry::timeline::engine_caption(line, event)
     } else if let Some(event) = line.event.seen() {

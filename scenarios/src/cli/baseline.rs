@@ -1,8 +1,6 @@
 //! `groundhog baseline`: checks scenarios against their baselines, and saves new ones.
 //!
-//! A baseline is a JSON file with the approved metrics and fingerprints of some seeds of one scenario. It is
-//! loaded as a [`Measured`], the same type that holds the results of a new run, so the two can be compared.
-//! [`measured`] loads saved baselines or results from a file or folder.
+//! A baseline is a JSON file with the approved metrics and fingerprints of some seeds of one scenario.
 //!
 //! `check` reruns the seeds and reports slowdowns. `update` rewrites only the baselines that changed.
 
@@ -116,7 +114,6 @@ fn check(arguments: &Check) -> Result<Exit> {
 fn measure(targets: &[Target], seeds_by_target: &[FixedSeeds], jobs: Jobs) -> Result<Measurements> {
     let monitor = Monitor::listen(Limits::NONE)?;
     let run_settings = RunSettings::stopped_by(&monitor.stop);
-    // If the runs ignore a request to stop, the monitor calls this and then exits the process.
     let on_forced_exit = || print_failures(&[interrupted("before completion")], /* json */ false);
     let mut measurements = monitor.enforce_limits(&on_forced_exit, || {
         slowdowns::measure(targets, seeds_by_target, jobs.threads(), &run_settings, &monitor)
@@ -146,7 +143,6 @@ fn update(arguments: &Update) -> Result<Exit> {
     let has_files = folder.read_dir().is_ok_and(|mut files| files.next().is_some());
     let baselines = Baselines::load(has_files.then_some(&*folder))?;
     let seeds_of = |target: &Target| seeds_to_save(target, &baselines);
-    // Each entry is the index of a target and its seeds.
     let seeds_by_target: Vec<FixedSeeds> = targets.iter().map(seeds_of).enumerate().collect();
     let measurements = measure(&targets, &seeds_by_target, arguments.jobs)?;
     if !measurements.failures.is_empty() {
@@ -161,7 +157,6 @@ fn seeds_to_save(target: &Target, baselines: &Baselines) -> Vec<u64> {
     match baselines.for_target(target) {
         // Fingerprints are keyed by seed.
         Some(baseline) => baseline.fingerprints.keys().copied().collect(),
-        // `seeds_per_thousand` is the fraction of the seeds that this scenario runs.
         None => FIRST_SEEDS.runs(vec![target.seeds_per_thousand()]).map(|(seed, _target)| seed).collect(),
     }
 }
@@ -225,7 +220,6 @@ fn baseline_file_name(folder: &Path, scenario: &str, results: &[Measured]) -> Re
             return Ok(name.clone());
         }
     }
-    // `stem_among` gives the hashed stem if another scenario in `results` has the same plain one.
     let preferred =
         format!("{}.json", stem_among(scenario, results.iter().map(|result| result.scenario.as_str())));
     let unused_name = [&preferred, &hashed].into_iter().find(|name| !folder.join(name).exists());

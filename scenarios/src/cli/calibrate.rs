@@ -22,7 +22,6 @@ pub struct Arguments {
     rounds: u32,
 }
 
-/// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let scratch = scratch_directory::create(arguments.dir.as_deref())?;
     let comment = format!(
@@ -30,8 +29,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         scratch_directory::describe_location(&scratch),
         folder_timestamp()
     );
-    // The monitor sets its `stop` flag on a signal. If the calibration does not stop, the monitor calls
-    // `on_forced_exit` and ends the process.
     let monitor = Monitor::listen(Limits::NONE)?;
     let on_forced_exit =
         || print_failures(&[interrupted("the calibration was stopped")], /* json */ false);

@@ -36,7 +36,6 @@ pub struct Arguments {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    // `measured` reads the saved metrics and fingerprints of each scenario.
     let before = measured(&arguments.before)?;
     let after = measured(&arguments.after)?;
     let (comparison, failures) = compare(&before, &after);
@@ -97,7 +96,6 @@ struct Divergence {
 
 /// Runs the first differing seed with both versions, and describes where they diverge.
 fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Path) -> Result<Divergence> {
-    // `first_seed` is the lowest seed of a scenario whose events differ between the versions.
     let first_differing =
         comparison.scenarios.iter().find_map(|pair| Some((pair.scenario, pair.first_seed?)));
     let Some((scenario, seed)) = first_differing else {
@@ -114,10 +112,8 @@ fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Pa
         after.iter().find(|result| result.scenario == scenario).and_then(|result| result.plan.as_ref());
     let plan = match saved_plan {
         Some(plan) => Plan::from_json(plan)?,
-        // The name of a scenario gives one target. No settings are changed and no bugs are injected.
         None => target::find(scenario, &[])?.remove(0).plan(seed, &[]),
     };
-    // Runs the plan here and in the old executable, and returns the first differing event as a failure.
     let compared = exit_on_interrupt(&current_command_line(), || {
         check::event_by_event(program, &plan, &RunSettings::default())
     })?;

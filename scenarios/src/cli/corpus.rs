@@ -1,8 +1,4 @@
 //! `groundhog corpus`: runs, lists and adds regression cases.
-//!
-//! A regression case is a plan that once failed. Its `shows` field names the invariant that it violated, and
-//! its `regression` field records when and why it was added. Each case runs under several *schedule seeds*,
-//! which decide the order in which tasks are polled.
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus::{self, Corpus, RegressionCase};
@@ -79,9 +75,7 @@ fn run(arguments: &Run) -> Result<Exit> {
         return Err(unknown_name_error_in("corpus list", "regression case", name, names()).into());
     }
     corpus.cases.retain(|case| arguments.names.is_empty() || arguments.names.contains(&case.name));
-    // The monitor stops the runs on a signal such as Ctrl-C. No other limit applies.
     let monitor = Monitor::listen(Limits::NONE)?;
-    // The failure that reports cases which did not run. `repeat` adds the command to run again.
     let skipped_failure =
         |case_count| corpus::skipped_failure(case_count, "interrupted before").repeat(current_command_line());
     // If the runs ignore the request to stop, the process exits, and every case counts as skipped.
@@ -91,8 +85,6 @@ fn run(arguments: &Run) -> Result<Exit> {
     let no_progress_report = || {};
     let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &run_settings, no_progress_report);
     let mut results = monitor.enforce_limits(&on_forced_exit, check);
-    // `part` is the row that a report shows for the corpus: its verdict, and how many cases `passed` out `of`
-    // all of them.
     let totals = results.part();
     let cases = format!("{} of {}", count(totals.passed), counted(totals.of, "regression case"));
     let verdict = totals.verdict.coloured(text::colour());
@@ -174,8 +166,8 @@ fn add(arguments: &Add) -> Result<Exit> {
 
 /// The words that introduce the command which runs a new case.
 fn how_it_runs(is_in_repository: bool) -> &'static str {
-    // `REGISTERED` is set if the command runs a third party's protections or an external program. Only the
-    // former has built-in cases of its own, which it lists in the `corpus` field of its `Own` value.
+    // Unlike an external program, a third-party command has built-in cases of its own, which it lists in
+    // `Own::corpus`.
     let is_third_party_command = REGISTERED.get().is_some() && !external::is_active();
     if is_in_repository {
         "automatically after the next build, or now with"

@@ -36,7 +36,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     // The key `deviations.NAME` bounds the tolerated deviation NAME, and shares its definition.
     let name = query.strip_prefix("deviations.").unwrap_or(&query);
-    // `compat::invariant` translates an invariant's id from an earlier release.
     let mut definitions = look_up(crate::compat::invariant(name));
     if definitions.is_empty() {
         // The name of a nightly metric has several words, such as "latency control p99". Explain each.

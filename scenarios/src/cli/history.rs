@@ -1,11 +1,7 @@
 //! `groundhog history`: queries the nightly history.
 //!
-//! The history file has one entry per nightly run, oldest first. Depending on its arguments, the command
-//! prints an overview, the commits between which a failure appeared, a scenario's latest metrics, or one
-//! metric over time.
-//!
-//! In the history's types, a *figure* is a metric, and the `*_words` functions format a value for display. A
-//! failure's `what` is its full name, which includes any injected bug, and its `saw` is its description.
+//! Depending on its arguments, the command prints an overview, the commits between which a failure appeared,
+//! a scenario's latest metrics, or one metric over time.
 
 use crate::runner::exit::print_answer;
 use crate::runner::results::history_file::History;
@@ -68,7 +64,7 @@ fn truncation_notes(history: &History) -> String {
     history.truncated_lines.iter().map(note).collect()
 }
 
-/// The names of all failures in the history. A run's `findings` are its failures other than unfinished work.
+/// The names of all failures in the history.
 fn failure_names(runs: &[NightlyRun]) -> BTreeSet<&str> {
     runs.iter().flat_map(NightlyRun::findings).map(|failure| failure.what.as_str()).collect()
 }
@@ -122,7 +118,6 @@ fn overview(runs: &[NightlyRun], last_run: &NightlyRun) -> String {
             &format!("{run_count} timed out or stopped early, last on {}", latest.day()),
         );
     }
-    // `period.last` is the latest run with the failure, and `period.since` is its first bad run.
     let row = |name: &str| {
         let period = FailurePeriod::find(runs, name)?;
         Some(vec![name.to_owned(), period.last.day().to_owned(), period.since.short_commit().to_owned()])
@@ -137,7 +132,6 @@ fn overview(runs: &[NightlyRun], last_run: &NightlyRun) -> String {
 /// Describes when a failure was last seen, and its first bad and last good commit.
 fn describe_failure(name: &str, period: &FailurePeriod<'_>, run_count: usize) -> String {
     let FailurePeriod { last: last_bad, since: first_bad, without: last_good } = *period;
-    // `NightlyRun::saw` looks up a failure by its name.
     let failure = last_bad.saw(name).expect("the failure was found in this run");
     let mut lines = format!("{name}\n");
     lines += &labelled_line("last", &date_and_commit(last_bad));

@@ -44,7 +44,6 @@ enum JudgedProtection {
     Guard,
 }
 
-/// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     match arguments.protection {
         JudgedProtection::Streams => judge::<streams::judge::Streams>(arguments),
@@ -65,7 +64,6 @@ fn judge<J: Judge>(arguments: &Arguments) -> Result<Exit> {
 /// Opens the file, or standard input if there is none or it is `-`. A log is streamed, so unlike other input
 /// it can be a pipe and has no size limit.
 fn open_log(file: Option<&Path>) -> Result<Box<dyn Read>> {
-    // `input::decode` returns a reader of the decoded text, and the input's format, which is not needed.
     let (name, decoded) = match file {
         Some(path) if path != "-" => (path.display().to_string(), File::open(path).and_then(input::decode)),
         None if stdin().is_terminal() => {

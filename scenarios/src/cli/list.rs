@@ -1,6 +1,4 @@
 //! `groundhog list`: lists scenarios, invariants and other topics.
-//!
-//! A topic is a [`Kind`], and its entries are the [`Term`]s that `groundhog explain` also describes.
 
 use crate::runner::exit::print_answer;
 use crate::support::Result;
@@ -24,8 +22,7 @@ pub struct Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let mut kinds = match arguments.kind {
         None => Kind::visible(),
-        // A behaviour is an accepted cost or a known defect of a modelled system. Behaviours are listed
-        // together with the injected bugs.
+        // Behaviours are listed together with the injected bugs.
         Some(Kind::Bugs) => vec![Kind::Bugs, Kind::Behaviours],
         Some(kind) => vec![kind],
     };
@@ -109,7 +106,6 @@ const fn note_and_details(kind: Kind) -> (&'static str, &'static [&'static str])
          than once)",
             &["due"],
         ),
-        // `heavy` is the factor by which swarm testing can multiply the scenario's amount of this fault.
         Kind::Faults => ("", &["key", "heavy"]),
         Kind::Keys => ("", &["for", "values", "meaning"]),
         _ => ("", &[]),
@@ -138,7 +134,6 @@ fn entry_json(kind: Kind, term: &Term) -> serde_json::Value {
         && let Some(point) = protection::coverage().into_iter().find(|point| point.id == term.name)
     {
         entry["due_in_1000_seeds"] = point.per_thousand_seeds.into();
-        // A point can have a separate required count under swarm testing, which turns some faults off.
         entry["due_in_1000_swarm_seeds"] =
             names::swarm_target(point.id).unwrap_or(point.per_thousand_seeds).into();
         entry["scenarios"] = point.scenarios.into();

@@ -1,9 +1,8 @@
 //! `groundhog merge`: combines the shards of a nightly run. A missing or killed shard makes the result
 //! incomplete.
 //!
-//! Each shard saves its results with a [`ShardSet`], which identifies the nightly run and the shards that the
-//! results cover. The command checks that the sets belong together, adds up the results, reruns failing seeds
-//! to write their reports, and prints one verdict.
+//! The command checks that the shards belong together, adds up the results, reruns failing seeds to write
+//! their reports, and prints one verdict.
 
 use crate::cli::nightly;
 use crate::runner::campaign::monitor::{Limits, Monitor};
@@ -49,8 +48,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
     }
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
-    // Claiming the folder locks it and archives the previous report. Do that before reading the shards, so
-    // that a merge that fails does not leave an old verdict in place.
+    // Claim the folder before reading the shards, so that a merge that fails does not leave an old verdict in
+    // place.
     let out = claim_folder(&arguments.out, /* resume_file */ None)?;
     // Unlike the check above, this one opens the history file, and needs the output folder to exist.
     history::check(arguments.history.as_deref(), &arguments.out)?;
@@ -72,7 +71,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let shard_set = ShardSet::join(&shard_sets)?;
     shard_sets.iter().try_for_each(|(shard_set, folder)| check_program(shard_set, folder))?;
 
-    // `spec` describes what the nightly run was asked to test.
     let targets = shard_set.spec.targets()?;
     let bugs = shard_set.spec.bugs.iter().map(|id| target::parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
     let monitor = Monitor::listen(arguments.limits)?;
@@ -105,7 +103,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             }
         }
         results.add_unfinished(missing_shards.into_iter(), shard_count, "is missing");
-        // Rerun the first failing seed of each cause, to write its report.
         results.write_failure_reports(&RunSettings::stopped_by(&monitor.stop), &monitor);
     });
     Ok(results.finish(monitor.reason().as_ref()))
@@ -114,7 +111,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 /// Rejects a shard that tested another external program than this call names. Failing seeds are run again for
 /// the report, which needs the same program.
 fn check_program(shard_set: &ShardSet, folder: &Path) -> Result<()> {
-    // The `-- COMMAND` part of this call, which is empty without an external program.
     let current_program = with_program(String::new());
     if shard_set.program == current_program {
         return Ok(());

@@ -161,7 +161,6 @@ pub fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|panic| {
         text::err(format_args!("error: internal error in groundhog, please report it: {panic}\n"));
     }));
-    // Register the captions of the built-in protections' events.
     #[cfg(feature = "builtin")]
     crate::builtin::register();
     let matches = parse_arguments();
@@ -169,7 +168,7 @@ pub fn main() -> ExitCode {
     invocation::record(Cli::command(), matches.clone());
     let command = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command;
     // Set the time limit for shrinking, and prepare the external program if there is one. Both apply to the
-    // whole process. `Exit::Wrong` is exit code 2, for invalid arguments or input.
+    // whole process.
     if let Err(error) = options::apply_shrink_time(&matches).and_then(|()| exec::install(&matches)) {
         text::err(format_args!("error: {error}\n"));
         return Exit::Wrong.code().into();
@@ -240,8 +239,7 @@ fn print_introduction() -> Result<Exit> {
 fn print_completions(shell: Shell) -> Result<Exit> {
     let mut script = Vec::new();
     let cli = Cli::command();
-    // Rebuild the command from `invocation::subcommands`, which omits the hidden subcommands, so that the
-    // script does not offer them.
+    // Rebuild the command without the hidden subcommands, so that the script does not offer them.
     let mut command = clap::Command::new("groundhog")
         .args(cli.get_arguments().cloned())
         .subcommands(invocation::subcommands().cloned());

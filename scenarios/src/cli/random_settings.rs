@@ -1,7 +1,4 @@
 //! `groundhog random-settings`, and the same runs as a phase of `groundhog nightly`.
-//!
-//! Each seed selects a scenario and random legal values for some of its keys. [`RandomRuns`] generates and
-//! executes the runs, and a [`RandomTally`] counts their results.
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::print_with_statistics;
@@ -53,7 +50,6 @@ pub struct Arguments {
     jobs: Jobs,
 }
 
-/// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     check_seed_range(arguments.from, arguments.runs)?;
     let targets = select_targets(arguments)?;
@@ -62,8 +58,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let lock_tally = || tally.lock().expect("counting does not panic");
     // Every run counts as not run until its result is recorded.
     lock_tally().not_run = arguments.runs;
-    // `finish` normally runs at the end of this function. If a run ignores a request to stop, the monitor
-    // calls `finish` itself and exits the process, so that the results so far are still printed.
+    // If a run ignores a request to stop, the monitor calls this, so that the results so far are still
+    // printed.
     let finish = || print_results(&lock_tally(), &monitor, arguments.json);
     let runs = RandomRuns {
         targets: &targets,
@@ -154,7 +150,6 @@ impl NightlyPhase {
     /// Executes this shard's runs, except those that `results` already has from an earlier round or attempt.
     pub fn run(self, results: &Results<'_>, monitor: &Monitor) {
         let Self { requested, first_seed, shard, jobs, deadline } = self;
-        // `with_random` locks the tally of the runs with random settings.
         let finished_runs = results.with_random(|tally| tally.runs);
         let indices = (0..requested.unwrap_or(DEFAULT_NIGHTLY_RUNS))
             .filter(|index| shard.contains_index(*index as usize));
@@ -172,13 +167,11 @@ impl NightlyPhase {
             deadline,
             monitor,
             on_forced_exit,
-            // If an external program is under test, a printed repeat command must include its arguments.
             command: |words| with_program(command(words)),
         };
         runs.run(seeds, |seed, _repeat_command, verdict| {
             results.with_random(|tally| tally.record(seed, verdict));
             progress.step(|| results.with_random(|tally| tally.failed_runs()));
-            // Save an interim summary.
             results.write_so_far();
         });
         progress.finish();

@@ -1,11 +1,7 @@
 //! `groundhog run`: generates and runs plans, and reports the results.
 //!
-//! A [`Target`] is a scenario or a fixed plan, and a [`Campaign`] runs seeds of several targets in parallel.
 //! [`main`] runs the regression cases (only for `all`) and then the seeds, checks the requirements, shrinks
 //! the failures and writes the reports.
-//!
-//! A [`Monitor`] stops the work on a signal or at a time or memory limit. If the work does not stop, the
-//! monitor calls `on_forced_exit` to report the results so far, and ends the process.
 //!
 //! There are two stop flags. The monitor's flag stops the whole command. The campaign's flag stops only the
 //! regression cases and the seeds. It is set together with the monitor's, and also when `--for` expires.
@@ -155,7 +151,6 @@ impl Arguments {
             bugs: self.plan_options.bug.clone(),
             jobs: self.jobs.threads(),
             run_settings: RunSettings { invariants, max_polls, plant, ..RunSettings::default() },
-            // `--check` checks the determinism of every seed.
             check_every: self.check.then_some(1),
         }
     }
@@ -177,7 +172,7 @@ impl Arguments {
     }
 }
 
-/// Whether a target is a shrunk plan. Such a plan names the invariant that it violates in `shows`.
+/// Whether a target is a shrunk plan.
 fn is_minimal_case(target: &Target) -> bool {
     matches!(&target.source, Source::Plan(plan) if plan.shows.is_some())
 }
@@ -218,14 +213,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // Without `--for`, the deadline is too far away to matter.
     let deadline = results.started + arguments.for_time.unwrap_or(YEAR);
     let campaign_stop = &campaign.run_settings.stop;
-    // Returns the reason if the monitor cut the runs short.
     let run_all = || {
         if let Some(corpus) = &corpus {
             // Regression cases ignore the other options.
             let run_settings = RunSettings::stopped_by(campaign_stop);
             results.add_corpus(corpus::check_all(corpus, campaign.jobs, &run_settings, || {}));
         }
-        // A target's share is how many of every 1,000 seeds it runs.
         let runs = seeds.runs(campaign.shares());
         let cut_short = campaign.run(runs, &results.tally, &monitor, || {
             progress.step(|| results.tally().failed_runs());
@@ -234,8 +227,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         progress.finish();
         if cut_short { monitor.reason() } else { None }
     };
-    // `run_until` sets the campaign's flag at the deadline. `enforce_limits` watches for signals and the
-    // other limits.
     let stop_reason = monitor.enforce_limits(&on_forced_exit, || {
         monitor.run_until(deadline, campaign_stop, &on_forced_exit, run_all)
     });
@@ -281,9 +272,7 @@ pub fn failures_of_run(
     describe: impl Fn(Failure, &causes::Cause) -> Failure,
 ) -> Vec<Failure> {
     let mut tally = Tally::new(std::iter::once(plan.scenario.as_str()), /* keep_single_run */ false);
-    // The tally has one target, with index 0. The run was not checked for determinism.
-    let determinism_failure = None;
-    tally.add(0, plan.clone(), Ok((outcome.clone(), determinism_failure)));
+    tally.add(0, plan.clone(), Ok((outcome.clone(), None)));
     let causes = causes::group_by_cause(&tally.by_target, plan.shows.as_deref());
     let violations =
         causes.iter().map(|cause| describe(failures::violation_failure(&cause.violation, repeat), cause));

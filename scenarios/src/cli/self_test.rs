@@ -1,14 +1,7 @@
 //! `groundhog self-test`: checks that each injected bug is detected.
 //!
-//! Each bug is expected to violate one *outcome* invariant, which uses only what the simulator observes. Some
-//! must also violate a *mechanism* invariant, which also reads the engine's reports.
-//!
-//! A *search* runs consecutive seeds of the bug's scenario until these expected invariants are violated. A
-//! bug passes if every search detects it, the same seeds pass without the bug, and a failing seed can be
+//! A bug passes if every search detects it, the same seeds pass without the bug, and a failing seed can be
 //! shrunk.
-//!
-//! A [`Case`] is the result for one bug, not a minimal case. It has one *trial* for each expected invariant,
-//! which lists how many seeds each search needed to violate it.
 
 use crate::runner::campaign::monitor::run_with_watcher;
 use crate::runner::campaign::{pool, signals};
@@ -87,7 +80,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     signals::listen()?;
     let began = Instant::now();
     let width = text::width();
-    // Runs if the process has to exit before the tests have stopped.
     let on_forced_exit = || print_failures(&[interrupted("before completion")], json);
     let jobs = arguments.jobs.threads();
     let folder = arguments.out.as_deref().map(|out| claim_folder(out, /* resume_file */ None)).transpose()?;
@@ -165,11 +157,8 @@ pub fn check_all(
         config.stop.fetch_or(is_interrupted, Ordering::Relaxed);
         is_interrupted
     };
-    // A watcher thread calls `poll_stop` while the tests run, and forces an exit if they are still running
-    // `GRACE` after an interrupt.
     run_with_watcher(GRACE, poll_stop, config.on_forced_exit, || {
         let pending_bugs = bugs.iter().take_while(|_| !config.is_stopped());
-        // Remembers the runs without a bug, which bugs of the same scenario share.
         let controls = Controls::default();
         let test = |_, bug: &&Bug| test_bug(**bug, config, &controls);
         pool::run(config.jobs, pending_bugs, test, |_, case| match case {

@@ -3,8 +3,6 @@
 //! It runs the plan once to choose the invariant, shrinks the plan for as long as that invariant stays
 //! violated, and writes the minimal case and its timeline. The violation is then reported as a failure, so
 //! success has exit code 1.
-//!
-//! A [`Cut`] is the reason why a run was stopped early, such as its poll limit.
 
 use crate::runner::campaign::signals;
 use crate::runner::diagnosis;
@@ -77,7 +75,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
     let time = arguments.for_time.unwrap_or_else(shrinking::time_limit);
     let budget = Budget { time, max_polls: *max_polls, ..arguments.jobs.budget() };
-    // This is called just before the process exits, if a run ignores the request to stop.
     let on_forced_exit = || {
         text::err("error: a candidate run hangs and cannot be stopped; nothing was written\n");
         Exit::Incomplete
@@ -92,7 +89,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         Ok(minimal_case) => minimal_case,
         Err(ShrinkError::Cut(cut)) => return report_stopped_run(&cut),
         Err(ShrinkError::Run(error)) => return Err(error.into()),
-        // The run above violated the invariant, so `NotBroken` (no violation) also shows nondeterminism.
+        // The run above violated the invariant, so `NotBroken` also shows nondeterminism.
         Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
             let failure =
                 shrinking::flaky_failure(&error).repeat(with_program(command(["run", path, "--check"])));
@@ -123,8 +120,7 @@ fn write_and_report(
     let written_path = write_errors.record(write_result).map(|()| file.display().to_string());
     let repeat = with_program(command(["replay", written_path.as_deref().unwrap_or(path)]));
     let mut failure = violation_failure(&minimal_case.shrunk.violation, repeat);
-    // For an external program, add a diagnosis: the data that it lost before the violation. `details` runs
-    // the plan again to get one, unless the explanation already has it.
+    // For an external program, add the data that it lost before the violation.
     let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
     failure.details.extend(diagnosis::details(
         &minimal_case.shrunk.plan,
@@ -177,7 +173,6 @@ fn choose_invariant(arguments: &Arguments, plan: &Plan, outcome: &Outcome) -> Re
         return find_violated(requested)
             .ok_or_else(|| format!("{path} does not violate {requested} in this build"));
     }
-    // `shows` is the invariant that the plan was saved to demonstrate.
     let chosen = plan.shows.as_ref().and_then(find_violated).or_else(|| violated().next());
     chosen.ok_or_else(|| format!("{path} violates no invariant in this build: there is nothing to shrink"))
 }

@@ -1,8 +1,5 @@
 //! Reads plans of format 1, which kept their invariant in a side file: `NAME.toml` for a regression case, and
 //! the first line of `NAME.txt` for a minimal case.
-//!
-//! The current format stores the invariant in the plan's `shows` field, and the date and reason of a
-//! regression case in its `regression` field.
 
 use crate::support::target::{self, error_with_path};
 use groundhog_reports::input::{locate, read_text, without_gz};

@@ -1,6 +1,6 @@
 //! The work that a nightly run had no time for.
 //!
-//! A nightly run consists of *phases*, each of which works through a list of named items within a time limit.
+//! A nightly run consists of phases, each of which works through a list of named items within a time limit.
 //! The next run starts each phase with the items that were skipped.
 
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,4 @@
 //! Finds the baseline of a scenario: in the folder that the user named, or else among the built-in ones.
-//!
-//! A baseline holds the approved metrics of a scenario's first seeds, and is stored as a [`Measured`].
 
 use crate::support::Result;
 use crate::support::registration::REGISTERED;
@@ -24,7 +22,6 @@ impl Baselines {
     /// # Errors
     /// If `folder` is unreadable or holds something other than baselines.
     pub fn load(folder: Option<&Path>) -> Result<Self> {
-        // `measured` reads every baseline in a folder. Each has one fingerprint for each seed that it lists.
         let named = folder.map(measured).transpose()?;
         for baseline in named.iter().flatten() {
             // The metric `seeds` is the number of seeds that ran, which can exceed the number listed.
@@ -51,7 +48,7 @@ impl Baselines {
     }
 
     /// The baseline of `target`, preferring the named folder. Built-in baselines apply only to unmodified
-    /// (`pristine`) catalogue scenarios, not to a file that shares the name of one.
+    /// catalogue scenarios, not to a file that shares the name of one.
     pub fn for_target(&self, target: &Target) -> Option<&Measured> {
         let built_in = if target.pristine { &self.built_in[..] } else { &[] };
         self.named

@@ -1,7 +1,4 @@
-//! Explains *aborted* runs, which ended without an outcome, and failures of an external program.
-//!
-//! An external program is one that runs under `groundhog exec`. Its [`Diagnosis`] lists the crashes before a
-//! violation, the unflushed writes that they lost, and the program's standard error. This module turns that
+//! Explains aborted runs, which ended without an outcome, and turns the [`Diagnosis`] of an external program
 //! into the labelled lines of a [`Failure`].
 
 use crate::support::external;

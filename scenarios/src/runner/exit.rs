@@ -2,8 +2,7 @@
 //! failures and write errors.
 //!
 //! The *failure block* is the list of failures at the end of a command's output. The exit status is that of
-//! the most severe failure. `Exit::Broken` marks a violated invariant, and `Exit::Wrong` invalid input or a
-//! file that could not be written.
+//! the most severe failure.
 
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason, run_with_watcher};
 use crate::support::Result;
@@ -42,8 +41,7 @@ pub fn print_with_statistics(failures: &[Failure], json: bool, print_statistics:
         for (index, violation) in violations.iter().rev().enumerate() {
             text::out(&(block(std::slice::from_ref(violation), text::width(), text::colour()) + "\n"));
             let is_worst = index == 0;
-            // `story` is the sequence diagram of the violation, and `picture` renders it as text. It is left
-            // out if its columns are too wide for the output.
+            // The diagram is left out if its columns are too wide for the output.
             if is_worst
                 && let Some(diagram) = &violation.story
                 && fits(diagram, text::width())
@@ -110,8 +108,7 @@ pub fn exit_on_interrupt_within<T>(
         print_failures(&[failure.repeat(repeat)], has_json_option)
     };
     // There are no partial results to wait for, so exit as soon as the monitor asks to stop.
-    let no_grace = Duration::ZERO;
-    Ok(run_with_watcher(no_grace, || monitor.poll_stop(), &on_forced_exit, work))
+    Ok(run_with_watcher(Duration::ZERO, || monitor.poll_stop(), &on_forced_exit, work))
 }
 
 /// Whether `folder` is inside `out`, and so would be archived with it.

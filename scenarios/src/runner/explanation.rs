@@ -1,10 +1,9 @@
 //! Explains a violation with the plan in words, its cause, and a sequence diagram. The plan is run once more
 //! to collect these.
 //!
-//! The *subject* of a violation is the state that it concerns, such as a record on disk. The cause is what
-//! faults did to the subject ([`FaultEffects`]), or else a list of the faults that came before the violation.
-//! For an external program, an `Investigation` follows the run, and its `Diagnosis` can give a more precise
-//! cause.
+//! The cause is what faults did to the subject of the violation ([`FaultEffects`]), or else a list of the
+//! faults that came before the violation. For an external program, an `Investigation` follows the run, and
+//! its `Diagnosis` can give a more precise cause.
 
 use crate::runner::{diagnosis, timeline};
 use crate::support::simulate::{RunSettings, gather_explained};
@@ -49,9 +48,7 @@ impl Gathered {
         if let Some(investigation) = &mut self.investigation {
             investigation.follow(line);
         }
-        // An explanation does not filter events.
-        let matches_filter = true;
-        self.diagram.take(line, matches_filter);
+        self.diagram.take(line, true);
         if let Some(label) = unplanned_fault(line.event) {
             self.unplanned.entry(label).or_insert(line.at);
         }
@@ -112,10 +109,8 @@ impl Explanation {
         let description = describe(violation);
 
         let timeline = diagram.timeline(&outcome, TEXT_COLUMNS);
-        // Only a minimal case names the invariant that it violates, in `shows`.
         let is_minimal_case = plan.shows.is_some();
-        // `story` is the sequence diagram, and `planned` is its description of the plan. That is empty for a
-        // long plan, but a minimal case is always described.
+        // The diagram does not describe a long plan, but a minimal case is always described.
         let mut sentences = timeline.story().planned.clone();
         if sentences.is_empty() && is_minimal_case {
             sentences = plan.sentences();
@@ -154,7 +149,6 @@ impl Explanation {
         }
         details.extend(failure.details);
         Failure {
-            // `saw` is the failure's description, and `story` is its sequence diagram.
             saw: self.description.clone(),
             details,
             story: Some(self.timeline.story().clone()),
@@ -163,8 +157,8 @@ impl Explanation {
     }
 }
 
-/// Adds the explanation of `failure`, which is a violation in `plan` and names its invariant in `what`. The
-/// files that a crash left to an external program are kept below `folder`.
+/// Adds the explanation of `failure`, which is a violation in `plan`. The files that a crash left to an
+/// external program are kept below `folder`.
 pub fn explained(
     mut failure: Failure,
     plan: &Plan,

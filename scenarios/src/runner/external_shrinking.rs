@@ -8,9 +8,6 @@
 //! If the shrunk plan fails in fewer than half of its runs, a second attempt starts from the original plan
 //! and accepts only candidates that fail several times in a row. The attempt whose result fails more often
 //! wins.
-//!
-//! The shrinker proposes *candidates*, which are simpler variants of the plan, and a [`Runner`] runs them. In
-//! a [`CandidateResult`], `broken` is the violation, and `cut` is the reason why the run ended early.
 
 use crate::runner::campaign::signals;
 use crate::support::simulate::{RunSettings, gather};
@@ -83,8 +80,7 @@ pub fn shrink(
         shrink_observed(plan, invariant, runner, observed.clone()).ok_or_else(not_violated)?;
     let first_reproduction = measure_reproduction(&mut first_attempt, run_settings)?;
     // A candidate can fail by luck, which leads the first attempt to plans that rarely fail. The second
-    // attempt avoids that, but is futile without time left. `one_minimal` is true if an attempt ran until
-    // nothing more could be removed.
+    // attempt avoids that, but is futile without time left.
     let ran_out_of_time = !first_attempt.one_minimal;
     if !first_reproduction.is_rare() || ran_out_of_time {
         return Ok((first_attempt, first_reproduction));
@@ -120,8 +116,7 @@ fn observe_failure(
 /// `shrunk`.
 fn measure_reproduction(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Result<Reproduction, RunError> {
     let mut reproduction = Reproduction::default();
-    // If the time ran out before the plan got any smaller, there is no result to measure. `from` and `to` are
-    // its sizes before and after shrinking.
+    // If the time ran out before the plan got any smaller, there is no result to measure.
     let is_same_size = shrunk.from == shrunk.to;
     let ran_out_of_time = !shrunk.one_minimal;
     if is_same_size && ran_out_of_time {
@@ -196,7 +191,6 @@ impl Runner for RetryingRunner<'_> {
         self.inner.run(invariant, plan)
     }
 
-    /// Reports progress.
     fn at(&mut self, smallest: Size, runs: u64) {
         self.inner.at(smallest, runs);
     }

@@ -97,9 +97,8 @@ impl Incident {
     }
 
     fn target(&self) -> Result<Target> {
-        let no_settings = &[];
         // The name of a scenario or plan matches exactly one target.
-        Ok(target::find(&self.target, no_settings)?.remove(0))
+        Ok(target::find(&self.target, &[])?.remove(0))
     }
 
     /// Simulates the incident. Returns each metric's description, and its values with and without the bug.

@@ -1,7 +1,6 @@
 //! Command-line options that several commands share, and the checks of their values.
 //!
-//! The doc comments of the `clap` fields are help text. A *target* is a scenario or a fixed plan, with the
-//! settings applied.
+//! The doc comments of the `clap` fields are help text.
 
 use crate::runner::shrinking::{self, Budget};
 use crate::support::Result;
@@ -130,7 +129,6 @@ impl PlanOptions {
     /// Rejects an invalid plan, naming the responsible setting if there is one. For an unmodified catalogue
     /// scenario, the run reports an internal error instead.
     pub fn check(&self, target: &Target, seed: u64) -> Result<()> {
-        // A `pristine` target is a catalogue scenario without any changed setting.
         let is_unmodified = target.pristine && !target.swarm;
         if is_unmodified {
             return Ok(());

@@ -1,11 +1,8 @@
 //! Tests whether one injected bug is detected.
 //!
-//! A *search* runs consecutive seeds with the bug enabled. Every search must violate the bug's *outcome
-//! invariant*, which reads only observed events and the disk. If the bug has a *mechanism invariant*, which
-//! may also read the engine's own reports, every search must violate that too. As a control, the same seeds
-//! must pass without the bug.
-//!
-//! The result for one bug is a `Case`, which has a `Trial` for each of those invariants.
+//! A *search* runs consecutive seeds with the bug enabled. Every search must violate the bug's outcome
+//! invariant, and its mechanism invariant if it has one. As a control, the same seeds must pass without the
+//! bug.
 
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::shrinking::{self, Budget};
@@ -152,7 +149,6 @@ pub struct SelfTestConfig<'a> {
 }
 
 impl SelfTestConfig<'_> {
-    /// Whether a stop has been requested.
     pub fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
@@ -185,7 +181,6 @@ impl Controls {
 pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> Result<Option<Case>> {
     let started = Instant::now();
     let scenario = scenario_of(bug)?;
-    // The target generates the scenario's plans. A scenario's name matches exactly one target.
     let target = target::with_swarm(target::find(scenario, &[])?, config.swarm)?.remove(0);
     let trial = |invariant| Trial { invariant, seeds: Vec::new() };
     let (outcome_invariant, mechanism_invariant) = detected_by(bug);
@@ -332,7 +327,6 @@ mod tests {
         let always = || trial("outcome", &[Some(1), Some(2)]);
         let partly = || trial("outcome", &[Some(1), None]);
         let never = || trial("mechanism", &[None, None]);
-        // The arguments of `case` are the outcome trial, the mechanism trial and all violated invariants.
         for (case, is_detected, has_no_other_violation) in [
             (case(always(), None, &["outcome"]), true, true),
             (case(always(), None, &["outcome", "other"]), true, false),

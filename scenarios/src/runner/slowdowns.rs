@@ -1,8 +1,7 @@
 //! Repeats the seeds of baselines and reports metrics that exceed their thresholds.
 //!
-//! A baseline ([`Measured`]) holds the approved metrics of a scenario's first seeds. [`baseline_seeds`]
-//! lists those seeds, [`measure`] runs them, and [`judge`] compares the results with the baselines. A
-//! *target* is a scenario with its settings; it is `pristine` if it is an unmodified catalogue scenario.
+//! [`baseline_seeds`] lists the seeds, [`measure`] runs them, and [`judge`] compares the results with the
+//! baselines.
 
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::Campaign;
@@ -45,27 +44,19 @@ pub fn measure(
     monitor: &Monitor,
 ) -> Measurements {
     let by_target = run_seeds(targets, work, jobs, run_settings, monitor);
-    // `with_program` appends the external program under test, if any, to a suggested command.
     let repeat = |target: usize, seed: u64| {
         with_program(command(["run", &targets[target].argument, "--seed", &seed.to_string()]))
     };
     let mut measurements = Measurements { finished: Vec::new(), failures: Vec::new() };
-    let preferred_invariant = None;
-    for cause in causes::group_by_cause(&by_target, preferred_invariant) {
+    for cause in causes::group_by_cause(&by_target, None) {
         measurements
             .failures
             .push(failures::violation_failure(&cause.violation, repeat(cause.target, cause.seed)));
     }
     for (index, seeds) in work {
         let target_results = &by_target[*index];
-        let omit_stopped_runs = true;
         let repeat_seed = |seed: u64| repeat(*index, seed);
-        measurements.failures.extend(failures::target_failures(
-            target_results,
-            omit_stopped_runs,
-            &repeat_seed,
-        ));
-        // `cuts` holds the runs that were stopped early.
+        measurements.failures.extend(failures::target_failures(target_results, true, &repeat_seed));
         let all_seeds_finished =
             target_results.totals.seeds == seeds.len() as u64 && target_results.totals.cuts.is_empty();
         if all_seeds_finished {
@@ -83,8 +74,7 @@ fn run_seeds(
     run_settings: &RunSettings,
     monitor: &Monitor,
 ) -> Vec<TargetResults> {
-    // A nightly run replaces Ed25519 with the faster keyed hash in most seeds. `ed25519_one_in: None` turns
-    // that off, so that each seed has the signatures that the scenario specifies.
+    // Unlike in the rest of a nightly run, each seed has the signatures that its scenario specifies.
     let plain_targets = targets
         .iter()
         .map(|target| Target { swarm: false, ed25519_one_in: None, ..target.clone() })
@@ -94,20 +84,16 @@ fn run_seeds(
         bugs: Vec::new(),
         jobs,
         run_settings: run_settings.clone(),
-        // No seed is run again to check determinism.
         check_every: None,
     };
-    let keep_single_run = false;
-    let mut tally = Tally::new(targets.iter().map(Target::scenario_name), keep_single_run);
+    let mut tally = Tally::new(targets.iter().map(Target::scenario_name), false);
     // A resumable tally does not count an interrupted run as finished. Its metrics would be partial.
     tally.is_resumable = true;
     let tally = Mutex::new(tally);
     let runs: Vec<(u64, usize)> =
         work.iter().flat_map(|(target, seeds)| seeds.iter().map(|seed| (*seed, *target))).collect();
     let progress = Progress::new(Some(runs.len() as u64), "baseline seeds");
-    // The progress line shows no count of failures.
-    let count_failures = || 0;
-    campaign.run(runs.into_iter(), &tally, monitor, || progress.step(count_failures));
+    campaign.run(runs.into_iter(), &tally, monitor, || progress.step(|| 0));
     progress.finish();
     tally.into_inner().expect("the tally's holders do not panic").by_target
 }
@@ -149,7 +135,6 @@ pub fn baseline_seeds(
         ));
     }
     with_baseline.sort_by_key(|(_, baseline)| baseline.number("events"));
-    // A baseline has one fingerprint for each of its seeds.
     let seeds =
         |(index, baseline): (usize, &Measured)| (index, baseline.fingerprints.keys().copied().collect());
     let work = with_baseline.into_iter().map(seeds).collect();
@@ -167,7 +152,6 @@ fn report_missing(missing: &[&Target], baselines: &Baselines) -> Option<Failure>
         text::err(format_args!("note: {description}, so slowdowns there go unnoticed; see --baselines\n"));
         return None;
     }
-    // `keep` is the command that the failure suggests for accepting the result.
     Some(Failure {
         keep: Some(update_command(missing)),
         ..Failure::new(Exit::NothingChecked, PART, description)

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// Either an *accepted cost*, which is a drawback that a protection has by design, or a defect that is not
+/// Either an accepted cost, which is a drawback that a protection has by design, or a defect that is not
 /// simulated.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -15,7 +15,6 @@ pub struct Behaviour {
     pub name: String,
     /// The name in earlier releases. `explain` accepts it, and `list --json` prints it.
     pub released_id: Option<String>,
-    /// The description.
     pub about: String,
     /// The scenario that demonstrates an accepted cost.
     scenario: Option<String>,
@@ -44,7 +43,6 @@ impl Behaviour {
 pub fn all() -> &'static [Behaviour] {
     static FILE: LazyLock<BTreeMap<String, Vec<Behaviour>>> =
         LazyLock::new(|| toml::from_str(include_str!("behaviours.toml")).expect("a test parses this file"));
-    // `REGISTERED` is set if the command tests a third party's protection or an external program.
     if REGISTERED.get().is_some() { &[] } else { &FILE["behaviour"] }
 }
 
@@ -72,7 +70,6 @@ mod tests {
 
     #[test]
     fn a_scenario_demonstrates_each_non_guarantee() {
-        // A non-guarantee is something that a protection explicitly does not promise.
         let shown = all().iter().filter(|behaviour| behaviour.scenario.is_some());
         let names: Vec<_> =
             shown.filter_map(|behaviour| behaviour.name.strip_prefix("non-guarantee/")).collect();

@@ -1,7 +1,6 @@
 //! The scenarios, plans and sizing questions that are compiled into the command.
 //!
-//! A third-party command, in which [`REGISTERED`] is set, has its own scenarios instead, and no plans or
-//! questions.
+//! A third-party command has its own scenarios instead, and no plans or questions.
 
 use crate::support::registration::REGISTERED;
 use groundhog_engine::bugs::Bug;

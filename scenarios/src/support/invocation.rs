@@ -129,8 +129,7 @@ mod tests {
             "\"",
             "\\",
         ] {
-            let keep_colours = false;
-            let printed = escape(&quote(word), keep_colours);
+            let printed = escape(&quote(word), false);
             let output = std::process::Command::new("sh")
                 .args(["-c", &format!("printf %s {printed}")])
                 .output()

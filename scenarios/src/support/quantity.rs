@@ -284,7 +284,6 @@ mod tests {
                 assert!((value as f64).partial_cmp(&expected).is_some_and(|order| order.is_eq()));
             }
             let units = [Unit::CountPerSecond, Unit::BytesPerSecond, Unit::Time(1), Unit::Fraction(1)];
-            // Tell the fuzzer whether any parser accepted the text.
             units.map(|unit| unit.parse(text)).iter().any(Result::is_ok)
         });
     }

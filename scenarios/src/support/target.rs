@@ -67,8 +67,8 @@ impl Target {
     pub fn replaces_ed25519(&self, seed: u64) -> bool {
         let (Some(one_in), Some(scenario)) = (self.ed25519_one_in, self.as_scenario()) else { return false };
         let may_use_ed25519 = scenario.crypto.iter().any(|(crypto, _)| *crypto == Crypto::Ed25519);
-        // Use a random stream (`Dice`) derived from the seed, instead of `seed % one_in`. A scenario may run
-        // only every Nth seed, and then none of its seeds might be a multiple of `one_in`.
+        // Use a random stream derived from the seed, instead of `seed % one_in`. A scenario may run only
+        // every Nth seed, and then none of its seeds might be a multiple of `one_in`.
         let keeps_ed25519 = || Dice::new(seed, "keeps ed25519", 0).below(one_in.get()) == 0;
         may_use_ed25519 && !keeps_ed25519()
     }
@@ -144,7 +144,6 @@ pub fn error_with_path(path: &Path) -> impl Fn(std::io::Error) -> String {
 
 /// Parses the id of an invariant.
 pub fn parse_invariant(id: &str) -> Result<String, String> {
-    // Translate an id that an earlier release used.
     let id = compat::invariant(id);
     let ids = || protection::invariants().into_iter().map(|invariant| invariant.id);
     ids()
@@ -190,7 +189,6 @@ pub fn read_plan(name: &str) -> Result<Plan, String> {
 /// path, or `all`. Only `all` gives several targets.
 pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     let scenarios = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name);
-    // A sizing question is a shipped scenario with a `[question]` section. `all` leaves these out.
     let sizing_questions = questions().iter().filter(|entry| entry.name == name);
     let mut targets = Vec::new();
     for entry in scenarios.chain(sizing_questions) {

@@ -1,7 +1,4 @@
 //! The output, exit codes and cleanup of `groundhog bench admissions`, using very short measurements.
-//!
-//! The command runs the streams engine on the real disk. With `--kill`, it kills and restarts the engine in
-//! each round, and checks that nothing is admitted or signed twice.
 
 use crate::common::{command, exit, stderr, stdout, stdout_json};
 use serde_json::Value;
@@ -56,7 +53,6 @@ fn json_counts_are_consistent() {
         let admissions = number(&row["admissions"]);
         let batches = number(&row["batches"]);
         assert!(admissions > 0 && batches > 0, "{row}");
-        // A transition is a change of state that a batch commits.
         assert_eq!(number(&row["transitions"]), admissions, "each admission waits for one batch: {row}");
         assert!(number(&row["latency_ns"]["max"]) > 1_000, "{row}");
         // `raw` is the same disk's rate without the engine.

@@ -1,7 +1,4 @@
 //! The gauges of the streams protection's buffers report real occupancy.
-//!
-//! A gauge is the peak use of a limit. A JSON summary has it under `figures.NAME.limit`, as the peak (`most`)
-//! and the `limit`.
 
 use crate::common::{groundhog, stdout_json};
 

@@ -1,7 +1,7 @@
 //! Generated crashes really happen, mostly at the points that they wait for, and are followed by replays.
 //!
-//! A planned crash may wait for a trigger, such as a step of a commit. It *strikes* when the trigger occurs,
-//! or otherwise at its deadline, `until_us`.
+//! A planned crash may wait for a trigger, such as a step of a commit. It strikes when the trigger occurs, or
+//! otherwise at its deadline, `until_us`.
 
 use crate::common::{groundhog, groundhog_in, stdout, stdout_json};
 use groundhog_sim::outcome::Outcome;

@@ -1,9 +1,8 @@
 //! Tests the determinism check (`--check`), which repeats a run in a second process and compares the two.
 //!
-//! A *plant* (`--plant`) is nondeterminism that is injected on purpose. Plants named `-before` use a value
-//! from before the run started, and those named `-inside` act within the simulation. The check must detect
-//! and locate a divergence; its report labels the two processes `here` and `there`. The environment,
-//! reporting options and other runs must not affect a run.
+//! The kinds of `--plant` named `-before` use a value from before the run started, and those named `-inside`
+//! act within the simulation. The check must detect and locate a divergence; its report labels the two
+//! processes `here` and `there`. The environment, reporting options and other runs must not affect a run.
 
 use crate::common::{
     command, exit, failure_block, fingerprint, groundhog, labelled_value, run_in_shell, stderr, stdout,

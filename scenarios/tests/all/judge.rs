@@ -1,7 +1,6 @@
 //! `groundhog judge` runs a node's log through each protection's engine, and answers every record.
 //!
-//! A log has one JSON record per line, whose `do` field is the action; `docs/judge.md` lists them. The tests
-//! compare answers in the compact form of [`answers`], such as `line:3,verdict:accept`.
+//! The tests compare answers in the compact form of [`answers`], such as `line:3,verdict:accept`.
 
 use crate::common::{command, exit, stderr, stdout};
 use std::io::Write;
@@ -230,7 +229,7 @@ fn admit(at_ms: u64, sequence: u64, digest: &str, extra_fields: &str) -> String 
 fn streams_admit_what_is_new_and_remember_it_through_a_power_loss() {
     let alice_stream = r#""origin": "alice", "destination": "me", "class": "e2e""#;
     let steps = [
-        // `admit` takes the time, the sequence number and the digest. A peer must connect first.
+        // A peer must connect first.
         (admit(1_000, 7, "a", ""), "refused,reason:not-connected"),
         (record(1_000, r#""connect", "peer": "alice""#), "done"),
         (admit(1_000, 7, "a", ""), "first,dispatch:true"),
@@ -331,7 +330,7 @@ fn timers_that_fired_between_two_records_are_reported_with_the_second() {
     assert_eq!(answers(&judge(&["receipts"], log)), expected);
 }
 
-/// No rejection here is `scored`, which means that none counts against the sender.
+/// No rejection here counts against the sender.
 #[test]
 fn a_guard_rejects_replays_across_restarts_and_blames_no_peer_for_its_own_disk() {
     const START_MS: u64 = 1_000_000;

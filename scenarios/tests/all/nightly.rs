@@ -16,7 +16,6 @@ use std::time::Duration;
 
 const NIGHTLY: &[&str] = &["nightly", "--from", "5", "--jobs", "2"];
 
-/// Reads `summary.json` in `folder`.
 fn read_summary(folder: &Path) -> Value {
     let text = std::fs::read(folder.join("summary.json")).expect("a summary");
     serde_json::from_slice(&text).expect("JSON")
@@ -102,7 +101,7 @@ fn a_failing_regression_case_fails_and_running_out_of_time_is_incomplete() {
     let summary = read_summary(&folder.path().join("out/nightly"));
     assert_eq!(summary["parts"][0]["verdict"], "FAILED", "{summary:#}");
     let built_in = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")).expect("a folder");
-    // `of` is the number of cases: the built-in ones and the failing one.
+    // The built-in cases and the failing one.
     assert_eq!(summary["parts"][0]["of"], built_in.count() + 1);
 
     // A second run in the same folder has no time to check anything.
@@ -281,7 +280,7 @@ fn assert_history_command_shows_the_failure(folder: &Path) {
 
 /// `shard_1` and `shard_3` are the output folders of two out of four shards.
 fn assert_bad_merges_are_reported(folder: &Path, shard_1: &str, shard_3: &str) {
-    // A missing shard must not count as a shard that passed. A failure's description is in `saw`.
+    // A missing shard must not count as a shard that passed.
     let summary = stdout_json(&groundhog_in(folder, &["merge", shard_1, shard_3, "--json"]));
     let failures = summary["failures"].as_array().expect("failures");
     for shard in [2, 4] {

@@ -57,7 +57,7 @@ fn a_slowdown_fails_until_the_printed_command_accepts_it() {
     let nightly = "nightly mine --seeds 1 --from 0 --baselines kept";
     assert_exit(&run_line(folder, nightly), exit::SUCCESS, "baselines               PASSED           1 of 1");
 
-    // Flushes become ten times as slow. The output's `keep` line is a command that updates the baseline.
+    // Flushes become ten times as slow.
     write_scenario(folder, "a", 10 * FAST_FLUSH_US);
     let text = assert_exit(&run_line(folder, nightly), exit::METRIC_MISSED, "FAILED   slowdown");
     assert_exit(&run_in_shell_at(folder, repeat_command(&text)), exit::METRIC_MISSED, "a latency ");

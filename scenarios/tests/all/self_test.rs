@@ -29,9 +29,8 @@ fn shrunk_size(case: &Value) -> u64 {
 
 /// Runs the self-test from `starts` starting seeds, and returns its result for each bug.
 ///
-/// A bug has an `outcome` invariant, which checks the harm that it does, and may have a `mechanism`
-/// invariant, which checks its cause. Asserts that each detected the bug within 200 seeds of every start, and
-/// that nothing was violated without the bug.
+/// Asserts that each bug's outcome invariant, and any mechanism invariant, detected it within 200 seeds of
+/// every start, and that nothing was violated without the bug.
 fn assert_detected(bugs: &[&str], starts: usize, options: &[&str]) -> Vec<Value> {
     let start_count = starts.to_string();
     let output = groundhog(&[&["self-test", "--json", "--starts", &start_count], bugs, options].concat());

@@ -58,7 +58,6 @@ fn a_failure_shrinks_to_a_small_plan_that_the_repeat_command_reproduces() {
     let file_stem = invariant.rsplit('/').next().expect("a name");
     let minimal = read_plan(&run_folder.join(file_stem).with_extension("json"));
     assert!(plan_size(&minimal) <= 5 && minimal["nodes"].as_array().is_some_and(|nodes| nodes.len() <= 3));
-    // `shows` records the invariant that a minimal case violates.
     assert_eq!(minimal["shows"], invariant);
     let diagram =
         std::fs::read_to_string(run_folder.join(file_stem).with_extension("txt")).expect("the diagram file");
@@ -122,7 +121,6 @@ fn the_shrunk_plan_is_written_next_to_its_input_and_is_the_same_for_any_job_coun
     assert_eq!(read("plan-shrunk.txt"), read("other/small.txt"));
     let result = stdout_json(&as_json);
     assert_eq!((&result["invariant"], &result["plan"]), (&invariant.into(), &"other/small.json".into()));
-    // `one_minimal` means that no single item can be removed. `words` describes each item of the plan.
     assert_eq!((&result["one_minimal"], &result["holds_without_bugs"]), (&true.into(), &true.into()));
     assert!(result["from"]["actions"].as_u64() > result["to"]["actions"].as_u64(), "{result}");
     assert_eq!(

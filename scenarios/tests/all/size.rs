@@ -1,8 +1,4 @@
 //! The two built-in experiments of `groundhog size`, with small settings: their answers and exit codes.
-//!
-//! `size slot-floor` measures how many streams a flood can open. Each connection slot is guaranteed a *floor*
-//! of streams, and all slots share a *pool* for more. `size custody` measures how many lost mails stall a
-//! stream, and for how long.
 
 use crate::common::{exit, groundhog, stderr, stdout, stdout_json};
 use serde_json::Value;

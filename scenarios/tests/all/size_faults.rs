@@ -1,10 +1,5 @@
 //! `groundhog size` with faults, bursts and random arrivals: its answers are on the safe side, or it gives
-//! none.
-//!
-//! A *search* varies one key, and runs a *trial* for each value that it tries. Its answer is `last_good`, the
-//! value nearest to the limit that meets the requirement; `first_bad` is the nearest that fails. A
-//! *confirmation* repeats the answer with more seeds and a longer run. In JSON, metrics of time are in
-//! nanoseconds.
+//! none. In JSON, metrics of time are in nanoseconds.
 
 use crate::common::{exit, groundhog, single_spaced, stderr, stdout, stdout_json};
 use serde_json::Value;

@@ -1,8 +1,5 @@
-//! Every sizing question in `questions/` gives the answer that its formula predicts.
-//!
-//! `groundhog size QUESTION` runs one *search* for each value of its `--by` key. A search varies another key
-//! and runs a *trial* for each value. Its answer is `last_good`, the value nearest to the limit that meets
-//! the requirement. Metrics of time are in nanoseconds.
+//! Every sizing question in `questions/` gives the answer that its formula predicts. In JSON, metrics of time
+//! are in nanoseconds.
 //!
 //! To stay quick, the expensive questions run only the values on either side of the expected answer.
 

@@ -1,7 +1,4 @@
 //! `groundhog size SCENARIO` and `run --require`, on a registry whose capacity is known exactly.
-//!
-//! A *search* varies one key, and runs a *trial* for each value that it tries. Its answer is `last_good`, the
-//! value nearest to the limit that meets the requirement; `first_bad` is the nearest that fails.
 
 use crate::common::{
     exit, groundhog_in, repeat_command, run_in_shell_at, single_spaced, stderr, stdout, stdout_json,

@@ -1,8 +1,5 @@
 //! `groundhog store list`, `check` and `clear`, on a store that the streams engine has written to the real
 //! disk.
-//!
-//! A store has one *record* file per stream, in the table `sender` or `receiver`. An empty *marker* file
-//! beside each record shows that it existed, so that its loss can be detected.
 
 use crate::common::{command, exit, repeat_command, run_in_shell, stderr, stdout, stdout_json};
 use groundhog_engine::host::disk::DiskPath;

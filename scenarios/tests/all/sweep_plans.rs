@@ -1,9 +1,8 @@
 //! The built-in plans for `groundhog sweep` reach their intended states, pass at every crash point, and
 //! detect injected bugs.
 //!
-//! A sweep reruns a plan with a crash at each possible point; `--depth 0` adds no second crash during
-//! recovery. In `retirement-batch`, node 1 retires three expired streams. In `custody-take`, node 0 holds
-//! mail in custody.
+//! In `retirement-batch`, node 1 retires three expired streams. In `custody-take`, node 0 holds mail in
+//! custody.
 
 use crate::common::{
     exit, failure_block, groundhog_in, repeat_command, run_in_shell_at, stderr, stdout, stdout_json,

@@ -1,8 +1,7 @@
 //! Steady traffic (the `traffic.*` keys), its metrics and the limit keys, checked against formulas.
 //!
 //! The tests change settings of the four `steady-*` scenarios. By default `steady-guard` and `steady-streams`
-//! send 100 messages a second, and `steady-receipts` sends 5. In the metrics, `most` is a peak, and a table's
-//! `rows` are by node.
+//! send 100 messages a second, and `steady-receipts` sends 5.
 
 use crate::common::{exit, groundhog_in, single_spaced, stderr, stdout, stdout_json};
 use serde_json::{Value, json};

@@ -419,7 +419,6 @@ fn no_streams_bug_is_hidden() {
     for (name, text) in read_folder("corpus") {
         let plan: Plan = serde_json::from_str(&text).expect("a plan");
         if is_streams(&plan) && !plan.bugs.is_empty() {
-            // A regression case has the invariant that it violates in `shows`.
             cases.push(Case { name, invariant: plan.shows.clone().expect("an invariant"), plan });
         }
     }

@@ -77,7 +77,6 @@ fn run_all_runs_every_scenario_and_regression_case_from_any_directory() {
     let scenarios = summary["scenarios"].as_array().expect("scenarios");
     assert!(scenarios.len() > 20 && scenarios.iter().all(|scenario| scenario["seeds"] == 1), "{summary:#}");
     // The regression cases are built in, so they run from any working directory.
-    // They are the summary's first part, in which `of` is their number.
     let cases = &summary["parts"][0];
     assert_eq!((&cases["what"], &cases["passed"]), (&"regression cases".into(), &cases["of"]), "{summary:#}");
     assert!(cases["of"].as_u64() > Some(50), "{summary:#}");

@@ -1,7 +1,7 @@
 //! Verdicts outside the shipped settings, and the evidence that reports give for them.
 //!
 //! This covers `groundhog random-settings`, runs that exceed a protection's guarantee, and the number of
-//! cases that each invariant checked or skipped. In JSON, a failure's description is in `saw`.
+//! cases that each invariant checked or skipped.
 
 use crate::common::{exit, groundhog_in, run_in_shell_at, single_spaced, stderr, stdout, stdout_json};
 use std::path::Path;

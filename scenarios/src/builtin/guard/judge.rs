@@ -1,7 +1,4 @@
 //! `groundhog judge guard`: runs the log of a real node through the guard engine.
-//!
-//! Each log record is parsed as a [`Line`] and applied to an engine on an in-memory disk. The engine's
-//! verdict becomes the record's [`Answer`].
 
 use crate::runner::judge::{Answer, Answering, Judge, Opening};
 use groundhog_engine::guard::limits::Limits;
@@ -55,7 +52,6 @@ pub enum Line {
     FailFlush {},
 }
 
-/// The store's directory on the in-memory disk.
 fn store_directory() -> DiskPath {
     DiskPath::new("guard")
 }
@@ -77,7 +73,6 @@ fn rejected(reason: &'static str) -> Answer {
 impl Judge for Guard {
     type Line = Line;
     type Config = Limits;
-    /// The field of a log record that identifies the sender.
     const ORIGIN: &'static str = "from";
 
     fn open(machine: &Arc<MemoryMachine>, name: &str, limits: &Limits) -> Opening<Self> {
@@ -98,7 +93,6 @@ impl Judge for Guard {
                 let message = Message { from: account_id(&from), sequence, stamped, shown: regime };
                 match guard.judge(message).await {
                     Ok(_) => Answer::new("accept"),
-                    // `scored`: whether the refusal counts as misbehaviour of the sender.
                     Err(error) => rejected(error.reason.id()).with("scored", error.violation.is_some()),
                 }
             }),
@@ -122,8 +116,7 @@ impl Judge for Guard {
                 Answer::done().into_ready()
             }
             Line::FailFlush {} => {
-                let any_path = "";
-                self.machine.fail("flush", any_path, DiskErrorKind::Io);
+                self.machine.fail("flush", "", DiskErrorKind::Io);
                 Answer::done().into_ready()
             }
         }

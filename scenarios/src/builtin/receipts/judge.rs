@@ -1,7 +1,7 @@
 //! `groundhog judge receipts`: runs the log of a real device through the receipts engine.
 //!
-//! Each log record is parsed as a [`Line`] and gets one [`Answer`]. Retries and timeouts happen between
-//! records, so [`RecordingDevice`] collects them, and they are attached to the answer of the next record.
+//! Retries and timeouts happen between records, so [`RecordingDevice`] collects them, and they are attached
+//! to the answer of the next record.
 
 use crate::runner::judge::{Answer, Answering, Judge, Opening, id_from_name};
 use bytes::Bytes;
@@ -47,7 +47,6 @@ pub enum Line {
 impl Judge for Receipts {
     type Line = Line;
     type Config = ReceiptsConfig;
-    /// The field of a log record that identifies the sender.
     const ORIGIN: &'static str = "from";
 
     fn open(machine: &Arc<MemoryMachine>, _name: &str, config: &ReceiptsConfig) -> Opening<Self> {
@@ -74,7 +73,6 @@ impl Judge for Receipts {
             // A tick has no verdict of its own, so the first retry or timeout becomes its answer.
             Line::Tick {} => timer_events.next().unwrap_or_else(Answer::done),
         };
-        // `also` holds the retries and timeouts that are reported beside the answer.
         Answer { also: timer_events.collect(), ..answer }.into_ready()
     }
 }
@@ -83,8 +81,7 @@ impl Receipts {
     /// Delivers a frame from the authenticated sender `from`.
     fn receive(&self, from: Did, frame: &Frame) -> Answer {
         // No limit applies to the messages that wait for their receipt or handler.
-        let max_backlog = usize::MAX;
-        match self.engine.receive_within(max_backlog, Sender::Bound(from), &frame.encode()) {
+        match self.engine.receive_within(usize::MAX, Sender::Bound(from), &frame.encode()) {
             Ok(Received::Recorded) => Answer::new("recorded"),
             Ok(Received::Duplicate) => Answer::new("duplicate"),
             Ok(Received::Acknowledged) => Answer::new("acknowledged"),

@@ -1,7 +1,6 @@
 //! `groundhog judge registry`: runs the log of a real server through the registry engine.
 //!
-//! Each entry of the log is parsed as a [`Line`]. The entry also specifies how authentication and the handler
-//! end, so both are replaced by stubs. The engine's verdict becomes the entry's [`Answer`].
+//! Each entry of the log specifies how authentication and the handler end, so both are replaced by stubs.
 
 use crate::runner::judge::{Answer, Answering, Judge, Opening, id_from_name};
 use futures_util::future::ready;
@@ -61,7 +60,6 @@ const fn authentic_by_default() -> bool {
 impl Judge for Registry {
     type Line = Line;
     type Config = RegistryConfig;
-    /// The summary groups the verdicts by this field of the log.
     const ORIGIN: &'static str = "connection";
 
     fn open(machine: &Arc<MemoryMachine>, _name: &str, config: &RegistryConfig) -> Opening<Self> {

@@ -1,8 +1,4 @@
 //! Formats the records of a streams store for `groundhog store`, as text or JSON.
-//!
-//! Each record is an [`Inspected`]. Its `finding` is the decoded content, or the reason why it cannot be
-//! restored. Its `spells` field is the record's key, a table and a stream, which may be recoverable even from
-//! a damaged file.
 
 use crate::support::print::text::{self, width, wrapped};
 use groundhog_engine::streams::inspect::Inspected;
@@ -67,7 +63,7 @@ fn content_summary(stored: &Stored) -> String {
     format!("{:<8}  {:<11}  {state}", table_name(stored.table()), stored.key().class.id())
 }
 
-/// Names an introducer: the slot or share whose limit a stream counts against.
+/// Names an introducer.
 pub fn introducer_name(introducer: Introducer) -> String {
     match introducer {
         Introducer::Slot(slot) => slot.to_string(),

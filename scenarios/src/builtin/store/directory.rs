@@ -79,8 +79,7 @@ fn with_host<T>(
 ) -> Result<T> {
     // Tokio's I/O driver is not needed, and panics if it runs out of file descriptors.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-    // The machine must be opened inside the runtime. If that fails, `?` returns the error as it is. Only the
-    // errors of `work` are turned into advice below.
+    // The machine must be opened inside the runtime. Only the errors of `work` are turned into advice.
     let result = runtime.block_on(async { Ok::<_, NativeError>(work(open_machine(path)?.host()).await) })?;
     result.map_err(|error| {
         let problem = match error {

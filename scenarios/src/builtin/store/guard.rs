@@ -1,10 +1,5 @@
-//! `groundhog store list`, `check` and `clear` for the store of a guard.
-//!
-//! Such a store has one record per peer, and one *lease*: the record of the sequence numbers that this node
-//! has reserved. The `finding` of an [`Inspected`] record is its content, or the defect that makes it
-//! unusable.
-//!
-//! The field `record` of an `Inspected` is the name of the record's file.
+//! `groundhog store list`, `check` and `clear` for the store of a guard, which has one record per peer and
+//! one for the node's own lease.
 
 use super::{describe, directory};
 use crate::runner::exit::{print_answer, print_failures};

@@ -1,7 +1,4 @@
 //! `groundhog store list`, `check` and `clear` for a streams store.
-//!
-//! The engine describes each record file as an [`Inspected`]. Its `record` is the name of the file. Its
-//! `finding` is the decoded content, or the reason why the record cannot be restored.
 
 use super::{Clear, Inspect, describe, directory, parse_name};
 use crate::runner::exit::{print_answer, print_failures};
@@ -27,7 +24,6 @@ pub fn is_unidentified(directory: &Path) -> Result<bool> {
 
 /// The stream that a record belongs to, if its file is intact enough to show that.
 fn recovered_stream(record: &Inspected) -> Option<StreamKey> {
-    // `spells` is the table and the stream that the storage key in the file encodes.
     record.spells.map(|(_table, stream)| stream)
 }
 
@@ -47,7 +43,6 @@ pub fn list(arguments: &Inspect) -> Result<Exit> {
 /// Prints the records that cannot be restored, and fails if there are any.
 pub fn check(arguments: &Inspect) -> Result<Exit> {
     let inspection = directory::inspect_streams(&arguments.directory)?;
-    // Foreign files are those that the store did not write.
     let foreign = directory::foreign_files(&arguments.directory);
     let records = &inspection.records;
     // Leftover temporary files, foreign files and records without a marker are reported, but do not fail.

@@ -1,10 +1,4 @@
 //! Captions for the events of streams in a sequence diagram.
-//!
-//! An event is either reported by the engine, or observed by the simulator around it. A *transition* is the
-//! engine's decision on one admission or reservation; `staged` is the commit batch that will make it durable.
-//!
-//! `Caption::of_message` puts the name of a message between two texts, and `Caption::verbatim` uses the
-//! event's own description. `Mark::Wrong` highlights a caption.
 
 use groundhog_engine::streams::events::{Decision, EngineEvent};
 use groundhog_reports::Mark;
@@ -60,7 +54,7 @@ fn engine_caption(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<
 
 /// Names a stream's record, such as `receiver record of n0->n1/control`.
 fn record_label(line: &Line<'_>, table: &str) -> String {
-    // `subjects` lists the streams that the event concerns. It can name only the accounts of nodes.
+    // Only the accounts of nodes have names.
     match line.subjects.first() {
         Some(stream) => {
             format!("{table} record of n{}->n{}/{}", stream.origin.0, stream.destination.0, line.lane(stream))
@@ -90,7 +84,6 @@ fn observed_caption(line: &Line<'_>, event: &Observed) -> Option<Caption> {
                 Answer::FailedBatch => ": failed with its batch".to_owned(),
                 Answer::Unscheduled => ": not started, the node is going down".to_owned(),
             };
-            // `passage` describes how the frame reached admission, including which copy it is.
             Caption::of_message(node, message_of(transaction, passage.copy), "", &answer)
         }
         Observed::Link { .. } => Caption::new(line, Mark::Plain, line.description().to_owned()),
@@ -112,15 +105,13 @@ mod tests {
     use groundhog_sim::plan::Plan;
     use groundhog_sim::run::RunError;
 
-    /// Runs the plan, and draws its sequence diagram as text, `width` columns wide. `take` adds each event to
-    /// the diagram, and `story` then selects the steps that fit one screen.
+    /// Runs the plan, and draws its sequence diagram as text, `width` columns wide.
     fn render(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
         crate::builtin::register();
         let empty_diagram = diagram(plan, until, Default::default());
         let (outcome, full_diagram) =
             gather_with_logs(plan, &RunSettings::default(), empty_diagram, |diagram, line| {
-                let matches_filter = true;
-                diagram.take(line, matches_filter)
+                diagram.take(line, true)
             })?;
         Ok(picture(&full_diagram.story(&outcome, width), width))
     }

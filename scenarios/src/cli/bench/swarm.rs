@@ -1,9 +1,7 @@
 //! `groundhog bench swarm`: how many seeds detect each injected bug, with and without swarm testing.
 //!
-//! In swarm testing, each seed turns every kind of fault off, light or heavy at random. Each bug is injected
-//! into the scenario that is meant to detect it. A seed counts if it violates the *outcome invariant* that
-//! the protection pairs with the bug. That is the invariant about the visible result, not the one about the
-//! mechanism.
+//! Each bug is injected into the scenario that is meant to detect it. A seed counts if it violates the bug's
+//! outcome invariant.
 
 use crate::runner::campaign::pool;
 use crate::runner::exit::{exit_on_interrupt, print_answer};
@@ -53,7 +51,6 @@ struct Detections {
 /// The results of one bug: first without swarm testing, then with it.
 type BothModes = [Detections; 2];
 
-/// Runs the benchmark.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { seeds, from, .. } = *arguments;
     check_seed_range(from, seeds)?;
@@ -63,8 +60,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         let with_swarm = arguments.count_detections(*bug, /* swarm */ true)?;
         Ok([without_swarm, with_swarm])
     };
-    // The first `?` is for an error of `exit_on_interrupt` itself, and the second for one of the
-    // measurements.
     let results =
         exit_on_interrupt(&current_command_line(), || bugs.iter().map(measure).collect::<Result<Vec<_>>>())??;
     if !arguments.json {
@@ -116,7 +111,6 @@ impl Arguments {
         let (invariant, _) = detected_by(bug);
         let run_seed = |_worker, index: &u64| {
             let began = Instant::now();
-            // A keyed hash is a faster stand-in for real signatures.
             let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(self.from + index, &[bug]) };
             run(&plan, RunOptions::default()).map(|outcome| (outcome.violations, began.elapsed()))
         };

@@ -87,7 +87,7 @@ fn names_external_program() -> bool {
     let subcommand = words.next().unwrap_or_default();
     let is_program = |word: OsString| {
         let extension = Path::new(&word).extension().unwrap_or_default().to_ascii_lowercase();
-        // A plan or a scenario is never the program. `ExternalProgram::new` fails if it finds no command.
+        // A plan or a scenario is never the program.
         extension != "json" && extension != "toml" && ExternalProgram::new(&word, &[]).is_ok()
     };
     let accepts_program = ACCEPTING_COMMANDS.iter().any(|name| subcommand == *name);

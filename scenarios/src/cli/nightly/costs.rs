@@ -1,8 +1,6 @@
 //! Orders the scenarios of a nightly run by their estimated cost, and predicts whether a long one can finish.
 //!
-//! A nightly run works in *phases*, such as running new seeds, and each phase has its own order. The cost of
-//! a scenario is the number of simulated events in its baseline. The *backlog* lists the work that earlier
-//! nightly runs skipped for lack of time.
+//! The cost of a scenario is the number of simulated events in its baseline.
 
 use crate::runner::backlog::Backlog;
 use std::time::Duration;

@@ -1,8 +1,4 @@
-//! Builds or reads the *seed list* of a nightly run, which fixes its work in advance.
-//!
-//! The seed list ([`NightlySpec`]) specifies the scenarios, the first seed, and each scenario's *share*: how
-//! many of every 1,000 seeds it runs. It also copies the [`Backlog`] from the history, which is the work that
-//! earlier runs had no time for.
+//! Builds or reads the seed list of a nightly run, which fixes its work in advance.
 
 use super::{Arguments, time_limit};
 use crate::runner::backlog::Backlog;
@@ -26,7 +22,6 @@ const FULL_SHARE: u64 = 1_000;
 /// The content of a file that `--write-list` writes.
 #[derive(Serialize, Deserialize)]
 pub struct List {
-    /// The seed list.
     #[serde(flatten)]
     pub spec: NightlySpec,
     /// The value of `--for`, rounded up. The scripts that submit shards to a cluster derive their
@@ -73,11 +68,9 @@ fn derive_list(arguments: &Arguments, now_s: u64) -> Result<List> {
         bugs: arguments.bug.iter().map(|bug| bug.id().to_owned()).collect(),
         commit: arguments.commit.clone().or_else(current_commit),
         backlog,
-        // Only one seed in this many uses Ed25519 signatures. The others use a faster keyed hash.
         ed25519_one_in: Some(seed_list::ED25519_ONE_IN),
     };
-    let existing_list = None;
-    let time = time_limit(arguments, existing_list);
+    let time = time_limit(arguments, None);
     let rounded_up_s = time.as_secs() + u64::from(time.subsec_nanos() > 0);
     Ok(List { spec, time_limit_s: Some(rounded_up_s) })
 }

@@ -1,13 +1,10 @@
 //! `groundhog nightly`: runs regression cases, baselines, the self-test, random settings and new seeds.
 //!
-//! The *seed list* specifies the scenarios and seeds to run, and is fixed in advance. A `List` holds it as
-//! `spec`, with a time limit. A *shard* is the part of that work which one machine runs, and a `ShardSet`
-//! holds the seed list and the shard to run. Every phase stops at its deadline, and required work that is
-//! left over is reported as incomplete. The worst phase determines the exit code.
+//! Every phase stops at its deadline, and required work that is left over is reported as incomplete. The
+//! worst phase determines the exit code.
 //!
-//! This file *claims* the output folder, which locks it and archives its earlier results, and selects this
-//! shard's work. `list.rs` builds the seed list, and `resume.rs` decides whether to resume an interrupted
-//! run. [`Worker`] runs the phases, starting with the *backlog*: the work that earlier runs had no time for.
+//! This file claims the output folder and selects this shard's work. `list.rs` builds the seed list,
+//! `resume.rs` decides whether to resume an interrupted run, and [`Worker`] runs the phases.
 
 mod costs;
 mod list;
@@ -175,7 +172,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         results: &results,
         monitor: &monitor,
     };
-    // If the monitor has to end the process, this still writes the results so far.
     let on_forced_exit = || results.finish_early(&monitor);
     monitor.enforce_limits(&on_forced_exit, || worker.run(corpus, self_test_bugs));
     Ok(results.finish(monitor.reason().as_ref()))
@@ -185,7 +181,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 struct Start {
     /// The claimed output folder.
     out: RunFolder,
-    /// The time limit.
     time: Duration,
     /// The seed list and the shard to run.
     shard_set: ShardSet,
@@ -200,9 +195,9 @@ fn start(arguments: &Arguments, now_s: u64) -> Result<Start> {
     // Reject a history file inside the output folder, where it would be archived.
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
 
-    // Claiming the output folder archives the previous report. That must happen even if the seed list is
-    // invalid, or the old verdict could be taken for this run's. An error in the list is therefore kept in a
-    // `Result` until the folder has been claimed.
+    // The previous report must be archived even if the seed list is invalid, or the old verdict could be
+    // taken for this run's. An error in the list is therefore kept in a `Result` until the folder has been
+    // claimed.
     let list = load_seed_list(arguments, now_s);
     let time = time_limit(arguments, list.as_ref().ok());
     let requested_or_error = list.map(|list| requested_shard_set(arguments, list.spec, time, now_s));
@@ -212,7 +207,7 @@ fn start(arguments: &Arguments, now_s: u64) -> Result<Start> {
         // An invalid call leaves unfinished work in place for the corrected call.
         Err(_) => true,
     });
-    // A resumed run needs its saved progress. `claim_folder` archives nothing if it finds `resume_file`.
+    // A resumed run needs its saved progress, so nothing is archived.
     let resume_file = run_to_resume.as_ref().map(|_| saved::FILE);
     let out = claim_folder(&arguments.out, resume_file)?;
     let mut shard_set = requested_or_error?;

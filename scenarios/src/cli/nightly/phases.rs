@@ -3,10 +3,10 @@
 //! Each phase must end by a fixed share of the time limit, so none can starve a later one. Unused time passes
 //! to the next.
 //!
-//! Work that a phase has no time for goes into the *backlog*, and the next nightly run does it first.
+//! Work that a phase has no time for goes into the backlog, and the next nightly run does it first.
 //!
-//! Each finished phase adds a [`Part`], its row in the report. A phase is skipped if its row is already
-//! there, which happens when a run is resumed and all its saved rows had passed.
+//! Each finished phase adds its row to the report. A phase is skipped if its row is already there, which
+//! happens when a run is resumed and all its saved rows had passed.
 //!
 //! The phases that use new seeds are in `seeds.rs`.
 
@@ -51,18 +51,15 @@ const SELF_TEST_PART: &str = "injected bugs detected";
 /// The name of the self-test in failures and in the backlog.
 const SELF_TEST: &str = "self-test";
 
-/// Runs one *shard*: this machine's share of a nightly run.
+/// Runs one shard of a nightly run.
 pub struct Worker<'a> {
     pub arguments: &'a Arguments,
-    /// The scenarios and seeds of the whole nightly run.
     pub spec: NightlySpec,
     /// The time limit. It is ignored if the run has a fixed number of seeds.
     pub time_limit: Duration,
     pub baselines: Baselines,
-    /// What earlier runs had no time for.
     pub backlog: Backlog,
     pub results: &'a Results<'a>,
-    /// Enforces the time and memory limits, and watches for signals.
     pub monitor: &'a Monitor,
 }
 
@@ -70,7 +67,6 @@ impl Worker<'_> {
     /// Runs all phases.
     pub fn run(&self, corpus: Corpus, self_test_bugs: Vec<Bug>) {
         self.run_regression_cases(corpus);
-        // `pace` is this machine's measured speed, from which later phases estimate what fits in their time.
         let pace = self.run_first_seeds(self.deadline(FIRST_SEEDS_END));
         self.check_baselines(pace);
         self.run_self_test(self_test_bugs);
@@ -78,7 +74,6 @@ impl Worker<'_> {
         // settings, between its batches of seeds.
         self.run_requested_random_settings(self.deadline(RUN_END));
         self.run_new_seeds(self.deadline(SEEDS_END), pace);
-        // Rerun the first failing seed of each cause, to write its report.
         let run_settings = RunSettings::default();
         self.run_until(self.deadline(RUN_END), &run_settings.stop, || {
             self.results.write_failure_reports(&run_settings, self.monitor)
@@ -123,10 +118,8 @@ impl Worker<'_> {
         if self.results.has_part(slowdowns::PART) {
             return;
         }
-        // A target is a scenario or plan, and is identified by its index in this list.
         let targets = self.results.targets;
         let shard_targets = self.arguments.shard.select(&Vec::from_iter(0..targets.len()));
-        // The index and seeds of each target that has a baseline, and a failure if a required one is missing.
         let (seeds_by_target, missing_baselines) =
             slowdowns::baseline_seeds(targets, &shard_targets, &self.baselines);
         if seeds_by_target.is_empty() && missing_baselines.is_none() {
@@ -158,8 +151,7 @@ impl Worker<'_> {
         self.results.add_part(part, failures);
     }
 
-    /// Each target that has a baseline, in the order in which they should run. An `Item` adds the baseline's
-    /// number of events, from which the target's running time is estimated.
+    /// Each target that has a baseline, in the order in which they should run.
     fn ordered_baseline_items(&self, seeds_by_target: &[FixedSeeds]) -> Vec<Item> {
         let item = |(index, _seeds): &FixedSeeds| {
             let target = &self.results.targets[*index];
@@ -212,7 +204,6 @@ impl Worker<'_> {
             None => self.record_skipped(SELF_TEST, "injected bugs", skipped, bugs.len()),
         });
         for result in &bug_results {
-            // For each search, `seeds` holds the number of seeds until the bug showed, if it did.
             if let Some(seeds_needed) = result.outcome.seeds.iter().copied().flatten().max() {
                 self.results.add_detection(result.bug, seeds_needed);
             }

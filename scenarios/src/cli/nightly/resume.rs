@@ -1,11 +1,7 @@
-//! Decides whether a nightly run resumes the unfinished one in its output folder.
+//! Decides whether a nightly run resumes the unfinished one in its output folder. It does if this call
+//! requests the same work, which the saved [`ShardSet`] identifies.
 //!
-//! It does if this call requests the same work. A [`ShardSet`], which is saved with the results, identifies
-//! that work: the seed list (`spec`), the shards, the build and the command that repeats the run.
-//!
-//! The seed list holds the first seed, the *shares* (each scenario's number of seeds per thousand) and the
-//! *backlog* (what the last run in the history had no time for). In every function, `time` is the run's time
-//! limit.
+//! In every function, `time` is the run's time limit.
 
 use super::Arguments;
 use super::list::unweighted_shares;
@@ -24,7 +20,6 @@ pub fn requested_shard_set(arguments: &Arguments, spec: NightlySpec, time: Durat
     let Shard { number, count: shard_count } = arguments.shard;
     let warn = |error: &_| text::err(format_args!("warning: cannot identify this build: {error}\n"));
     let build = executable::build_id().inspect_err(warn).ok();
-    // The `-- COMMAND` part of this call, which is empty without an external program.
     let program = with_program(String::new());
     ShardSet {
         spec,
@@ -80,8 +75,7 @@ fn spec_at_original_start(
     spec
 }
 
-/// The command that repeats all shards of this nightly run. `passed_options` copies options from this call,
-/// and `with_program` appends its external program, if any.
+/// The command that repeats all shards of this nightly run.
 fn whole_run_command(arguments: &Arguments, spec: &NightlySpec, time: Duration) -> String {
     let ms = time.as_millis();
     let time = if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") };

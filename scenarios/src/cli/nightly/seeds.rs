@@ -5,10 +5,6 @@
 //! 2. Random settings, if the command line fixes their number. Otherwise they alternate with the new seeds.
 //! 3. The remaining first seeds, and then all other seeds. They run in *batches* of a few seconds, and new
 //!    failures are shrunk between two batches.
-//!
-//! The *targets* are the scenarios under test, and the *seed list*, `spec`, specifies their seeds. A run is a
-//! pair of a seed and the index of a target. A *shard* is one machine's part of the work, and the *backlog*
-//! lists what earlier nightly runs had no time for.
 
 use super::costs::{self, Item, Pace};
 use super::phases::Worker;
@@ -107,8 +103,7 @@ impl Worker<'_> {
             check_every: Some(CHECKED_EVERY),
         };
         self.run_until(deadline, &campaign.run_settings.stop, || {
-            // This returns whether any run was skipped or stopped. The result is not needed, because
-            // `monitor`, which stops runs on a signal or a limit, reports the reason.
+            // The result is not needed, because the monitor reports why runs were skipped or stopped.
             campaign.run(runs, &results.tally, self.monitor, || {
                 progress.step(|| results.tally().failed_runs());
                 results.write_so_far();

@@ -1,9 +1,5 @@
 //! Selects the events that `replay` shows, by node, stream and time.
 //!
-//! A stream is the traffic of one class from one node to another, and is identified by a [`Subject`]. Each
-//! class has its own *lane* of the same name, so `Subject` and `Line` call the class a lane. Each event
-//! arrives as a [`Line`], which lists the streams that it concerns and the violations that it caused.
-//!
 //! A stream filter includes the boots, crashes and faults of the stream's endpoints. A fault matches every
 //! node that it affects, and a lost frame matches both ends.
 
@@ -83,7 +79,6 @@ impl Filter {
     /// # Errors
     /// If the plan has no such node or stream.
     pub fn new(plan: &Plan, arguments: &Arguments, traffic: &Traffic) -> Result<Self> {
-        // `around` is the centre of the time window, and `within` is its extent to each side.
         let Arguments { node, stream, around, within, .. } = arguments;
         let nodes = node.iter().map(|node| plan_node(plan, *node)).collect::<Result<_>>()?;
         let streams: Vec<StreamPattern> =

@@ -3,8 +3,6 @@
 //! The plan is run twice. The first run collects what must be known before printing: its streams, the names
 //! of its messages, and the violation at which the output ends. The second run feeds each event to a
 //! [`Printer`] or a [`Diagram`].
-//!
-//! A plan whose `shows` field names an invariant is a minimal case, and is shown as a diagram by default.
 
 mod filter;
 mod pattern;
@@ -38,7 +36,6 @@ use groundhog_sim::plan::Plan;
 use pattern::StreamPattern;
 use printer::Printer;
 
-/// The default of `--last`.
 const DEFAULT_LAST: usize = 40;
 
 #[derive(Args)]
@@ -93,10 +90,8 @@ fn parse_event_count(text: &str) -> Result<usize, String> {
 impl Arguments {
     /// Runs the plan once to find its streams, the names of its messages and the verdict's invariant.
     fn prepare(&self, plan: &Plan, run_settings: &RunSettings) -> Result<(Filter, Until, MessageNames)> {
-        // `gather_with_logs` runs the plan, and calls `on_event` with its state and each event (`Line`).
         let on_event = |(traffic, names): &mut (Traffic, MessageNames), line: &Line<'_>| {
             traffic.record(line);
-            // `take`, here and on a `Diagram`, adds an event.
             names.take(line);
         };
         let (outcome, (traffic, names)) =
@@ -117,7 +112,7 @@ impl Arguments {
         invariant_in_verdict(plan, outcome).map_or(until_any_violation, Until::Invariant)
     }
 
-    /// Whether to draw a diagram. A minimal case (`plan.shows`) gets one unless an option asks for a listing.
+    /// Whether to draw a diagram. A minimal case gets one unless an option asks for a listing.
     fn draws_diagram(&self, plan: &Plan) -> bool {
         let asks_for_events =
             self.list || self.json || self.all || self.last.is_some() || self.around.is_some();
@@ -158,9 +153,7 @@ impl Arguments {
 /// The id of the violated invariant that the verdict of a run names first, or `None` if it names none.
 fn invariant_in_verdict(plan: &Plan, outcome: &Outcome) -> Option<String> {
     // These failures are never printed, so they need neither a repeat command nor details.
-    let no_repeat_command = "";
-    let failures = failures_of_run(plan, outcome, no_repeat_command, |failure, _| failure);
-    // `Exit::Broken` marks a violation, whose `what` is the id of its invariant.
+    let failures = failures_of_run(plan, outcome, "", |failure, _| failure);
     let is_violation = |failure: &Failure| failure.exit == Exit::Broken;
     failures.into_iter().find(is_violation).map(|violation| violation.what)
 }
@@ -169,8 +162,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::read_plan(&arguments.plan)?;
     let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
     let repeat = arguments.repeat_command(&arguments.stream);
-    // The process exits if the user interrupts the replay, or if the replay exceeds the memory limit. The
-    // outer error is a failure to set that up, and the inner one comes from the replay.
     let replay_result = exit_on_interrupt_within(arguments.memory_bytes, &repeat, || {
         replay(arguments, &plan, &run_settings)
     })?;
@@ -230,7 +221,6 @@ fn print_diagram(plan: &Plan, run_settings: &RunSettings, filter: Filter, until:
     // The diagram shows only the violations inside the time window of `--around`.
     let mut outcome_in_window = outcome.clone();
     outcome_in_window.violations.retain(|violation| filter.is_in_window(violation.at));
-    // `story` lays out the collected events, and `picture` renders the result as text.
     let finished_diagram = diagram.story(&outcome_in_window, width);
     let diagram_text = picture(&finished_diagram, width);
     // A run that was cut short has no verdict.
@@ -271,7 +261,6 @@ fn listing_summary(outcome: &Outcome, printer: &Printer) -> String {
     let quantifier =
         if printed < matching { format!("The last {} of", count(printed)) } else { "All".to_owned() };
     let events = format!("{quantifier} {} events{filter}", count(matching));
-    // `until.is` tests whether the listing ends at this violation.
     let final_violation = outcome.violations.iter().find(|violation| until.is(violation));
     let summary = match (final_violation, until) {
         (Some(violation), _) => format!("{events} up to the first violation of {}.", violation.invariant),

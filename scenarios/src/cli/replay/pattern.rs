@@ -1,7 +1,4 @@
 //! Parses and matches the values of `--stream` and `--node`.
-//!
-//! A stream is the traffic of one class from one node to another, and is identified by a `Subject`. The
-//! simulator calls a class a *lane*. A `Subject` has only the lane's number, and the protection names it.
 
 use groundhog_sim::ledger::observer::Subject;
 use groundhog_sim::units::NodeId;
@@ -143,7 +140,6 @@ mod tests {
 
     #[test]
     fn fuzz_stream_filters() {
-        // The fuzzer mutates these samples. The closure returns whether the parser accepted the text.
         crate::support::fuzz::check_text(&["n3->n1/control", "node 3 => */app#41"], |text| {
             let Ok(parsed) = parse_stream_pattern(text) else { return false };
             assert!(parse_stream_pattern(&parsed.to_string()) == Ok(parsed));

@@ -66,7 +66,7 @@ impl Printer {
         }
     }
 
-    /// Prints, buffers or drops the next event. `line.broken` holds the violations that it caused.
+    /// Prints, buffers or drops the next event.
     pub fn on_event(&mut self, line: &Line<'_>) {
         self.reported_violations.extend(line.broken.iter().cloned());
         // An alias only declares the name of a message, which `names` already has.
@@ -150,7 +150,6 @@ impl Printer {
         }
         format!(
             "{}\n{}",
-            // The head is the event's time, node and kind.
             event_line(&line.head(), &self.names.description(line), self.width),
             self.format_violations(line.broken.iter())
         )

@@ -1,8 +1,4 @@
 //! Writes the `assumes` line of `size`: the arrivals, faults and bursts under which an answer holds.
-//!
-//! A [`Series`] is all occurrences of one kind of fault or burst in a scenario. It is *placed* if they fall
-//! within the measured time and are aimed at the measured nodes. A [`Draw`] is the value of a key, which is
-//! either fixed or sampled from a range. `max_value` returns the top of that range.
 
 use super::confirmation::has_traffic;
 use super::experiment::{exact_time, key_of, keyword_value, max_value};

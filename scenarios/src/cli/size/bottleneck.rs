@@ -1,10 +1,6 @@
 //! Explains why a trial fails: the requirement that it misses, and the limit or resource that is exhausted.
 //!
-//! This is the `binding limit` line of `size`. A *gauge* is a [`LimitUse`]: the peak use (`most`) of a
-//! `limit`.
-//!
-//! A [`Trial`] runs some seeds with one value of the varied key. A [`Check`] is one requirement, and
-//! `trial.assessments` holds the result of each check, in the same order.
+//! This is the `binding limit` line of `size`.
 
 use super::trials::Trial;
 use crate::support::sizing::column::Unit;

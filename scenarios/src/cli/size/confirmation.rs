@@ -1,12 +1,8 @@
 //! Lengthens a trial without changing its question, to check that the system had reached steady state.
 //!
-//! `size` confirms its answer in runs of twice the length. A [`Series`], which is all occurrences of one kind
-//! of fault or burst, is given either as a rate or as a count per run. Rates stay the same in a longer
-//! measured time. Counts would be spread more thinly, so with them only the warm-up is lengthened.
-//!
-//! A *trial* is the scenario with one value of the key that `size` varies. A `Check` is one requirement, and
-//! its `column` is the metric that it bounds. A key may be a distribution, so `max_value` returns the highest
-//! value that it can have in any seed.
+//! `size` confirms its answer in runs of twice the length. A [`Series`] is given either as a rate or as a
+//! count per run. Rates stay the same in a longer measured time. Counts would be spread more thinly, so with
+//! them only the warm-up is lengthened.
 
 use super::experiment::{key_of, max_value};
 use crate::support::scenario_file::Setting;

@@ -1,7 +1,4 @@
 //! Converts the results of `size` into the data of its HTML report.
-//!
-//! The report plots each metric against the key that `--vary` names. There is one search for each combination
-//! of the `--by` values, and each of its trials is a point.
 
 use super::answer::Answer;
 use super::experiment::{Experiment, assignments};
@@ -48,7 +45,6 @@ impl Results<'_> {
         // A scenario stores each value as an integer. The chart shows the number that `--set` accepts.
         let x_coordinate = |value| varied.number(value).as_f64().unwrap_or_default();
         let mut chart = report::Search::new(&search.by_values().unwrap_or_default());
-        // The boundary is the pair of a passing and a failing value at which the search ended.
         chart.last_good = answer.boundary.map(|boundary| x_coordinate(boundary.good));
         chart.first_bad = answer.boundary.map(|boundary| x_coordinate(boundary.bad));
         for trial in &search.trials {

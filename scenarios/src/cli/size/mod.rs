@@ -2,10 +2,8 @@
 //!
 //! Simulated metrics are exact, so the same command always gives the same answer.
 //!
-//! An [`Experiment`] is the validated question: a key to vary, its values, and the requirements. A *trial*
-//! runs some seeds with one value and passes or fails. A *search* bisects the values to find where passing
-//! turns into failing, and a *confirmation* repeats the passing value in longer runs. There is one search for
-//! each combination of the `--by` values.
+//! An [`Experiment`] is the validated question: a key to vary, its values, and the requirements. There is one
+//! search for each combination of the `--by` values.
 //!
 //! [`trials`] runs the searches, [`answer`] interprets each, and [`output`] and [`summary`] present the
 //! results.
@@ -77,7 +75,6 @@ pub struct Arguments {
     limits: Limits,
 }
 
-/// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     // The subcommands `slot-floor` and `custody` run a fixed list of values instead of a search.
     #[cfg(feature = "builtin")]
@@ -90,14 +87,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
 fn answer_question(name: &str, arguments: &Arguments) -> Result<Exit> {
     let experiment = Experiment::new(name, arguments)?;
-    // Lock the output folder and archive its earlier results.
     let folder =
         arguments.out.as_ref().map(|folder| claim_folder(folder, /* kept file */ None)).transpose()?;
     let is_machine_readable = arguments.json || arguments.csv;
     let monitor = Monitor::listen(arguments.limits)?;
     let on_forced_exit = || print_failures(&[stopped_failure(&monitor, name)], is_machine_readable);
-    // The monitor enforces `--max-memory` and the other limits. It calls `on_forced_exit` if it has to end
-    // the process.
     let measurements = monitor.enforce_limits(&on_forced_exit, || {
         trials::run_experiment(&Runner::new(arguments, &monitor), &experiment)
     })?;

@@ -1,11 +1,5 @@
 //! The reasons for which `size` withholds an answer: its trials did not test what was asked, were too short,
 //! or met a rare bug.
-//!
-//! The *question* is which value of the *varied* key (`--vary`) meets the requirement, under the settings of
-//! `--set` and `--by`. A *trial* runs some seeds with one value, and its *verdict* is whether it passed.
-//!
-//! The search finds a [`Boundary`] between a passing (`good`) and a failing (`bad`) value, and the answer is
-//! the good one. A *confirmation* may then test it again with more seeds and longer runs.
 
 use super::confirmation::has_traffic;
 use super::experiment::{Experiment, max_value};
@@ -25,7 +19,6 @@ const MAX_RANDOM_SHIFT_PERCENT: u128 = 25;
 
 /// The first reason to withhold an answer although some values passed, as a clause.
 pub fn find(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Finding) -> Option<String> {
-    // The decisive verdicts are those of the confirmation if there was one, or else those of the search.
     let verdicts = finding.decisive();
     let answer_values = match verdicts.boundary() {
         Some(boundary) => vec![boundary.good],
@@ -74,9 +67,6 @@ fn unapplied_settings(experiment: &Experiment<'_>, search: &SearchTrials, trial:
 }
 
 /// Whether a trial with this adjustment may be easier than the one that was asked for.
-///
-/// An adjustment records a setting that could not be used as given: the `requested` value, and the `applied`
-/// one, which is `None` if the key had no effect.
 fn weakens_question(
     experiment: &Experiment<'_>,
     search: &SearchTrials,
@@ -140,7 +130,6 @@ fn is_requested_fault(experiment: &Experiment<'_>, search: &SearchTrials, trial:
 
 /// Objects if some kind of fault affected the measured traffic in none of the passing `trials`.
 fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<String> {
-    // `met_traffic` maps each planned kind of fault to whether it touched the measured traffic.
     let touched_traffic =
         |kind: &str| trials.iter().any(|trial| trial.metrics.met_traffic.get(kind) == Some(&true));
     // Search backwards, so that the message names the last trial that planned the fault.
@@ -168,10 +157,8 @@ fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<Stri
 /// Objects if the longer confirmation moved the answer far. It would move again in a still longer run.
 fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Finding) -> Option<String> {
     let boundary = finding.decisive().boundary()?;
-    // The value nearest to the boundary that fails beyond doubt.
     let clearly_bad = finding.clearly_bad?;
-    // A setting that lengthened the confirmation's runs. Without one, they were no longer than those of the
-    // search, so there is nothing to compare.
+    // If the confirmation's runs were no longer than those of the search, there is nothing to compare.
     let length_setting = search.passing_trial(boundary.good).length_settings.first()?;
     let larger_values_fail = boundary.direction() > 0;
     let unconfirmed_answer = answer_before_confirmation(finding, larger_values_fail)?;

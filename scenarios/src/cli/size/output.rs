@@ -1,8 +1,5 @@
 //! Presents the results of `size` on the terminal and as CSV, and writes the files of `--out`.
 //!
-//! The *varied key* is the scenario key that `--vary` names, and a *trial* tests one value of it. A *search*
-//! runs trials to find where the requirements stop holding, and longer trials then *confirm* that result.
-//!
 //! There is one search for each combination of the `--by` values. Each has an [`Answer`] and a table of
 //! trials, with one row for each trial and one [`Column`] for each reported metric.
 
@@ -24,7 +21,7 @@ const LABEL_WIDTH: usize = 18;
 /// The trials of an experiment with their interpretation.
 pub struct Results<'a> {
     pub experiment: &'a Experiment<'a>,
-    /// One check for each `--require` option, which pairs the requirement with the column that it limits.
+    /// One check for each `--require` option.
     pub checks: Vec<Check>,
     pub columns: Vec<Column>,
     /// The trials and the answer of each search.
@@ -39,9 +36,7 @@ impl<'a> Results<'a> {
         for search in all_trials {
             let answer = Answer::new(experiment, &checks, &search);
             match answer.status {
-                // `Slow` is the verdict for any missed requirement, with exit code 5.
                 Status::NonePass => failures.push(Failure::new(Exit::Slow, "requirements", &answer.sentence)),
-                // Some values passed, but their trials did not test what the user asked for.
                 Status::Inconclusive => {
                     failures.push(Failure::new(Exit::NothingChecked, "question", &answer.sentence))
                 }
@@ -134,7 +129,6 @@ impl<'a> Results<'a> {
             }
             for column in &self.columns {
                 let mut cell = column.format(&trial.metrics);
-                // A percentile is sparse if too few samples are above it.
                 if column.is_sparse(&trial.metrics) {
                     cell.insert(0, '~');
                     footnote = "  ~ fewer than ten samples are above it\n";

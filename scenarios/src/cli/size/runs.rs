@@ -1,9 +1,5 @@
 //! Executes the seeds of the trials of `size` in parallel, with every invariant checked, and turns what went
 //! wrong in them into failures.
-//!
-//! A *trial* is the scenario with one value of the key that `size` varies. A `Target` is what to run, here
-//! the scenario of one trial. The `Monitor` stops the runs on an interrupt, or if they exceed a limit on real
-//! time or memory.
 
 use super::Arguments;
 use super::experiment::assignment;
@@ -39,8 +35,7 @@ impl<'a> Runner<'a> {
     /// Runs the first seed of a target, and returns its metrics and failures.
     pub fn measure_once(self, target: Target) -> (Metrics, Vec<Failure>) {
         let name = target.argument.clone();
-        let seed_offset = 0;
-        let target_results = self.run(vec![(target, seed_offset)]).remove(0);
+        let target_results = self.run(vec![(target, 0)]).remove(0);
         (Metrics::of(&target_results.totals), self.failures(&target_results, &name, &[]))
     }
 
@@ -53,7 +48,6 @@ impl<'a> Runner<'a> {
             targets.iter().map(Target::scenario_name),
             /* keep_single_run */ false,
         ));
-        // A campaign takes pairs of a seed and the index of a target.
         let seeds_and_indices = seed_offsets.into_iter().map(|offset| from + offset).zip(0..);
         let campaign = Campaign {
             targets,
@@ -63,7 +57,6 @@ impl<'a> Runner<'a> {
                 max_polls: polls.max_polls,
                 ..RunSettings::stopped_by(&self.monitor.stop)
             },
-            // No seed is checked for determinism.
             check_every: None,
         };
         campaign.run(seeds_and_indices, &tally, self.monitor, || self.progress.step(/* failed */ || 0));
@@ -77,7 +70,6 @@ impl<'a> Runner<'a> {
         let is_stopped = self.monitor.is_stopped();
         // If the monitor has stopped all runs, that is reported once below instead of for each run.
         let mut trial_failures = failures::target_failures(target_results, is_stopped, &repeat);
-        // Seeds that fail in the same way have one cause, which is reported once.
         let causes =
             causes::group_by_cause(std::slice::from_ref(target_results), /* preferred invariant */ None);
         for cause in causes {

@@ -1,10 +1,4 @@
 //! Chooses how many seeds a trial of `size` runs. The more its seeds can differ, the more of them must agree.
-//!
-//! A *trial* runs the scenario with one value of the varied key, and a [`Check`] is a requirement that it
-//! must meet. `size` first searches for the answer, and then confirms it with further trials.
-//!
-//! A [`Series`] is all occurrences of one kind of fault or burst in a scenario. A [`Draw`] is the value of a
-//! key, which is either fixed or sampled for each seed.
 
 use super::experiment::{keyword_value, max_value};
 use crate::support::sizing::requirement::Check;
@@ -53,8 +47,6 @@ impl Randomness {
         let has_random_timing = random_timing_keys.iter().any(|key| max_value(scenario, key) > 0);
         let skews_random_clocks =
             || keyword_value(scenario, "clocks.target").is_some_and(|target| target == "any");
-        // `is_poisson` means that the times are random instead of evenly spaced. `is_anywhere` means that the
-        // affected node or link is chosen at random.
         let faults_can_coincide =
             || series.len() > 1 || series.iter().any(|series| series.is_poisson() || series.is_anywhere());
         let has_sampled_keys = || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_)));

@@ -1,7 +1,4 @@
 //! The JSON summary of the searches of `size`, as docs/summary.schema.json describes it.
-//!
-//! A *search* varies one key to find where the requirements stop holding. There is one search for each
-//! combination of `--by` values. A *trial* runs the scenario with one value of the varied key.
 
 use super::answer::Answer;
 use super::output::Results;
@@ -19,7 +16,6 @@ pub fn to_json(results: &Results<'_>) -> Value {
     let single_search = if let [search] = &searches[..] { search } else { &Value::Null };
     let units = results.columns.iter().map(|column| (column.label.clone(), json!(column.unit)));
     let body = json!({
-        // The name that the command line gives for the scenario or question.
         "question": experiment.name,
         "answer": results.answer(),
         "vary": experiment.varied.path(),
@@ -35,7 +31,6 @@ pub fn to_json(results: &Results<'_>) -> Value {
 }
 
 fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) -> Value {
-    // `varied.number` converts a stored value of the varied key to a JSON number.
     let varied = results.experiment.varied;
     json!({
         "by": search.by_values(),
@@ -43,7 +38,6 @@ fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) ->
         "answer": answer.sentence,
         "last_good": answer.boundary.map(|boundary| varied.number(boundary.good)),
         "first_bad": answer.boundary.map(|boundary| varied.number(boundary.bad)),
-        // The nearest value that fails beyond doubt. Between it and the answer, noise decides.
         "clearly_bad": answer.clearly_bad.map(|value| varied.number(value)),
         "assumes": answer.assumptions,
         "binding_limit": answer.binding_limit,
@@ -67,7 +61,6 @@ fn trial_json(results: &Results<'_>, trial: &Trial) -> Value {
         "seeds": trial.seeds,
         "passed": trial.passed(),
         "metrics": Map::from_iter(metrics),
-        // The `run` command that repeats the trial.
         "repeat": trial.repeat,
     })
 }

@@ -1,9 +1,4 @@
-//! Executes a sweep: first the *survey*, which lists each node's crash points, and then the points
-//! themselves.
-//!
-//! The points are swept in *parts* of a few each. Every finished part is appended to the *journal*, a file
-//! from which an interrupted sweep resumes. The simulator's `sweep::explore` decides which plans to run for a
-//! part, and calls the `Runner` below. A `Tested` counts the attacks and faults that runs have exercised.
+//! Executes a sweep: first the survey, and then the crash points, one part at a time.
 
 use super::journal::{Part, append_part, open_journal};
 use super::{Sweep, SweepState};
@@ -38,7 +33,6 @@ impl Sweep<'_> {
             }
         };
         self.state().survey.clone_from(&survey);
-        // `broken` lists what the unmodified plan violates.
         let fails_without_crash = !survey.broken.is_empty();
         if self.arguments.first && fails_without_crash {
             return Ok(false);
@@ -138,14 +132,10 @@ impl Runner for &Sweep<'_> {
             let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
             let options =
                 RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
-            // The monitor identifies a run by the index of its scenario, and a sweep has only one.
-            let target_index = 0;
-            // `run_counting` returns a `Tested` beside the result.
-            self.monitor.track_run(worker, target_index, job.plan.seed, || job.run_counting(options))
+            self.monitor.track_run(worker, 0, job.plan.seed, || job.run_counting(options))
         };
         let mut results: Vec<Result<(JobResult, Tested), RunError>> = Vec::with_capacity(jobs.len());
         let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
-        // Apply `--down-us` to the crashes that the sweep has added.
         let jobs = jobs.map(|job| Job { plan: self.with_downtime(job.plan), ..job });
         pool::run(self.arguments.jobs.threads(), jobs, run_job, |_, result| results.push(result));
         if self.monitor.is_stopped() {

@@ -1,14 +1,7 @@
 //! Turns the violations of a sweep into failures.
 //!
-//! A sweep finds violations in two steps. Its *survey* runs the unchanged plan to list the crash points, and
-//! keeps that plan's violations. It then runs the plan with crashes at those points, and its *tally* keeps
-//! the first point at which each invariant was violated.
-//!
 //! One defect often violates several invariants, so the violations are grouped into *findings*. Each finding
 //! is written as a plan, shrunk and explained.
-//!
-//! In the simulator's types, `broken` holds violations, `deaths` are crashes, and `saw` is a description of
-//! what went wrong.
 
 use super::{Sweep, SweepState};
 use crate::runner::campaign::monitor::OnForcedExit;
@@ -117,7 +110,6 @@ impl Sweep<'_> {
 
     /// The swept plan with the crashes of a failing point.
     fn plan_with_crashes(&self, point: &SweepFinding) -> Plan {
-        // `struck` adds the crashes to the plan, and `with_downtime` applies `--down-us` to them.
         let crashing_plan = struck(&self.plan, &point.deaths);
         self.with_downtime(crashing_plan)
     }
@@ -197,14 +189,12 @@ impl Sweep<'_> {
                 };
             }
         };
-        // `shows` records the violated invariant in the plan's file.
         let plan = Plan { shows: Some(finding.invariant.to_owned()), ..self.plan_with_crashes(point) };
         let written = write_files(self.folder.path(), &[(format!("sweep-{number}.json"), plan.to_json())]);
         let repeat = match write_errors.record(written) {
             Some(paths) => with_program(command(["replay", &paths[0].display().to_string()])),
             None => current_command_line(),
         };
-        // `point.runs` counts all runs of the sweep that violated this invariant.
         let first_found = format!("{}; {}", describe_crashes(point), counted(point.runs, "run"));
         FailingPlan { plan, message: point.saw.clone(), first_found, repeat }
     }

@@ -1,9 +1,8 @@
 //! `groundhog sweep`: tests every crash point of a plan.
 //!
-//! A *crash point* is a moment at which a node can crash: a phase of a disk operation, or a step of a commit.
-//! An *image* is a disk state that such a crash can leave. A [`Survey`] first runs the unmodified plan to
-//! list each node's points. The sweep then runs the plan once for each image of each point, and saves failing
-//! points as plans. It works in *parts* of a few points each, and appends each finished part to a *journal*.
+//! A [`Survey`] first runs the unmodified plan to list each node's crash points. The sweep then runs the plan
+//! once for each disk image of each point, and saves failing points as plans. It works in *parts* of a few
+//! points each, and appends each finished part to a *journal*.
 //!
 //! This file holds the options and the shared state. `execution` runs the sweep, `journal` lets it resume
 //! after the last finished part, and `report` prints the result with its `findings` and `statistics`.
@@ -173,8 +172,7 @@ impl<'a> Sweep<'a> {
         let folder =
             claim_folder(&arguments.out.clone().unwrap_or_else(default_folder), Some(&journal_file))?;
         let journal_path = folder.path().join(journal_file);
-        // Another command may have archived the journal in `earlier/` since the interruption. `moved` finds
-        // it there.
+        // Another command may have archived the journal in `earlier/` since the interruption.
         if !journal_path.exists()
             && let Some(archived) = moved(&journal_path)
         {

@@ -1,10 +1,6 @@
 //! Decides the verdict of a sweep and prints its result.
 //!
-//! A sweep first runs the unmodified plan to list its crash *points* (the `survey`). For each point it
-//! predicts the disk states (*images*) that a crash can leave, runs the plan once with each, and adds the
-//! results to its `tally`. A *journal* file saves the progress, so that a stopped sweep can resume.
-//!
-//! The sweep passes only if no run violates an invariant (a *finding*), and nothing left it incomplete.
+//! The sweep passes only if no run violates an invariant, and nothing left it incomplete.
 
 use super::findings::describe_crashes;
 use super::{Sweep, SweepState};
@@ -69,15 +65,12 @@ impl Sweep<'_> {
             failures.push(Failure::new(Exit::Incomplete, subject, message).repeat(repeat));
         };
         let sweep_command = current_command_line();
-        // In a `failed` run, Groundhog had an internal error, or a crash did not leave the predicted image. A
-        // `cut` run was stopped early, at its limit on task polls.
         if let Some(aborted) = &tally.failed {
             add_incomplete(diagnosis::abort_subject(), describe_finding(aborted), &sweep_command);
         }
         if let Some(cut_short) = &tally.cut {
             add_incomplete("polls", describe_finding(cut_short), &sweep_command);
         }
-        // Each level is one depth of nested crashes. `beyond` counts its crashes with too many images to run.
         let sampled_crashes: u64 = tally.levels.iter().map(|level| level.beyond).sum();
         if sampled_crashes > 0 && !self.arguments.allow_sampling {
             let max_images = count(self.settings.most_images as u64);

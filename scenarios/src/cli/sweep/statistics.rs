@@ -1,8 +1,4 @@
 //! Formats the statistics of a sweep as text or JSON.
-//!
-//! The survey lists the crash points of each node, and the tally counts what was run. The tally has one
-//! *level* for each depth of nested crashes. An *image* is a disk state that a crash can leave, and a level's
-//! `beyond` counts the crashes with more images than `--most-images` allows.
 
 use super::{Sweep, SweepState};
 use crate::support::print::text;

@@ -1,13 +1,8 @@
-//! Derives the keys of the disk model from the samples of the *probe*, which times operations on a real disk.
+//! Derives the keys of the disk model from the samples of the probe.
 //!
 //! Most keys of `[machines]` are the median time of one operation. Those that cannot be timed directly are
 //! fitted: the probe runs again on a simulated disk, and the key is adjusted until the simulated time matches
 //! the real one.
-//!
-//! A *durable write* creates, writes and flushes one file. The probe times these one at a time, in *bursts*
-//! of a few on an idle disk, and *sustained*, on a disk that it keeps busy. A *commit* also renames the file,
-//! and then flushes the directory. A *batch* does that for many files with one directory flush. A *name* is a
-//! directory entry that such a flush makes durable.
 
 use super::probe::{BatchTimes, DiskProbe, DiskSamples, NAMES_PER_BATCH, NAMES_PER_COMMIT};
 use super::{MachineProfile, Result, SimulatedMachine, percentile_of};
@@ -28,7 +23,6 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     let create_ns = median(&samples.create_ns);
     let write_ns = median(&samples.write_ns);
     let rename_ns = median_of_batches(samples, |batch| batch.rename_ns);
-    // `set_us` takes nanoseconds and stores microseconds.
     let mut profile = MachineProfile::default();
     profile.set("disk_jitter_per_mille", 0);
     profile.set_us("metadata_us", median(&samples.open_ns));

@@ -79,9 +79,7 @@ pub fn calibrate(directory: &Path, rounds: u32, stop: &Arc<AtomicBool>) -> Resul
                 return Result::Err("the calibration was interrupted".into());
             }
             probe.round(&mut samples).await?;
-            // The progress display can show a number of failures, but a calibration has none.
-            let count_failures = || 0;
-            progress.step(count_failures);
+            progress.step(|| 0);
         }
         // Replacing files is timed last, because it frees inodes and blocks, which slows later operations on
         // some file systems.

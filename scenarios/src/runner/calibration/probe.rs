@@ -2,9 +2,10 @@
 //!
 //! On a real disk each time includes the hand-off to the blocking thread pool, which an engine pays as well.
 //!
-//! The measurements imitate the engine's record store. A *commit* writes a temporary file, flushes it,
-//! renames it and flushes the directory. A *batch* commits many records with one directory flush, and creates
-//! an empty *marker* file for each. A *round* samples commits, bursts, unflushed operations and one batch.
+//! The measurements imitate the engine's record store. A *durable write* creates, writes and flushes one
+//! file. A commit also renames the file and flushes the directory. A batch commits many records with one
+//! directory flush, and creates a marker for each. A *name* is a directory entry that such a flush makes
+//! durable. A *round* samples commits, bursts, unflushed operations and one batch.
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};

@@ -79,7 +79,7 @@ struct SingleTask(Mutex<Option<Task>>);
 impl Program for SingleTask {
     const ID: &'static str = "single-task";
 
-    /// Runs one boot of a node. There are no crashes, so each node boots once.
+    /// There are no crashes, so each node boots once.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         let task = if peer.id() == NodeId(0) {
             self.0.lock().expect("taking the task does not panic").take()

@@ -1,12 +1,11 @@
 //! Runs many seeds of one or more targets in parallel.
 //!
-//! A *target* is a scenario or a fixed plan, and is identified by its index in [`Campaign::targets`]. The
-//! [`pool`] runs the seeds, the [`monitor`] stops them on a signal or an exceeded limit, [`check`] repeats
-//! some of them in a child process to test determinism, and the [`tally`] adds up the results.
+//! A target is identified by its index in [`Campaign::targets`]. The [`pool`] runs the seeds, the [`monitor`]
+//! stops them on a signal or an exceeded limit, [`check`] repeats some of them in a child process to test
+//! determinism, and the [`tally`] adds up the results.
 //!
 //! The flag `run_settings.stop` ends the campaign. It is set when the monitor stops the whole command, and
-//! also by the caller when the campaign's own time is over. An outcome's `cut` is the reason why its run
-//! ended early.
+//! also by the caller when the campaign's own time is over.
 
 pub mod check;
 pub mod executable;
@@ -113,7 +112,6 @@ impl Campaign {
             cut_short.fetch_or(is_stopped, Ordering::Relaxed);
             is_stopped
         };
-        // Whether the tally wants the whole plan and outcome, as it does for the report of a single run.
         let keep_run = tally.lock().is_ok_and(|tally| tally.keep_single_run);
         let work = |worker, &(seed, target): &(u64, usize)| {
             catch_unwind(AssertUnwindSafe(|| {
@@ -194,8 +192,7 @@ impl Campaign {
     fn run_one(&self, target: usize, plan: &Plan) -> RunResult {
         let failed = |exit, what: &str, description: String| Box::new(Failure::new(exit, what, description));
         let outcome = simulate::simulate(plan, &self.run_settings).map_err(|error| match error {
-            // The user's settings caused this. In an unmodified (`pristine`) scenario it would be Groundhog's
-            // bug.
+            // The user's settings caused this. In an unmodified scenario it would be Groundhog's bug.
             RunError::Plan(why) if !self.targets[target].pristine => {
                 let description =
                     format!("the plan of seed {} cannot be run: {why}; change the settings", plan.seed);
@@ -242,11 +239,9 @@ mod tests {
             run_settings: RunSettings::stopped_by(&monitor.stop),
             check_every: None,
         };
-        let keep_single_run = false;
-        let tally = Mutex::new(Tally::new(std::iter::once("lane-interleaving"), keep_single_run));
+        let tally = Mutex::new(Tally::new(std::iter::once("lane-interleaving"), false));
         let finished_runs = std::sync::atomic::AtomicU64::new(0);
-        let only_target = 0;
-        let runs = (0..2).map(|seed| (seed, only_target));
+        let runs = (0..2).map(|seed| (seed, 0));
         let cut_short = campaign.run(runs, &tally, &monitor, || {
             // Request a stop once the second run has finished.
             if finished_runs.fetch_add(1, Ordering::Relaxed) == 1 {

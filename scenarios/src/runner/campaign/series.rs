@@ -1,4 +1,4 @@
-//! Decides which targets (scenarios or plans) run which seeds of a *series*, a range of consecutive seeds.
+//! Decides which targets run which seeds of a series, a range of consecutive seeds.
 //!
 //! A target's *share* is the number of seeds that it runs out of every 1,000. They are spread evenly: a share
 //! of 100 selects seeds 9, 19, 29 and so on. The selection depends only on the seed, so a series can be

@@ -1,8 +1,7 @@
-//! Accumulates the results of a *campaign*, which is all the runs of one command, in bounded memory.
+//! Accumulates the results of a campaign in bounded memory.
 //!
-//! A *target* is one scenario or plan of the campaign. For each, the tally keeps totals and the first failure
-//! of each kind, but not the runs themselves. Nightly runs save these results, in order to resume later or to
-//! merge *shards*: the parts of one nightly run that ran on different machines.
+//! For each target, the tally keeps totals and the first failure of each kind, but not the runs themselves.
+//! Nightly runs save these results, in order to resume later or to merge shards.
 
 use super::RunResult;
 use crate::support::external;
@@ -34,8 +33,8 @@ pub struct TargetResults {
     pub differs: Option<(u64, Failure)>,
     /// The first seed whose run ended in an error instead of an outcome.
     pub failed: Option<(u64, Failure)>,
-    /// The seed and the result of the run in which an external program (one tested with `exec`) first
-    /// violated each invariant. Shrinking starts from this result, which saves running the program again.
+    /// The seed and the result of the run in which an external program first violated each invariant.
+    /// Shrinking starts from this result, which saves running the program again.
     #[serde(skip)]
     first_violations: BTreeMap<&'static str, (u64, CandidateResult)>,
 }
@@ -160,7 +159,7 @@ impl Tally {
     /// The number of failed runs, excluding those that were stopped early without a violation.
     pub fn failed_runs(&self) -> u64 {
         let failed_runs = |results: &TargetResults| {
-            // `causes` groups the failing runs by their first violated invariant, so each run counts once.
+            // Each failing run is in exactly one cause.
             let violating: u64 = results.totals.causes.values().map(|cause| cause.seeds).sum();
             let nondeterministic = results.totals.differ;
             // Only the first run that ended in an error is kept, so such runs count as one.

@@ -2,7 +2,7 @@
 //!
 //! With its injected bugs, a case must violate its invariant. Without them it must satisfy every invariant,
 //! which includes that no node panics. Whether a bug appears can depend on the order in which tasks run, so
-//! each case is tried under several *schedule seeds*, which select that order.
+//! each case is tried under several schedule seeds.
 
 use super::{Corpus, RegressionCase};
 use crate::runner::campaign::pool;
@@ -17,7 +17,7 @@ use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use std::sync::atomic::Ordering;
 
-/// The name of the regression cases in a report, which has one row (`Part`) per phase of a command.
+/// The name of the regression cases in a report.
 pub const PART: &str = "regression cases";
 
 /// The results of the regression cases.
@@ -36,7 +36,6 @@ impl CorpusResults {
     /// The row of this phase in a report.
     pub fn part(&self) -> Part {
         let verdict_of_skipped = if self.skipped.is_empty() { Exit::Passed } else { Exit::Incomplete };
-        // `exit` is the worst verdict among the failures.
         let verdict = exit(&self.failures).max(verdict_of_skipped);
         let passed = self.total - self.failed - self.skipped.len() as u64;
         Part { what: PART, passed, of: self.total, verdict }
@@ -57,7 +56,6 @@ pub fn check_all(
     progress: impl Fn() + Sync,
 ) -> CorpusResults {
     let mut results = CorpusResults { total: corpus.cases.len() as u64, ..CorpusResults::default() };
-    // `work` runs in parallel. The pool passes each result to the last closure, in the order of the cases.
     let work = |_, case: &&RegressionCase| check_case(case, run_settings);
     pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
         match checked.verdict {
@@ -71,7 +69,6 @@ pub fn check_all(
         }
         progress();
     });
-    // `empty` lists the folders that were given with `--corpus` but contain no case.
     results.failures.extend(corpus.empty.iter().map(|folder| {
         let description = format!("{} contains no plan (.json)", folder.display());
         Failure::new(Exit::NothingChecked, PART, description)
@@ -122,7 +119,6 @@ fn repeat_command(case: &RegressionCase) -> String {
     let corpus_option =
         case.folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
     let arguments = ["corpus", "run", &case.name].map(str::to_owned).into_iter().chain(corpus_option);
-    // If an external program is under test, `with_program` appends its command line.
     with_program(command(arguments))
 }
 
@@ -190,7 +186,7 @@ impl CaseChecker<'_> {
         {
             return Err(self.unexpected_violation(violation, &scheduled, &run_name).into());
         }
-        // `cut` is the reason why the run ended early. Unless it was interrupted, it exceeded a limit.
+        // Unless the run was interrupted, it exceeded a limit.
         if let Some(cut) = &outcome.cut {
             self.check_not_stopped()?;
             let description = format!("{run_name}: {cut:?}");
@@ -200,7 +196,6 @@ impl CaseChecker<'_> {
     }
 
     fn unexpected_violation(&self, violation: &Violation, plan: &Plan, run_name: &str) -> Failure {
-        // `saw` is the description of a violation or failure. `explained` adds the cause.
         let failure = self.failure(Exit::Broken, violation.invariant, violation.saw.clone());
         let failure = explained(failure, plan, self.run_settings, /* folder */ None);
         let description = format!("regression case {run_name}: {}", failure.saw);
@@ -223,8 +218,7 @@ mod tests {
     #[test]
     fn without_any_case_nothing_was_checked() {
         let empty_corpus = Corpus { cases: Vec::new(), empty: Vec::new() };
-        let jobs = 1;
-        let results = check_all(&empty_corpus, jobs, &RunSettings::default(), || {});
+        let results = check_all(&empty_corpus, 1, &RunSettings::default(), || {});
         assert_eq!(
             (results.part().verdict, exit(&results.failures)),
             (Exit::NothingChecked, Exit::NothingChecked)

@@ -39,7 +39,6 @@ impl Corpus {
     }
 }
 
-/// One regression case.
 #[derive(Clone, Debug)]
 pub struct RegressionCase {
     pub name: String,
@@ -170,9 +169,7 @@ mod tests {
     fn plan() -> Plan {
         let target =
             crate::support::target::find("crash-mid-batch", &[]).expect("it is in the catalogue").remove(0);
-        let seed = 7;
-        let bugs = [];
-        target.plan(seed, &bugs)
+        target.plan(7, &[])
     }
 
     #[test]

@@ -1,12 +1,7 @@
 //! Collects the notes, warnings and errors of `groundhog judge` about a log, and derives the exit status from
-//! them.
-//!
-//! The command passes each record of a real node's log to the engine, and prints the engine's *answer*. It
-//! compares that with the *observed* verdict, if the node logged one. Each kind of problem is reported once,
-//! after all answers.
+//! them. Each kind of problem is reported once, after all answers.
 //!
 //! A *position* is a line number, or a record number if the log is a JSON array or has indented objects.
-//! `at_ms` is the field that gives the time of a record.
 
 use super::Answer;
 use super::field_value::{PLAUSIBLE_SECONDS, SECONDS};

@@ -2,8 +2,7 @@
 //!
 //! A record is a JSON object, a logfmt line (`key=value` pairs) or a row of a table such as CSV. JSON and
 //! logfmt can follow a prefix such as a timestamp, and can be inside Docker's JSON wrapper. Every record
-//! needs two fields: `do`, its action, and `at_ms`, its time. A [`Mapping`] is a `--field` option, with which
-//! a log can use another name for a field.
+//! needs two fields: `do`, its action, and `at_ms`, its time.
 //!
 //! [`LineFormats`] classifies the lines of one log in order. Until the first record, a line in none of these
 //! formats is a table's header if it names the column `do` or `at_ms`, and otherwise a *title*, which is
@@ -111,7 +110,6 @@ impl<'a> LineFormats<'a> {
 
     /// Whether `line` is a row that ends inside a quoted cell. The caller must then append the next line.
     pub fn is_open_row(&mut self, line: &[u8]) -> bool {
-        // `cells` returns `None` if a quoted cell has no end.
         line.contains(&b'"') && self.table.as_mut().is_some_and(|table| table.cells(line).is_none())
     }
 
@@ -187,7 +185,6 @@ impl<'a> LineFormats<'a> {
         // A line that is not UTF-8 is treated as empty text here, so it matches no format.
         let text = str::from_utf8(&line).unwrap_or_default().trim_end();
         if let Some(item) = self.prefixed_json(text).or_else(|| self.logfmt_record(text)) {
-            // `after_spans` removes any spans from the start of the text.
             self.has_spans |= after_spans(text).len() < text.len();
             return Ok(item);
         }

@@ -1,5 +1,5 @@
-//! Parses a *record*: one line of the recorded traffic that `groundhog judge` reads. The fields and actions
-//! that all protections share are parsed first, and then those of one protection.
+//! Parses one record of a log. The fields and actions that all protections share are parsed first, and then
+//! those of one protection.
 //!
 //! The field `do` names the action. A protection declares its actions as an enum, [`Judge::Line`], that
 //! derives `Deserialize`. [`ActionDeserializer`] presents `do` to that enum as the variant, and the record's
@@ -43,7 +43,6 @@ pub fn parse<J: Judge>(fields: &mut Fields<'_>) -> Result<Line<J>, Error> {
     let action: String = fields.require("do", "the action")?;
     let at_ms = fields.require("at_ms", "the node's wall clock")?;
     let observed = fields.take("observed")?.map(observed_verdict).transpose()?;
-    // `reject_near_misses` fails if an extra field is probably a misspelling of a known one.
     let restart = |crash| fields.reject_near_misses().map(|()| Action::Restart(crash));
     let action = match keywords::find(&action, &SHARED_ACTIONS) {
         Some("restart") => restart(MemoryMachine::crash)?,

@@ -1,7 +1,7 @@
 //! Implements `groundhog judge --field NAME=PATH`, which reads a field of a log record from another name or
 //! from inside an object or array.
 //!
-//! Names are compared with `keywords::is_same`, which ignores letter case and separators.
+//! Names are compared without regard to letter case and separators.
 
 use super::keywords;
 use serde_json::Value;
@@ -59,8 +59,8 @@ pub fn check(mappings: &[Mapping], fields: &[&'static str]) -> Result<(), String
     Ok(())
 }
 
-/// Whether a column or key called `name` holds one of the two fields that every record has: its action `do`
-/// or its time `at_ms`. It may have that name itself, or be mapped to it.
+/// Whether a column or key called `name` holds one of the two fields that every record has, `do` or `at_ms`.
+/// It may have that name itself, or be mapped to it.
 pub fn is_required(mappings: &[Mapping], name: &str) -> bool {
     ["do", "at_ms"].into_iter().any(|field| {
         let is_source = |mapping: &Mapping| {

@@ -2,9 +2,6 @@
 //!
 //! `groundhog judge` applies each record to this node. Simulated time passes only up to the time of the next
 //! record, so an answer that needs time, such as that of a slow handler, arrives later through a channel.
-//!
-//! A *record* is one line of the log, with a time and an `Action`. Here `Judge` is the trait that applies
-//! actions to one protection's engine, not the simulator's trait for invariants.
 
 use super::lines::{Action, DEFAULT_NAME};
 use super::{Answer, Judge};
@@ -63,7 +60,6 @@ impl<J: Judge> JudgedNode<J> {
                 self.name = name;
                 None
             }
-            // `crash` is the function that simulates the process crash or the power failure.
             Action::Restart(crash) => {
                 self.engine = None;
                 crash(&self.machine);

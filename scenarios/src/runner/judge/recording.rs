@@ -3,10 +3,6 @@
 //!
 //! A malformed record gets the answer `malformed`, and judging usually continues. `line` is a record's
 //! position in the log.
-//!
-//! A `Mapping` is one `--field NAME=PATH` option, which specifies where a record keeps a field. The field
-//! `observed` is the verdict that the real node logged, with which the engine's answer is compared.
-//! `Diagnostics` collects what is reported about the log itself.
 
 use super::diagnostics::{Diagnostics, absent_paths_hint, missing_field_hint};
 use super::fields::Fields;
@@ -43,8 +39,6 @@ pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn F
         }
         Err(cause) => session.diagnostics.fatal = Some((reader.position(), cause)),
     }
-    // Copy what the reader has learned about the log's format: the word for a position in it, and whether its
-    // lines had terminal colour codes or `tracing` spans.
     session.diagnostics.position_noun = reader.position_noun();
     session.diagnostics.has_colours = reader.has_colours();
     session.diagnostics.has_spans = reader.has_spans();
@@ -67,7 +61,6 @@ impl<J: Judge> Session<'_, J> {
                 Item::Record { record, logged_at } => {
                     self.judge_record(reader.position(), &record, logged_at)?
                 }
-                // A title is a line of other text before the first record.
                 Item::Title => self.diagnostics.title_lines += 1,
                 Item::Blank => {}
             }
@@ -183,7 +176,6 @@ impl<J: Judge> Session<'_, J> {
 
     /// Lets simulated time pass for the pending answers, and writes the remaining output.
     fn finish(mut self) -> Diagnostics {
-        // The node advances its clock until this callback returns true, or until its final wait is over.
         self.node.shut_down(|| {
             self.writer.drain(&mut self.diagnostics);
             self.writer.pending.is_empty()
@@ -191,7 +183,6 @@ impl<J: Judge> Session<'_, J> {
         // Records that still have no answer are now written as `unanswered`.
         self.writer.drain(&mut self.diagnostics);
         if self.diagnostics.records > 0 {
-            // `ORIGIN` is the name of the field that identifies a sender.
             self.writer.finish(J::ORIGIN);
         }
         self.diagnostics

@@ -1,8 +1,7 @@
 //! Splits a log into records, holding only one in memory.
 //!
 //! The first bytes decide the [`Layout`]. A JSON array or a sequence of indented objects is split here. Any
-//! other log is read line by line, and [`LineFormats`] classifies each line as an [`Item`]: a record, a
-//! blank, or a *title*, which is text before the first record. A *table* is a CSV or TSV log.
+//! other log is read line by line, and [`LineFormats`] classifies each line as an [`Item`].
 //!
 //! The log may be a pipe whose writer waits for each answer, so the reader avoids waiting for bytes beyond
 //! the current item.

@@ -1,4 +1,4 @@
-//! The table of `groundhog judge --summary`: how often each verdict was given for each sender (*origin*).
+//! The table of `groundhog judge --summary`: how often each verdict was given for each origin.
 
 use super::Answer;
 use crate::support::print::text::width;
@@ -23,9 +23,8 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// Counts an answer, unless its verdict is `done`, which means that the record needed no decision.
-    /// `answer.also` lists the retries and timeouts that became due since the previous record. They are
-    /// counted in the row `-`, like any answer without an origin.
+    /// Counts an answer, unless its verdict is `done`. The answers in `answer.also` are counted in the row
+    /// `-`, like any answer without an origin.
     pub fn count(&mut self, origin: Option<String>, answer: &Answer) {
         if answer.verdict != Answer::DONE {
             let origin = origin.unwrap_or_else(|| "-".to_owned());

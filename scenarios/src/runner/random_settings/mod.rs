@@ -89,7 +89,6 @@ impl RandomRuns<'_> {
     fn run_seed(&self, seed: u64) -> (String, Verdict) {
         // Choose the scenario with a probability proportional to its share of seeds.
         let shares = self.targets.iter().map(|target| (target, target.seeds_per_thousand() as u32));
-        // `Dice` is a random stream, determined by a seed, a purpose and an index.
         let base_target = Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>());
         // The settings are kept outside the closure, so that the repeat command has them even after a panic.
         let mut settings = Vec::new();
@@ -97,8 +96,7 @@ impl RandomRuns<'_> {
             if let Source::Scenario(scenario) = &base_target.source {
                 sample::sample(scenario, seed, &mut settings);
             }
-            // Read the settings as `run --set` does, so that the repeat command gives the same plan. The
-            // argument names one scenario, so there is one target.
+            // Read the settings as `run --set` does, so that the repeat command gives the same plan.
             target::find(&base_target.argument, &settings).map(|targets| targets[0].plan(seed, self.bugs))
         }));
         let mut verdict = match plan {
@@ -116,9 +114,9 @@ impl RandomRuns<'_> {
 
     /// Runs `plan` within the work limits, and classifies the outcome.
     fn run_plan(&self, mut plan: Plan) -> Verdict {
-        // A ceiling limits how often a tolerated deviation may occur. Exceeding it is normally a violation,
-        // but here it only shows that the settings go beyond the protection's guarantee. Ceilings change no
-        // event, so they are removed for the run and checked separately below.
+        // Exceeding a ceiling is normally a violation, but here it only shows that the settings go beyond the
+        // protection's guarantee. Ceilings change no event, so they are removed for the run and checked
+        // separately below.
         let ceilings = std::mem::take(&mut plan.deviations);
         let run_settings = RunSettings { max_polls: MAX_POLLS, ..RunSettings::default() };
         let deadline = self.deadline.min(Instant::now() + MAX_REAL_TIME);
@@ -128,16 +126,14 @@ impl RandomRuns<'_> {
             Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),
             Err(error) => return incomplete("groundhog itself", &error.to_string()),
         };
-        // Report the most severe violation, as the repeat command will. A lower `severity` is more severe.
+        // Report the most severe violation, as the repeat command will.
         if let Some(worst) = outcome.violations.iter().min_by_key(|violation| severity(violation.invariant)) {
             let failure = Failure::new(Exit::Broken, worst.invariant, describe_violation(worst));
-            // `explained` runs the plan again, to add the cause to the failure.
             let run_settings =
                 RunSettings { max_polls: MAX_POLLS, ..RunSettings::stopped_by(&self.monitor.stop) };
             let failure = explained(failure, &plan, &run_settings, /* folder */ None);
             return Verdict::Failed(Box::new(failure));
         }
-        // `cut` is the reason why the run ended early, if it did.
         match outcome.cut {
             Some(Cut::Livelock { .. }) => {
                 return incomplete("livelock", "tasks ran without advancing simulated time");
@@ -152,8 +148,7 @@ impl RandomRuns<'_> {
         }
         // Violations and early ends were handled above, and the run is not repeated to check its determinism.
         // The only result left besides a pass is that no traffic was checked.
-        let failed_determinism_check = false;
-        match Totals::of_run(&plan, &outcome, failed_determinism_check).exit() {
+        match Totals::of_run(&plan, &outcome, false).exit() {
             Exit::Passed => Verdict::Passed,
             _ => Verdict::NothingChecked,
         }

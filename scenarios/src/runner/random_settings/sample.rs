@@ -1,9 +1,8 @@
-//! Samples random legal settings for a scenario from its protection's *vocabulary*, the list of its scenario
-//! keys.
+//! Samples random legal settings for a scenario from its protection's vocabulary.
 //!
 //! Each chosen key gets a target value from its whole range. The key then moves from the scenario's own value
 //! towards the target in steps, and keeps the last step at which the settings are consistent and the plan is
-//! not too much work. [`Dice`] is a seeded random stream.
+//! not too much work.
 
 use crate::support::scenario_file::{Setting, conflict};
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};

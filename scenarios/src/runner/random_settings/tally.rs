@@ -1,8 +1,7 @@
 //! Counts runs with random settings by result. Tallies of shards add up to the tally of the whole.
 //!
-//! `groundhog random-settings` runs scenarios with random legal values for their keys. Some such settings
-//! contradict each other or leave nothing to check, so a run has more possible results than passing and
-//! failing.
+//! Some settings contradict each other or leave nothing to check, so a run has more possible results than
+//! passing and failing.
 
 use groundhog_reports::{Exit, Failure, Part, count, exit, table};
 use serde::{Deserialize, Serialize};

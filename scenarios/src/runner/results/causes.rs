@@ -3,9 +3,8 @@
 //! One bug usually violates several invariants, in an order that depends on the seed. Runs therefore belong
 //! to one cause if they violate a common invariant.
 //!
-//! The totals of each *target* (a scenario or plan) already group its runs by the invariant that they
-//! violated first. This module merges those groups, also across targets, and picks one run to report for each
-//! cause.
+//! The totals of each target already group its runs by the invariant that they violated first. This module
+//! merges those groups, also across targets, and picks one run to report for each cause.
 
 use super::overlap;
 use crate::runner::campaign::tally::TargetResults;
@@ -40,8 +39,7 @@ impl Cause {
 struct RunGroup<'l> {
     target: usize,
     first_invariant: &'static str,
-    /// The totals of these runs, which despite their type's name are not the [`Cause`] above. `seeds` is the
-    /// number of runs, and `broken` has the first violation of each invariant among them.
+    /// The totals of these runs, which despite their type's name are not the [`Cause`] above.
     runs: &'l groundhog_reports::Cause,
 }
 
@@ -61,9 +59,8 @@ pub fn group_by_cause(by_target: &[TargetResults], preferred: Option<&str>) -> V
     causes
 }
 
-/// A sort key that puts the `preferred` invariant first, and then the others from most to least severe.
-/// `severity` is an index in the list of known invariants. An id that is not listed has `None`, and so sorts
-/// before all that are.
+/// A sort key that puts the `preferred` invariant first, and then the others from most to least severe. An
+/// unknown id sorts before all known ones.
 fn rank(invariant: &str, preferred: Option<&str>) -> (bool, Option<usize>) {
     (Some(invariant) != preferred, severity(invariant))
 }
@@ -102,14 +99,10 @@ mod tests {
     /// The causes of these runs, each given as a target and the invariants that it violated, in order.
     fn causes(runs: &[(usize, &[&'static str])], preferred: Option<&str>) -> Vec<Cause> {
         // Any small passing run will do as a template: only its violations are replaced.
-        let nodes = 9;
-        let messages_per_stream = 1;
-        let mut plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
+        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.actions.truncate(1);
         let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
-        let keep_single_run = false;
-        // The two targets have the indices 0 and 1.
-        let mut tally = Tally::new(["a", "b"].into_iter(), keep_single_run);
+        let mut tally = Tally::new(["a", "b"].into_iter(), false);
         for (seed, (target, violated)) in (0..).zip(runs) {
             let mut outcome = outcome.clone();
             let violation = |invariant: &&'static str| Violation {

@@ -1,8 +1,4 @@
 //! Converts violations, stopped runs and missed coverage to failures.
-//!
-//! A [`Failure`] is one entry of the list that ends a command's output, with the command that repeats it
-//! (`repeat`). A [`Cut`] is the reason why a run ended early. [`ShrinkResult`] adds a minimal case to the
-//! failure of a violation.
 
 use crate::runner::campaign::tally::TargetResults;
 use crate::runner::corpus::repository_folder;
@@ -49,7 +45,6 @@ pub fn target_failures(
     repeat: &dyn Fn(u64) -> String,
 ) -> Vec<Failure> {
     let mut failures = Vec::new();
-    // `failed` is the first seed that ended in an error, and `differs` the first that was not deterministic.
     for (seed, failure) in results.failed.iter().chain(&results.differs) {
         failures.push(failure.clone().repeat(repeat(*seed)));
     }
@@ -129,8 +124,6 @@ impl ShrinkResult {
     /// Converts the shrinker's result, and writes the minimal case to `folder` if there is one.
     pub fn of(shrunk: Result<ShrunkPlan, ShrinkError>, folder: &Path) -> Self {
         match shrunk {
-            // `from` and `to` are the plan's sizes before and after. `one_minimal` is false if the deadline
-            // passed before the shrinker could show that nothing more can be removed.
             Ok(minimal) if minimal.shrunk.from == minimal.shrunk.to && !minimal.shrunk.one_minimal => {
                 Self::No("time ran out before the plan could be shrunk".to_owned())
             }
@@ -163,7 +156,6 @@ impl ShrinkResult {
     pub fn add_to(&self, failure: Failure, is_new: bool) -> Failure {
         match self {
             Self::Case { words, violation, path, explanation } => {
-                // Replace the description (`saw`) with that of the minimal case's violation.
                 let mut failure =
                     Failure { saw: describe_violation(violation), ..failure }.detail("minimal case", words);
                 if let Some(explanation) = explanation {
@@ -172,13 +164,11 @@ impl ShrinkResult {
                 if let Some(path) = path {
                     let path = path.display().to_string();
                     if is_new {
-                        // `keep` is the command that saves the case. Outside Groundhog's repository it needs
-                        // a folder.
+                        // Outside Groundhog's repository, the command needs a folder.
                         let add = command(["corpus", "add", &path, "--reason", "WHAT IT SHOWS"]);
                         let corpus = if repository_folder().is_none() { " --corpus corpus" } else { "" };
                         failure.keep = Some(with_program(add + corpus));
                     }
-                    // `with_program` appends the command line of the external program, if one is under test.
                     failure.repeat = Some(with_program(command(["replay", &path])));
                 }
                 failure

@@ -1,7 +1,4 @@
 //! Appends a nightly run to the history and writes the trend report.
-//!
-//! The history is the file of `--history`, with one entry (a [`NightlyRun`]) per run. The trend report is an
-//! HTML report of all its entries.
 
 use super::history_file::{Entry, HistoryWriter};
 use super::{Results, State, report::ReportContents};
@@ -46,8 +43,7 @@ pub fn check(file: Option<&Path>, out: &Path) -> Result<()> {
 
 impl Results<'_> {
     /// Writes the HTML report of all nightly runs, then appends this run to the history. The entry comes last
-    /// because it cannot be corrected afterwards, and any other failed write changes its verdict. `state` is
-    /// how far the command has got. `write_errors.record` saves a result's error and then returns `None`.
+    /// because it cannot be corrected afterwards, and any other failed write changes its verdict.
     pub(super) fn append_to_history(
         &self,
         target: &HistoryTarget,
@@ -108,7 +104,6 @@ impl Results<'_> {
         let backlog = other_results.backlog.clone();
         // `other_results` holds a lock.
         drop(other_results);
-        // `of` fills in the results of the scenarios, the failures and the verdict.
         let mut night = nightly_run.of(scenarios, failures, exit(failures));
         // Mark each failure with the enabled injected bugs.
         for bug in self.bugs {

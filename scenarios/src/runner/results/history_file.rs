@@ -1,4 +1,4 @@
-//! The history file of `--history`: one line of JSON, or *entry*, per nightly run.
+//! The history file of `--history`: one line of JSON per nightly run.
 //!
 //! Writers hold a lock and only append. An entry that a crash truncated stays in the file, and readers skip
 //! it.
@@ -276,7 +276,6 @@ mod tests {
         let appended = serde_json::to_vec(&entry("PASSED", 77)).unwrap();
         let parse = |bytes: &[u8]| History::parse(Path::new("history.jsonl"), bytes);
         crate::support::fuzz::check(&[sample], |bytes| {
-            // The result tells the fuzzer whether the parser accepted the input.
             if parse(bytes).is_err() {
                 return false;
             }

@@ -1,7 +1,5 @@
 //! Adds the saved state of another process to the current results, to resume a nightly run or to merge its
 //! shards.
-//!
-//! A *part* is the result of a phase other than the seeds, and a *target* is the index of a scenario.
 
 use super::Results;
 use super::failures::ShrinkResult;
@@ -22,7 +20,6 @@ impl Results<'_> {
     /// incomplete or has failed, all parts and their failures are discarded, and the resumed run repeats
     /// those phases. The results of the seeds are always kept.
     pub fn resume(&self, mut saved: Saved, folder: &Path) {
-        // `of` is a part's total number of checks.
         let passed_fully = |part: &Part| part.passed >= part.of && part.verdict == Exit::Passed;
         if !saved.parts.iter().all(passed_fully) {
             saved.parts.clear();
@@ -52,8 +49,6 @@ impl Results<'_> {
             add_to_same_phase(&mut other_results.parts, part);
         }
         other_results.add_failures(saved.failures);
-        // These are the number of seeds that each injected bug took to detect, the results of the random
-        // settings, and the work for which there was no time.
         other_results.detected_after.extend(saved.detected_after);
         other_results.random.merge(saved.random);
         other_results.backlog.merge(saved.backlog);
@@ -70,7 +65,6 @@ impl Results<'_> {
 
     /// Adds the minimal cases that another process saved in `folder`.
     fn add_minimal_cases(&self, cases: MinimalCases, folder: &Path) {
-        // A key is two invariants: the one that the run violated first, and the one that shrinking preserved.
         for (key, (target, seed, saved_case)) in cases {
             // Keep the case with the lowest target and seed, which an unsharded run would have shrunk.
             let existing = self.other_results().minimal.get(&key).map(|(target, seed, _)| (*target, *seed));

@@ -1,5 +1,4 @@
-//! Shrinks one failing run of each *cause*, a group of runs that probably show the same bug, to a minimal
-//! case.
+//! Shrinks one failing run of each cause to a minimal case.
 
 use super::causes::Cause;
 use super::failures::ShrinkResult;
@@ -35,8 +34,6 @@ impl Results<'_> {
             let plan = self.plan(cause);
             let first_run = self.first_run(cause);
             let has_reached_limit = deadline.is_none() && shrunk_causes >= MAX_SHRUNK;
-            // `ShrinkResult::No` holds the reason why there is no minimal case.
-            // `ShrinkResult::of` saves a minimal case in the folder of the run.
             let minimal = match self.folder(&plan) {
                 _ if has_reached_limit => {
                     ShrinkResult::No(format!("at most {MAX_SHRUNK} causes are shrunk per command"))

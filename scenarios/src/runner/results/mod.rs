@@ -1,15 +1,11 @@
 //! Collects the results of a command and writes them to the terminal and to files.
 //!
-//! Every output agrees with the exit code. *Interim writes* save findings while the command runs, so a killed
+//! Every output agrees with the exit code. Interim writes save findings while the command runs, so a killed
 //! command leaves its failures and an INCOMPLETE summary.
 //!
-//! The submodules add methods to [`Results`], and share these terms:
-//!
-//! - A *target* is a scenario or plan, identified by its index in [`Results::targets`].
-//! - A *cause* is a group of failing runs that probably show the same bug. Each is shrunk and reported once.
-//! - A *phase* is one stage of a command. The *tally* holds the results of the phase that runs the targets'
-//!   seeds. A [`Part`] is the result of any other phase, such as the regression cases.
-//! - A *shard* is one machine's share of a nightly run.
+//! The submodules add methods to [`Results`]. A *phase* is one stage of a command. The tally holds the
+//! results of the phase that runs the targets' seeds, and a [`Part`] is the result of any other phase, such
+//! as the regression cases.
 
 pub mod causes;
 pub mod failures;
@@ -157,8 +153,8 @@ enum State<'r> {
 }
 
 impl OtherResults {
-    /// Adds failures, sorted by subject (`what`) and description (`saw`) and without duplicates, so that the
-    /// list does not depend on sharding.
+    /// Adds failures, sorted by subject and description and without duplicates, so that the list does not
+    /// depend on sharding.
     fn add_failures(&mut self, failures: Vec<Failure>) {
         self.failures.extend(failures);
         self.failures.sort_by(|one, other| (&one.what, &one.saw).cmp(&(&other.what, &other.saw)));

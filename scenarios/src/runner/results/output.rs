@@ -1,11 +1,8 @@
 //! Writes interim and final results to the output folder, and prints the final ones.
 //!
-//! Interim writes keep the folder useful if the command is killed. They happen for each new *cause* (a group
-//! of failing runs that probably show the same bug), and otherwise at limited intervals. The final write
-//! makes sure that no file claims a better verdict than the exit code.
-//!
-//! A *target* is a scenario or plan that the command runs. The workers share two locked values: `tally()`
-//! holds the results of the seeds, and `other_results()` holds all other results and the state of the output.
+//! Interim writes keep the folder useful if the command is killed. They happen for each new cause, and
+//! otherwise at limited intervals. The final write makes sure that no file claims a better verdict than the
+//! exit code.
 
 use super::report::ReportContents;
 use super::{LastWrite, Results, State};
@@ -32,7 +29,7 @@ const ONLY_TARGET: usize = 0;
 
 impl Results<'_> {
     /// Whether failures are written to disk. They are, unless the command only reruns a minimal case and has
-    /// no output folder (`out`).
+    /// no output folder.
     pub(super) fn writes_failures(&self) -> bool {
         self.out.is_some() || self.minimal_case_invariant().is_none()
     }
@@ -45,13 +42,11 @@ impl Results<'_> {
             Some(folder) => folder.path(),
             None => Path::new("out"),
         };
-        // The scenario's name as a file name, distinct from those of the other targets.
         let stem = stem_among(&plan.scenario, self.targets.iter().map(Target::scenario_name));
         let path = parent.join(format!("{stem}-{}", plan.seed));
         let locked_folders = &mut self.other_results().locked_folders;
         if !locked_folders.contains_key(&path) {
-            let resume_file = None;
-            locked_folders.insert(path.clone(), RunFolder::begin(&path, &folder_timestamp(), resume_file)?);
+            locked_folders.insert(path.clone(), RunFolder::begin(&path, &folder_timestamp(), None)?);
         }
         Ok(path)
     }
@@ -109,7 +104,6 @@ impl Results<'_> {
         let report = self.report(&contents);
         // An interim report must not look like a finished one if the command is killed.
         let exit = if is_running { Exit::Incomplete } else { report.exit };
-        // Only a nightly run has this tally, which counts its runs with random settings by result.
         self.write_random_settings_tally(folder.path())?;
         let timelines = self.other_results().timelines();
         let path = write_with_timelines(folder.path(), &Report { exit, ..report }, &timelines, is_running)?;
@@ -121,7 +115,6 @@ impl Results<'_> {
     /// Writes and prints the final results. `stopped` is the reason if the runs were stopped early.
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
-        // `write_errors.record` keeps an error for later, and returns the value of a write that succeeded.
         let mut write_errors = std::mem::take(&mut self.other_results().write_errors);
         // A command with a single run writes the report of that run. Any other writes a report of all runs.
         let single_run = self.tally().single_run.take();
@@ -171,8 +164,7 @@ impl Results<'_> {
     fn correct_verdict(&self, contents: &ReportContents) {
         let Some(folder) = &self.out else { return };
         // Written like an interim report, without histograms: they hold no verdict, and the disk may be full.
-        let is_interim = true;
-        if groundhog_reports::write(folder.path(), &self.report(contents), is_interim).is_err() {
+        if groundhog_reports::write(folder.path(), &self.report(contents), true).is_err() {
             // Rename the outdated reports instead, so that nothing reads their verdict.
             folder.mark_stale();
         }

@@ -1,7 +1,4 @@
 //! The tally of the random-settings phase within the results of a nightly run.
-//!
-//! The phase runs scenarios with random legal values for their keys, and its [`RandomTally`] counts those
-//! runs by result.
 
 use super::Results;
 use crate::runner::random_settings::RandomTally;

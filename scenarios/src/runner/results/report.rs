@@ -1,14 +1,4 @@
 //! Builds the one `Report` from which all outputs are rendered.
-//!
-//! Most of the work is listing the command's failures. A `Failure` is any reason why the command does not
-//! pass, including work that it did not finish. A [`Cause`] is a group of failing runs that probably show the
-//! same bug. The [`Tally`] holds the results of the seeds, and [`OtherResults`] holds everything else, such
-//! as minimal cases and the results of other phases.
-//!
-//! A *target* is a scenario or plan that the command runs, and is identified by its index in `self.targets`.
-//! `(self.repeat)(target, seed)` builds the command line that runs one of its seeds again.
-//!
-//! A nightly run can be split into *shards*. The results cover one shard, or several after a merge.
 
 use super::causes::Cause;
 use super::failures::{self, ShrinkResult};
@@ -48,8 +38,6 @@ impl Results<'_> {
     /// The totals of one scenario with the required counts of its coverage points.
     fn scenario_facts(&self, target: &Target, totals: &Totals, state: State<'_>) -> ScenarioFacts {
         let why_not_judged = self.why_coverage_is_not_judged(target, totals, state);
-        // The coverage points that this scenario must reach, each with its minimum count per 1,000 seeds.
-        // Swarm testing turns faults off in some seeds, so a point can have a separate minimum for it.
         let mut coverage = names::coverage_due(&totals.scenario);
         if !totals.swarm.is_empty() {
             for (point, minimum) in &mut coverage {
@@ -88,9 +76,8 @@ impl Results<'_> {
         shards.iter().any(|number| Shard { number: *number, count: *shard_count }.contains_index(target))
     }
 
-    /// The `deviations.NAME=N` settings under which the runs of a cause would pass. A *ceiling* limits how
-    /// often a tolerated deviation may occur in a run. The counts come from the original runs, because the
-    /// minimal case has fewer occurrences.
+    /// The `deviations.NAME=N` settings under which the runs of a cause would pass. The counts come from the
+    /// original runs, because the minimal case has fewer occurrences.
     fn sufficient_ceilings(&self, cause: &Cause, tally: &Tally) -> Vec<String> {
         let mut ceilings = Vec::new();
         // A ceiling applies to the whole run, so exceeding it is reported as a violation without a node.
@@ -117,12 +104,10 @@ impl Results<'_> {
         let is_new = self.bugs.is_empty() && self.minimal_case_invariant().is_none();
         let mut failure = failures::violation_failure(&cause.violation, repeat);
         let violation_key = (cause.target, cause.seed, cause.invariant);
-        // A diagnosis lists what an external program lost in the crashes before the violation.
         if let Some(details) = other_results.diagnoses.get(&violation_key) {
             failure.details.extend_from_slice(details);
         }
-        // An explanation holds the timeline of a violation. It is stored here if the violation has no minimal
-        // case, and otherwise with that case.
+        // The explanation is stored here if the violation has no minimal case, and otherwise with that case.
         let unshrunk_explanation = other_results.explanations.get(&violation_key);
         if let Some(explanation) = unshrunk_explanation {
             failure = explanation.add_to(failure);
@@ -168,7 +153,6 @@ impl Results<'_> {
             failures.extend(failures::coverage_failures(scenario, &self.repeat_all_command));
         }
         failures.extend(other_results.failures.iter().cloned());
-        // `random` holds the results of the runs with random settings.
         failures.extend(other_results.random.failures());
         if matches!(state, State::Done) {
             failures.extend(self.not_started_failure(&tally));

@@ -1,7 +1,5 @@
-//! Checks the requirements of `run --require` against the seeds of each scenario.
-//!
-//! A requirement is a bound on a metric, such as `undelivered<=0.1%`. Together they form one row of the
-//! report.
+//! Checks the requirements of `run --require` against the seeds of each scenario. Together they form one row
+//! of the report.
 
 use super::Results;
 use crate::support::sizing::metrics::Metrics;
@@ -15,7 +13,7 @@ impl Results<'_> {
         if requirements.is_empty() {
             return Vec::new();
         }
-        // A scenario whose runs were stopped early (`cuts`) has its own failure, and no metrics to judge.
+        // A scenario whose runs were stopped early has its own failure, and no metrics to judge.
         let mut measured: Vec<(String, Metrics)> = Vec::new();
         for target_results in &self.tally().by_target {
             let totals = &target_results.totals;
@@ -30,7 +28,6 @@ impl Results<'_> {
         let mut met = Vec::new();
         let mut failures = Vec::new();
         for requirement in requirements {
-            // Find the metric (`column`) that the requirement names among those that were measured.
             let check = match requirement.resolve(&samples) {
                 Ok(check) => check,
                 Err(why) => {
@@ -40,7 +37,6 @@ impl Results<'_> {
             };
             for (scenario, metrics) in &measured {
                 let mut observed = format!("{} in {scenario}", check.describe_observed(metrics));
-                // A sparse metric is a percentile with too few samples above it to be reliable.
                 if check.column.is_sparse(metrics) {
                     observed += " (fewer than ten samples are above it)";
                 } else if metrics.get(&check.column.name).is_none() {
@@ -49,15 +45,12 @@ impl Results<'_> {
                 if check.holds(metrics) {
                     met.push(format!("{}: {observed}", requirement.text));
                 } else {
-                    // `Slow` is the exit status for any metric that misses its threshold.
                     let failure = Failure::new(Exit::Slow, &requirement.text, observed);
-                    // `repeat` attaches the command that reproduces the failure.
                     failures.push(failure.repeat(&self.repeat_all_command));
                 }
             }
         }
         let total = (requirements.len() * measured.len()) as u64;
-        // A `Part` is a row of the report. `exit` derives its verdict from the failures.
         self.add_part(
             Part { what: "requirements", passed: met.len() as u64, of: total, verdict: exit(&failures) },
             failures,

@@ -1,16 +1,8 @@
 //! Reruns failing seeds to collect the details of each failure, and writes their reports.
 //!
 //! A campaign keeps only totals, so the details come from running a seed again. One seed is rerun for each
-//! [`Cause`], a group of failing runs that probably show the same bug. Reruns for traces and explanations go
-//! through [`Monitor::track_run`], so that the real-time limit applies to them.
-//!
-//! There are three kinds of detail. The *trace* holds the run's events, for `trace.json`. The *explanation*
-//! has the plan in words, the effects of its faults and a sequence diagram. The *diagnosis* states what an
-//! external program lost in its crashes.
-//!
-//! `self.tally()` locks the totals of the seeds. `self.other_results()` locks the remaining results, which
-//! include these details and the minimal cases. A *target* is the index of a scenario or plan in the
-//! campaign.
+//! [`Cause`]. Reruns for traces and explanations go through [`Monitor::track_run`], so that the real-time
+//! limit applies to them.
 
 use super::causes::Cause;
 use super::failures::ShrinkResult;
@@ -44,7 +36,6 @@ impl Results<'_> {
             self.explain_unshrunk(cause, run_settings, monitor);
             self.diagnose(cause);
         }
-        // If the command consists of one run, the tally keeps its plan and outcome.
         let single_run =
             self.tally().single_run.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
         if let Some((plan, events)) = single_run {
@@ -59,8 +50,7 @@ impl Results<'_> {
     fn write_report_per_cause(&self, run_settings: &RunSettings, monitor: &Monitor) {
         // Order the causes by severity alone. `self.causes()` would prefer the invariant that a replayed
         // minimal case was shrunk for.
-        let preferred_invariant = None;
-        let causes = causes::group_by_cause(&self.tally().by_target, preferred_invariant);
+        let causes = causes::group_by_cause(&self.tally().by_target, None);
         for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
             let plan = self.plan(cause);
             let outcome =
@@ -79,7 +69,6 @@ impl Results<'_> {
 
     /// Stores the trace of the command's only run, which had `events` events, if its report will be written.
     fn trace_single_run(&self, plan: &Plan, events: u64, run_settings: &RunSettings, monitor: &Monitor) {
-        // `out` is the output folder, if the user has chosen one.
         let will_write_report =
             self.out.is_some() || (self.writes_failures() && self.tally().failed_runs() > 0);
         if !will_write_report {
@@ -88,8 +77,7 @@ impl Results<'_> {
         if events > Trace::MOST_EVENTS {
             text::err(format_args!("note: trace.json is not written: {}\n", Trace::why_omitted(events)));
         } else if !monitor.is_stopped() {
-            let target = 0;
-            let rerun = monitor.track_run(WORKER, target, plan.seed, || run_with_trace(plan, run_settings));
+            let rerun = monitor.track_run(WORKER, 0, plan.seed, || run_with_trace(plan, run_settings));
             self.other_results().trace = match rerun {
                 Ok((_, trace)) if !monitor.is_stopped() => trace,
                 _ => None,
@@ -159,22 +147,18 @@ impl Results<'_> {
         trace: Option<&str>,
     ) -> Result<()> {
         let (plan, outcome) = run;
-        // `differs` holds the first seed that failed the determinism check.
         let is_nondeterministic =
             self.tally().by_target[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
         let may_rise_percent = self.targets[target].may_rise_percent();
         let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, is_nondeterministic) };
-        // A single seed has no coverage targets, so it needs no reason for not judging them. It also has no
-        // `parts`, which are a campaign's other phases, such as the regression cases.
+        // A single seed has no coverage targets, so it needs no reason for not judging them.
         let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
         let contents = ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures };
-        // The command that runs this seed again.
         let repeat = (self.repeat)(target, plan.seed);
         let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&contents) };
         let timelines = self.other_results().timelines();
         // An interim report would omit the chart and histogram files.
-        let is_interim = false;
-        let report_path = write_with_timelines(&self.folder(plan)?, &report, &timelines, is_interim)?;
+        let report_path = write_with_timelines(&self.folder(plan)?, &report, &timelines, false)?;
         self.other_results().report_paths.insert((target, plan.seed), report_path);
         Ok(())
     }

@@ -1,9 +1,7 @@
 //! Identifies the nightly run that saved results belong to, and decides which results may be merged.
 //!
-//! A nightly run can be split between machines, and each machine's part is a *shard*. The run's *work list*
-//! (`NightlySpec`) determines which scenarios and seeds it runs. `groundhog merge` combines shards only if
-//! they have the same work list. The default first seed depends on the UTC date, so shards that started
-//! around midnight may differ in that one field.
+//! `groundhog merge` combines shards only if they have the same work list (`NightlySpec`). The default first
+//! seed depends on the UTC date, so shards that started around midnight may differ in that one field.
 
 use crate::runner::seed_list::{NightlySpec, first_seed_of_day};
 use crate::support::print::text;

@@ -1,8 +1,7 @@
 //! Saves the state of a nightly run or shard, with everything needed to resume or merge it.
 //!
 //! The state is one MessagePack file in the output folder. Its field names are fixed, because later releases
-//! read it. The `merge` module adds such a state to the current results. A *part* is the result of a phase
-//! other than the seeds, and a *target* is the index of a scenario.
+//! read it. The `merge` module adds such a state to the current results.
 
 use super::failures::ShrinkResult;
 use super::run_identity::{SAME_RUN_WINDOW, ShardSet};

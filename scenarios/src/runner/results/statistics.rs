@@ -22,8 +22,7 @@ impl Results<'_> {
         let colour = text::colour();
         let options = TerminalOptions { width, colour, verbose: self.summary_options.verbose };
         let mut scenario_facts = report.scenarios.to_vec();
-        // Adjustments are notes about settings that the plan generator had to change. For unmodified
-        // (`pristine`) catalogue scenarios they are not the user's concern.
+        // The adjustments of unmodified catalogue scenarios are not the user's concern.
         if !options.verbose && self.targets.iter().all(|target| target.pristine) {
             scenario_facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
         }
@@ -62,7 +61,6 @@ impl Results<'_> {
         if self.summary_options.invariants != Invariants::All {
             text::out(&format!("checked only {} invariants\n", text::id(&self.summary_options.invariants)));
         }
-        // `is_checked` means that every run was repeated to check its determinism.
         if self.summary_options.is_checked && report.exit == Exit::Passed {
             text::out("deterministic: a second process produced identical results\n");
         }

@@ -1,8 +1,7 @@
 //! Lists the seeds and scenarios that a nightly run executes.
 //!
-//! The list starts with one seed of every scenario. After that, each scenario runs its *share*: a number of
-//! seeds out of every 1,000. `selection` chooses the scenarios, `shares` computes their shares, and `shard`
-//! divides the list between machines.
+//! The list starts with one seed of every scenario. After that, each scenario runs its share. `selection`
+//! chooses the scenarios, `shares` computes their shares, and `shard` divides the list between machines.
 
 mod selection;
 mod shard;
@@ -64,17 +63,15 @@ impl NightlySpec {
     pub fn targets(&self) -> Result<Vec<Target>, String> {
         let found = self.shares.iter().map(|(name, _)| target::find(name, &[]));
         let mut targets = found.collect::<Result<Vec<_>, _>>()?.concat();
-        // Only unmodified (`pristine`) built-in scenarios switch to the keyed hash. A user's scenario or
-        // program runs with the signatures that it asks for.
-        // `REGISTERED` is set if the command runs a third party's protection or an external program.
+        // Only unmodified built-in scenarios switch to the keyed hash. A user's scenario or program runs with
+        // the signatures that it asks for.
         let is_third_party = REGISTERED.get().is_some();
         if !is_third_party {
             for target in targets.iter_mut().filter(|target| target.pristine) {
                 target.ed25519_one_in = self.ed25519_one_in;
             }
         }
-        let swarm = true;
-        target::with_swarm(targets, swarm)
+        target::with_swarm(targets, true)
     }
 
     /// The runs of one shard, each as a seed and the index of a scenario in `shares`.

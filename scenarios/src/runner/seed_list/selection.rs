@@ -1,6 +1,4 @@
 //! Resolves the scenario arguments of a command to a list of scenarios in a fixed order.
-//!
-//! A `Target` is a scenario or a fixed plan, and its `argument` is the name or path that selected it.
 
 use crate::support::catalogue::CATALOGUE;
 use crate::support::invocation::command;

@@ -1,7 +1,7 @@
 //! Divides the time of a nightly run between its scenarios.
 //!
-//! A scenario's *share* is the number of seeds that it runs out of every 1,000. Shares are lowered for
-//! expensive scenarios, and raised for those that failed recently. Cost is measured in events.
+//! Shares are lowered for expensive scenarios, and raised for those that failed recently. Cost is measured in
+//! events.
 //!
 //! With a history, a share follows from the scenario's *weight*: its seeds per million events, multiplied by
 //! `FAILURE_WEIGHT` if it failed recently. A cheap scenario therefore has a high weight.

@@ -1,4 +1,4 @@
-//! Runs the shrinker's *candidates*, which are simpler variants of a failing plan, in parallel.
+//! Runs the shrinker's candidates in parallel.
 //!
 //! Results are examined in the order of the candidates, so the choice among them does not depend on the
 //! number of cores.
@@ -14,8 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-/// A run's *poll budget* limits how often its tasks are polled, which stops a run that loops. This is a
-/// candidate's budget per event of the original run. It is orders of magnitude more than a run needs.
+/// A candidate's poll budget per event of the original run. It is orders of magnitude more than a run needs.
 const POLLS_PER_EVENT: u64 = 100;
 
 /// The poll budget that every candidate gets in addition.
@@ -51,7 +50,7 @@ impl CandidateRunner<'_> {
         let stop = Arc::clone(&self.stop);
         let poll_budget = self.candidate_polls;
         let outcome = run(plan, RunOptions { ledger, poll_budget, stop, ..RunOptions::default() });
-        // `cut` is the reason why the run ended early. An interrupted run has no usable result.
+        // An interrupted run has no usable result.
         match outcome.map(|outcome| CandidateResult::of(&outcome, invariant)) {
             Ok(CandidateResult { cut: Some(Cut::Interrupted), .. }) => None,
             result => Some(result),
@@ -76,7 +75,6 @@ impl Runner for CandidateRunner<'_> {
         let decided = AtomicBool::new(false);
         let mut candidate_index = 0;
         let mut defect = None;
-        // The first closure runs in parallel. The second receives the results in the order of the candidates.
         pool::run(
             self.jobs,
             candidates.take_while(|_| !decided.load(Ordering::Relaxed)),
@@ -86,7 +84,6 @@ impl Runner for CandidateRunner<'_> {
                     // Candidates that were already running when an earlier one decided are ignored.
                     _ if decided.load(Ordering::Relaxed) => {}
                     None => decision = Err(OutOfTime),
-                    // `breaks` means that the candidate violates the invariant.
                     Some(Ok(result)) if result.breaks() => decision = Ok(Some((candidate_index, result))),
                     // The candidate passes, or simplifying it made the plan invalid.
                     Some(Ok(_) | Err(RunError::Plan(_))) => {}
@@ -110,7 +107,6 @@ impl Runner for CandidateRunner<'_> {
         Ok(CandidateResult::of(&outcome, invariant))
     }
 
-    /// Reports progress.
     fn at(&mut self, smallest: Size, runs: u64) {
         (self.progress)(smallest, runs);
     }

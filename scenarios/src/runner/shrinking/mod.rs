@@ -1,8 +1,8 @@
 //! Shrinks a failing plan within a time limit. At the deadline or on Ctrl-C, the result is the smallest plan
 //! so far.
 //!
-//! The search itself is in `groundhog_sim::explore::shrink`. It proposes *candidates*, which are simpler
-//! variants of the failing plan, and `CandidateRunner` runs them.
+//! The search itself is in `groundhog_sim::explore::shrink`. It proposes candidates, and `CandidateRunner`
+//! runs them.
 
 mod candidates;
 mod shrunk_plan;
@@ -97,7 +97,6 @@ pub fn shrink_from(
     };
     let deadline = started + budget.time;
     let stop = Arc::new(AtomicBool::new(false));
-    // A watcher thread calls this repeatedly, until it requests the stop.
     let poll_stop = || {
         if signals::is_interrupted() {
             text::err("stopping after the current runs; interrupt again to exit immediately\n");
@@ -116,7 +115,6 @@ pub fn shrink_from(
         progress: &progress,
         defect: None,
     };
-    // If the search is still running `GRACE` after a stop, the watcher calls `on_forced_exit` and exits.
     let (shrunk, reproduction) = run_with_watcher(GRACE, poll_stop, on_forced_exit, || {
         run_search(plan, invariant, first_run, &mut runner)
     })?;

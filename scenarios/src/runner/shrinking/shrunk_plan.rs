@@ -1,7 +1,4 @@
 //! The result of shrinking: its summary, its explanation and its files.
-//!
-//! In the simulator's `Shrunk`, `from` and `to` are the sizes before and after shrinking. `one_minimal` means
-//! that the search finished, so that no single element of the plan can be removed.
 
 use super::folder_of;
 use crate::runner::explanation::{Explanation, TEXT_COLUMNS, describe_violation};
@@ -14,7 +11,6 @@ use groundhog_sim::explore::shrink::{Shrunk, Size};
 use std::path::Path;
 use std::time::Duration;
 
-/// A shrunk plan.
 #[derive(Clone, Debug)]
 pub struct ShrunkPlan {
     pub shrunk: Shrunk,
@@ -113,7 +109,6 @@ fn plan_and_settings(explanation: &Explanation) -> Vec<String> {
 }
 
 fn cause_and_diagram(explanation: &Explanation) -> String {
-    // `story` selects the events of the sequence diagram, and `picture` draws it as text.
     let diagram = picture(explanation.timeline.story(), TEXT_COLUMNS);
     format!("Cause:\n\n{}\n{diagram}", indented(&explanation.cause))
 }

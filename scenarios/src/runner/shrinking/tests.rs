@@ -12,9 +12,7 @@ const INVARIANT: &str = "commit/release";
 /// A plan without faults or bugs, in which each action sends one message.
 fn passing_plan(action_count: usize) -> Plan {
     // `admissions` needs at least nine nodes.
-    let nodes = 9;
-    let messages_per_stream = 1;
-    let mut plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
+    let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
     plan.actions.truncate(action_count);
     plan
 }
@@ -25,15 +23,12 @@ fn shrink_buggy_plan(fingerprint: Option<[u8; 32]>, time: Duration) -> Result<Sh
     let mut plan = passing_plan(6);
     plan.bugs.push("early-release".to_owned());
     let budget = Budget { time, jobs: 2, max_polls: 10_000_000, shows_progress: false };
-    // The last argument is called only if a run does not stop and the process has to exit.
     shrink(&plan, INVARIANT, fingerprint, &budget, &|| unreachable!("every run ends"))
 }
 
 #[test]
 fn a_plan_shrinks_to_a_minimal_case_unless_time_has_run_out() {
-    // `to` is the plan's size after shrinking, and `from` is its original size.
     let minimal = shrink_buggy_plan(None, Duration::from_secs(600)).expect("it shrinks");
-    // `one_minimal` means that no single element can be removed. A `defect` is an internal error in a run.
     assert!(minimal.shrunk.one_minimal && minimal.defect.is_none());
     // The bug returns a result before its batch is durable. One message between two nodes shows that.
     assert_eq!((minimal.shrunk.to.actions, minimal.shrunk.to.nodes), (1, 2), "{:?}", minimal.shrunk.plan);
@@ -51,8 +46,8 @@ fn a_changed_fingerprint_is_reported_as_nondeterminism() {
     assert!(error.to_string().starts_with("not deterministic"), "{error}");
 }
 
-/// A *candidate* is a plan that the shrinker tries. `first_broken` runs several in parallel. It must return
-/// the first in the list that violates the invariant, whichever of them finishes first.
+/// `first_broken` runs several candidates in parallel. It must return the first in the list that violates the
+/// invariant, whichever of them finishes first.
 #[test]
 fn the_first_candidate_in_order_wins_on_any_number_of_cores_and_none_after_the_deadline() {
     // A short plan that passes, and the same plan with a bug that violates `commit/release`.

@@ -14,8 +14,6 @@ pub fn check(plan: &Plan, outcome: &Outcome) -> Result<(), SimTestError> {
     if simulate(plan, &run_settings)?.fingerprint == outcome.fingerprint {
         return Ok(());
     }
-    // `gather` runs the plan and passes each event to the closure. Record the events of one run, then let a
-    // `Lockstep` compare those of another with them one by one. Its `end` returns the first difference.
     let (_, events) =
         gather(plan, &run_settings, Vec::new(), |events, line| events.push(RecordedEvent::of(line)))?;
     let (_, lockstep) =

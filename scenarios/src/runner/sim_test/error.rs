@@ -41,9 +41,7 @@ impl SimTestError {
     }
 
     pub(super) fn from_failure(failure: Failure) -> Self {
-        let colour = false;
-        // `block` renders failures as the command prints them.
-        Self { report: block(&[failure], WIDTH, colour), seed: None, violated: None }
+        Self { report: block(&[failure], WIDTH, false), seed: None, violated: None }
     }
 
     /// No seed delivered a message, so the test checked nothing. The report lists why messages were lost.

@@ -24,7 +24,6 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
     let seed = plan.seed;
     let (plan, violation, size_text) = match shrink_within(test.shrink_time, plan, violation.invariant)? {
         Some(Shrunk { plan, violation, from: original_size, to: final_size, one_minimal, .. }) => {
-            // `one_minimal` means that the search finished: no single element can be removed.
             let title = if one_minimal { "minimal" } else { "shrunk until the time limit" };
             (plan, violation, format!("{title}: {}", shrinking::describe_sizes(original_size, final_size)))
         }
@@ -41,7 +40,6 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
     let mut appendix = String::new();
     if let Some(explanation) = explanation {
         failure = explanation.add_to(failure);
-        // `story` is the content of the diagram, and `picture` renders it as text.
         let sequence_diagram = picture(explanation.timeline.story(), WIDTH);
         appendix = format!("\n{sequence_diagram}");
     }
@@ -67,11 +65,9 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
         // The runner derives the candidates' actual budget from the run of the original plan.
         candidate_polls: POLL_BUDGET,
         progress: &|_, _| {},
-        // The runner stores an internal error of a candidate run here.
         defect: None,
     };
-    let expected_fingerprint = None;
-    match shrink(plan, invariant, &mut runner, expected_fingerprint) {
+    match shrink(plan, invariant, &mut runner, None) {
         Ok(shrunk) => Ok(Some(shrunk)),
         Err(ShrinkError::Cut(_)) => Ok(None),
         Err(ShrinkError::Run(error)) => Err(error.into()),

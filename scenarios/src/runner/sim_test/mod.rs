@@ -156,8 +156,6 @@ impl SimTest {
             count(totals.dispatched),
             counted(totals.intended, "message"),
         );
-        // List the attacks and faults that never reached the program. `Caller::Test` words the advice for a
-        // Rust test instead of the command line.
         let untested = tested(&totals).untested(Caller::Test);
         if !untested.is_empty() {
             println!("not tested   {}", sentence(&untested));
@@ -216,9 +214,7 @@ impl SimTest {
     fn run_seed(&self, plan: &Plan, totals: &mut Totals) -> Result<(), SimTestError> {
         let outcome = run(plan, RunOptions::default())?;
         // Nondeterminism is returned as an error below, so the totals never count it.
-        let is_nondeterministic = false;
-        totals.add(Totals::of_run(plan, &outcome, is_nondeterministic));
-        // `cut` is the reason why the run ended early, if it did.
+        totals.add(Totals::of_run(plan, &outcome, false));
         let Outcome { violations, cut, .. } = &outcome;
         if let Some(cut) = cut
             && violations.is_empty()

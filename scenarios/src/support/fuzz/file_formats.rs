@@ -1,7 +1,4 @@
 //! Fuzz targets for the files that users supply.
-//!
-//! Each test passes valid samples to [`check`] or [`check_text`], which call a closure on mutations of them.
-//! The closure asserts the property under test, and returns whether the parser accepted the input.
 
 use super::{check, check_text};
 use crate::support::catalogue::{CATALOGUE, plans, questions};
@@ -24,7 +21,6 @@ fn fuzz_text_decoder() {
     let utf16_be_bom = b"\xfe\xff";
     // Each sample is an empty file in one encoding, with some text appended in that encoding.
     let samples = [utf8_bom, utf16_le_bom, utf16_be_bom, empty_gzip].map(|start| {
-        // `decode_all` returns the text and the detected format, which can encode more text to append.
         let (_, format) = input::decode_all(start).unwrap();
         [start, &format.encode("{\"name\": \"é𝄞\"}\r\n")].concat()
     });
@@ -116,7 +112,6 @@ fn fuzz_summaries_and_baselines() {
     let file = folder.path().join("summary.json");
     check(&samples, |bytes| {
         fs::write(&file, bytes).unwrap();
-        // `measured` loads results for `groundhog compare`, from a file or from a folder.
         let result = measured(&file).or_else(|_| measured(folder.path()));
         result.inspect_err(|error| assert!(error.to_string().contains("summary.json"))).is_ok()
     });

@@ -1,7 +1,4 @@
 //! The terms that `groundhog explain` knows besides the topics of `groundhog list`.
-//!
-//! [`REGISTERED`] is set in a third-party command, which has its own protections instead of the built-in
-//! ones. An invariant is declared by an [`About`].
 
 use super::topics::{self, invariant_details};
 use super::{Kind, Term};

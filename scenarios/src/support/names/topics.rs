@@ -1,5 +1,5 @@
 //! Builds the terms of each topic of `groundhog list` from the catalogue and from what the protections
-//! declare. A term's *details* are the labelled lines that `groundhog explain` prints below its description.
+//! declare.
 
 use super::coverage::{coverage_details, scenario_coverage};
 use super::{Kind, Term};
@@ -54,7 +54,6 @@ pub fn all(kind: Kind) -> Vec<Term> {
         }
         Kind::Faults => fault_terms(),
         Kind::Keys => key_terms(),
-        // A *plant* is a source of nondeterminism that `--plant` injects.
         Kind::Plants => {
             let planted = |plant: &Nondeterminism| {
                 let run = command(["run", "crash-mid-batch", "--plant", plant.id(), "--check"]);
@@ -116,8 +115,6 @@ fn key_terms() -> Vec<Term> {
 
 /// Which invariants and which scenario detect an injected bug, and a command that shows the bug.
 fn bug_details(bug: Bug) -> Vec<(&'static str, String)> {
-    // An *outcome* invariant reads only what the simulator observes. A *mechanism* invariant also reads the
-    // engine's reports.
     let (outcome, mechanism) = detected_by(bug);
     let mut details = vec![("invariant", outcome.to_owned())];
     if let Some(mechanism) = mechanism {
@@ -130,8 +127,7 @@ fn bug_details(bug: Bug) -> Vec<(&'static str, String)> {
         }
         Err(error) => details.push(("scenario", error)),
     }
-    // `entry` is the manual page that describes the correct behaviour. `REGISTERED` is set in a
-    // third-party command, which has no manual.
+    // A third-party command has no manual.
     if !bug.entry.is_empty() && REGISTERED.get().is_none() {
         details.push(("see", bug.entry.to_owned()));
     }

@@ -11,7 +11,6 @@ use std::fmt::Display;
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The default output width.
 const DEFAULT_WIDTH: usize = 80;
 
 // The range of widths for which output is laid out. A width outside it is replaced with the nearer limit.

@@ -1,13 +1,10 @@
 //! The rules that span several keys of a scenario. They apply once every key has been read.
-//!
-//! A scenario's `draws` hold the fixed value or the distribution of each key that is set. A *setting* is
-//! a `--set` option, which overrides the file.
 
 use super::reader::{Reader, ScenarioError, Setting};
 use groundhog_sim::plan::{Key, Scenario};
 use groundhog_sim::traffic;
 
-/// Keys that make a scenario send something. A *scene* is a stall or a long burst that comes with its own
+/// Keys that make a scenario send something. A scene is a stall or a long burst that comes with its own
 /// messages.
 const SENDING_KEYS: [&str; 7] = [
     "mail.lost_per_day",
@@ -37,7 +34,6 @@ pub(super) fn check_combinations(
         let (_, max) = scenario.distribution(key).bounds();
         u64::try_from(max).unwrap_or(0)
     };
-    // `error_at` returns `None` if neither the file nor a setting gives the key.
     let reject_if_set = |key: &str, message: String| reader.error_at(key, message).map_or(Ok(()), Err);
 
     // Only an explicit number of hubs can be an error. The default is capped at the number of nodes.

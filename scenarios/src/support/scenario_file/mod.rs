@@ -1,4 +1,4 @@
-//! Parses a scenario file and its *settings*, the `--set` overrides, into a [`Scenario`].
+//! Parses a scenario file and its settings into a [`Scenario`].
 //!
 //! [`reader`] collects the keys, and [`values`] converts their values. This file decides which keys exist,
 //! which depends on the scenario's protection. `combinations` checks the rules that span several keys. An
@@ -116,19 +116,15 @@ pub fn read_among(
         let message = format!("this scenario is for {}; only its file can change that", protection.id());
         return Err(reader.error_at("protection", message).expect("the key was read"));
     }
-    // The `[question]` section supplies defaults for `groundhog size`. Only that command uses it, but every
-    // command reports errors in it.
+    // Only `groundhog size` uses this section, but every command reports errors in it.
     question::Question::read(&reader)?;
 
     let mut scenario = read_top_level(&reader, protection, nodes_in_file)?;
     read_section_keys(&reader, &keys.section_keys, &mut scenario)?;
-    // A machine profile supplies further keys of `[machines]`.
     profile::apply(&reader, file, settings, &mut scenario)?;
     read_ceilings(&reader, &keys.ceilings, &mut scenario)?;
     read_thresholds(&reader, &keys.thresholds, &mut scenario)?;
 
-    // Traffic can be given as a total rate, a rate per sender or a number in flight. A setting of one form
-    // replaces the file's other forms.
     replace_traffic_amount(&mut scenario, settings);
     // If the settings give the duration of a fault but not of the run, the run is lengthened to fit the
     // fault.
@@ -143,8 +139,7 @@ struct ProtectionKeys {
     /// `deviations.ID` for each tolerated deviation, in the protection's order. A *ceiling* limits how often
     /// the deviation may occur in a run.
     ceilings: Vec<String>,
-    /// `may_rise_percent.NAME` for each of `threshold_names()`. A *threshold* limits how much a metric may
-    /// rise above its baseline.
+    /// `may_rise_percent.NAME` for each of `threshold_names()`.
     thresholds: Vec<String>,
 }
 
@@ -199,9 +194,7 @@ fn read_top_level(
         name: reader.required("name", string)?,
         about: reader.read("about", string)?.unwrap_or_default(),
         nodes: nodes as u32,
-        // The number of nodes for which the counts of faults and bursts are given.
         counts_for: nodes_in_file.unwrap_or(nodes) as u32,
-        // `crypto` and `disk` are lists of choices, each with a weight.
         crypto: reader.read("crypto", crypto)?.unwrap_or_else(|| vec![(default_crypto, 1)]),
         disk: reader.read("disk", disk)?.unwrap_or_else(|| vec![(default_disk, 1)]),
         seeds_per_thousand: reader
@@ -214,7 +207,7 @@ fn read_top_level(
     })
 }
 
-/// Stores the fixed value or the distribution (`Draw`) of each key that is set.
+/// Stores the fixed value or the distribution of each key that is set.
 fn read_section_keys(
     reader: &Reader<'_>,
     keys: &[&'static Key],

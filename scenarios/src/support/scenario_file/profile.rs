@@ -39,7 +39,6 @@ pub(super) fn apply(
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
     let Some(name) = reader.read(KEY, string)? else { return Ok(()) };
-    // `settings` are the overrides from the command line.
     let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
     let from_command_line = is_set(KEY);
     let text = if from_command_line {
@@ -53,7 +52,6 @@ pub(super) fn apply(
     let in_machines = |key: &&Key| key.path.split('.').next() == Some(Machines::SECTION.name);
     let keys: Vec<&Key> = scenario.protection.vocabulary().keys().filter(in_machines).collect();
     for (key, draw) in parse(&name, &text, &keys)? {
-        // `draws` holds the value or distribution of each key that the file or a setting has given.
         let is_overridden = if from_command_line { is_set(key) } else { scenario.draws.contains_key(key) };
         if !is_overridden {
             scenario.draws.insert(key, draw);
@@ -79,8 +77,7 @@ fn load(name: &str, path: &Path) -> Result<String, String> {
     ))
 }
 
-/// Reads the values that a profile gives to `keys`, by key path. A [`Draw`] is a fixed value or a
-/// distribution.
+/// Reads the values that a profile gives to `keys`, by key path.
 fn parse(name: &str, text: &str, keys: &[&Key]) -> Result<Vec<(&'static str, Draw)>, ScenarioError> {
     let known = keys.iter().map(|key| key.path).chain(["format"]);
     let reader = Reader::new(name, text, known.collect())?;

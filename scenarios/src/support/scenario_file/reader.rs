@@ -1,8 +1,7 @@
 //! Collects the keys of a scenario file and of `--set`, and adds locations to errors.
 //!
-//! A [`Reader`] flattens the file into assignments to `section.key`, each with its position. Each *setting*,
-//! which is one `--set` option, adds another assignment. The caller then reads each key with a function that
-//! converts its value.
+//! A [`Reader`] flattens the file into assignments to `section.key`, each with its position. Each [`Setting`]
+//! adds another assignment. The caller then reads each key with a function that converts its value.
 
 use crate::compat;
 use groundhog_sim::protection;
@@ -79,7 +78,6 @@ impl<'a> Reader<'a> {
 
     /// Adds one assignment for each key of a section, or a single one for any other entry of the file.
     fn add_top_level_entry(&mut self, name: &str, offset: usize, value: Value<'a>) -> Result<()> {
-        // Map the old name of a renamed section to its current name.
         let name = compat::scenario_key(name, self.sections());
         let is_section = self.sections().any(|section| section == name);
         let from_file = |key, key_offset, value| Assignment { key, key_offset, value, is_setting: false };

@@ -1,7 +1,6 @@
 //! Tests of scenario parsing, and of the plans that the catalogue's scenarios generate.
 //!
-//! An error must name its location and what was expected, and suggest the nearest key or value. A *setting*
-//! is a `--set key=value` argument, which overrides the file.
+//! An error must name its location and what was expected, and suggest the nearest key or value.
 
 use super::{Setting, read};
 use crate::support::catalogue::CATALOGUE;
@@ -211,8 +210,7 @@ fn the_last_setting_of_a_key_wins_over_the_file() {
 
 #[test]
 fn a_sample_of_the_catalogue_gives_valid_plans_at_its_own_size_and_at_1000_nodes() {
-    let step = 10;
-    assert_valid_plans(step);
+    assert_valid_plans(10);
 }
 
 #[test]

@@ -83,9 +83,7 @@ pub fn keyword<T: Copy>(value: &Value<'_>, names: &[(&str, T)]) -> ValueResult<T
 /// A number with up to six decimal places, in millionths.
 fn decimal(value: &Value<'_>, key: &Key) -> ValueResult<i64> {
     let found = numeric_text(value).unwrap_or_else(|| value.get_ref().type_str().to_owned());
-    // `Notation::ONE` is the stored value of 1.0.
     let decimal_places = Notation::ONE.ilog10().cast_signed();
-    // The name of the key determines its unit.
     let parsed = Unit::of(key.path).parse_fixed_point(&found, decimal_places);
     if let Ok(Ok(millionths)) = parsed.map(i64::try_from)
         && key.range.contains(&millionths)

@@ -23,8 +23,7 @@ impl Axis {
 
     /// Parses a list.
     pub fn parse_list(text: &str) -> Result<Self, String> {
-        let is_range = false;
-        Self::split(text, is_range).ok_or_else(|| "expected KEY=a,b,c".to_owned())
+        Self::split(text, false).ok_or_else(|| "expected KEY=a,b,c".to_owned())
     }
 
     /// Splits a text into its key and values. `None` if any of them is empty.

@@ -3,11 +3,6 @@
 //! The user's text, such as `refused%`, is parsed into a [`Selector`]. Which metrics exist is known only
 //! after a run, so the selector is then resolved against measured [`Metrics`]. The resulting [`Column`] reads
 //! the value from any trial.
-//!
-//! A [`Metric`] is a count of events, a gauge (the peak use of a limit), a *level* (a size without a limit),
-//! a rate or a time. Related counts form a *counter*: `losses` has `losses.partition` and one count for each
-//! other cause. Some metrics cover the whole run, and others only the *measured time*, which is the load
-//! after the warm-up.
 
 use super::metrics::{Metric, Metrics, metric_name};
 use crate::support::names;
@@ -101,8 +96,7 @@ impl Selector {
 fn zero_counter_or_error(name: &str, runs: &[&Metrics]) -> Result<Metric, String> {
     let counters: BTreeSet<&str> = runs.iter().flat_map(|metrics| metrics.counters()).collect();
     let possible_names = possible_count_names(&counters);
-    // `REGISTERED` is set for a third-party protection. It does not declare what it counts, so its counters
-    // can have any name.
+    // A third-party protection does not declare what it counts, so its counters can have any name.
     let is_third_party = REGISTERED.get().is_some();
     let is_undeclared = is_third_party && name.split_once('.').is_some_and(|(id, _)| counters.contains(id));
     if is_undeclared || possible_names.iter().any(|known| known == name) {
@@ -207,7 +201,6 @@ impl Column {
             // A count is a percentage of the messages that were offered.
             (Metric::Count { count, messages, .. }, Unit::Percent) => ratio(100.0 * count, messages),
             (Metric::Count { count, seconds, .. }, Unit::PerSecond) => ratio(count, seconds),
-            // `most` is the peak use.
             (Metric::Gauge(used), Unit::Percent) => ratio(100.0 * used.most as f64, used.limit as f64),
             (Metric::Gauge(used), _) => Some(used.most as f64),
             (Metric::Count { count: value, .. } | Metric::Level(value) | Metric::Rate(value), _) => {

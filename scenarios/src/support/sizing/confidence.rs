@@ -1,13 +1,11 @@
 //! Decides whether a requirement of `groundhog size` holds beyond the noise between seeds, and whether more
 //! seeds are needed to tell.
 //!
-//! A `Check` is a requirement, such as `undelivered<=1%`, together with the metric (`column`) that it limits.
-//! An [`Assessment`] takes the metric's value from all seeds together (*pooled*), and its noise from one
-//! [`Sample`] per seed.
+//! An [`Assessment`] takes the metric's value from all seeds together, and its noise from one [`Sample`] per
+//! seed.
 //!
-//! A mean or a percentile holds if its one-sided 99 % confidence bound does. A *worst-case* requirement, such
-//! as a peak or one that tolerates nothing, has no such bound: it must hold in every seed, and the search
-//! keeps a margin from the first failure.
+//! A mean or a percentile holds if its one-sided 99 % confidence bound does. A worst-case requirement has no
+//! such bound: it must hold in every seed, and the search keeps a margin from the first failure.
 
 use super::column::{Aggregate, Unit};
 use super::metrics::{Metric, Metrics};
@@ -46,7 +44,7 @@ const MAX_UNOBSERVED_EVENTS: f64 = 4.61;
 pub struct NoiseSources {
     /// Messages fail by chance, so that a few observed failures may be luck.
     pub per_message: bool,
-    /// Faults start at a random offset between two messages, their *phase*. Some seeds therefore lose one
+    /// Faults start at a random offset between two messages, their phase. Some seeds therefore lose one
     /// message more than most.
     pub per_fault: bool,
 }
@@ -82,8 +80,7 @@ impl Estimate {
         let name = &check.column.name;
         let is_lower_bound = check.requirement.side() == Some(Side::Lower);
         if check.column.aggregate == Aggregate::Percentile && !check.is_worst_case() {
-            // A percentile has no simple confidence bound, but a percentage of messages does. So `p99<100ms`
-            // is restated as: at most 1 % of the messages take 100 ms or more.
+            // A percentile has no simple confidence bound, but a percentage of late messages does.
             let late = metrics.lateness(name, |ns| check.requirement.accepts(ns))?;
             return Some(Self {
                 value: late.percent,

@@ -22,8 +22,7 @@ const OPERATORS: [(&str, &[Ordering]); 6] = [
 /// The unit that a threshold's suffix selects, and the size of the suffix in that unit. For example, `ms`
 /// gives nanoseconds and 1,000,000.
 fn threshold_unit(metric: &str, suffix: &str) -> Option<(Unit, i128)> {
-    // `K` is 1,024 for a metric in bytes and 1,000 otherwise. `Bytes(1)` and `Time(1)` give the size of a
-    // suffix in bytes and in nanoseconds.
+    // `K` is 1,024 for a metric in bytes and 1,000 otherwise.
     let preferred = if metric.contains("bytes") { quantity::Unit::Bytes(1) } else { quantity::Unit::Count };
     // Fall back to the suffixes of bytes, so that one such as `KiB` is accepted for any metric.
     let multiplier =
@@ -198,7 +197,6 @@ mod tests {
 
     #[test]
     fn fuzz_requirements() {
-        // The fuzzer mutates these samples. The closure returns whether the text was parsed.
         crate::support::fuzz::check_text(
             &["p99.9 < 1.5ms", "undelivered<=0.1%", "goodput>=2k/s", "bytes==0x10MiB"],
             |text| {

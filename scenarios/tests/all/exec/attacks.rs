@@ -1,7 +1,6 @@
 //! `groundhog exec` finds protocol defects with its default attacks, and a pass lists what it did not test.
 //!
-//! Most tests run `window.py`, whose argument selects a defect. The others run `markers.sh`, which stores
-//! each packet id as a file, with (`sync`, `bind`) or without (`nosync`) an fsync.
+//! Most tests run `window.py`, whose argument selects a defect. The others run `markers.sh`.
 
 use super::Project;
 use crate::common::{assert_exit, exit, groundhog, stdout, stdout_json};

@@ -1,8 +1,5 @@
 //! External programs (`-- COMMAND`) work with `shrink`, `replay`, `corpus`, `sweep`, `nightly`, `merge` and
 //! `size`.
-//!
-//! The program is `markers.sh`, which stores each packet id as a file. It fsyncs the directory with `sync`
-//! and not with `nosync`. With `bind` it fsyncs, and also refuses packets that are addressed to another node.
 
 use super::Project;
 use crate::common::{assert_exit, exit, fingerprint, run_in_shell_at, stdout_json};

@@ -1,8 +1,5 @@
 //! Programs and arguments that `groundhog exec` cannot test, and programs with defects other than a missing
 //! fsync.
-//!
-//! The argument of `journal.py` selects its misbehaviour. `markers.sh` stores each packet id as a file:
-//! `nosync` omits the fsync, which only a power failure exposes, and `forget` deletes the files at each boot.
 
 use super::Project;
 use crate::common::{INTERRUPT, assert_exit, exit, groundhog, send_signal};

@@ -65,7 +65,7 @@ fn an_image_is_durable_from_the_first_boot() {
 #[ignore = "needs strace and /dev/shm"]
 fn shared_memory_is_private_and_is_cleared_by_a_crash() {
     let shm_path = format!("/dev/shm/groundhog-test-{}", std::process::id());
-    // `shared.sh DIRECTORY MODE` runs `markers.sh`, which stores each id as a file, in that directory.
+    // `shared.sh DIRECTORY MODE` runs `markers.sh` in that directory.
     let script = format!("cd \"$(mkdir -p \"$1\" && echo \"$1\")\"\nshift\n{}", include_str!("markers.sh"));
     let project = Project::new().with_file("shared.sh", &script);
     // `private.sh` appends the name of the node's parent directory, so that each node has its own path.

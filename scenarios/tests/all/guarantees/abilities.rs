@@ -1,9 +1,8 @@
 //! Each attack that a `Program` enables finds its class of bug, and a correct program passes all of them
 //! together.
 //!
-//! A program's `Abilities` enable forgeries, retries and gaps in its packet numbers. The program here is a
-//! replay filter whose JSON packets have a sender, a number and a `tag`, which stands for a valid signature.
-//! A [`Quirk`] gives it one bug or variation.
+//! The program here is a replay filter whose JSON packets have a sender, a number and a `tag`, which stands
+//! for a valid signature. A [`Quirk`] gives it one bug or variation.
 
 use super::{ACTED_ONCE, assert_violates};
 use groundhog_reports::tested;

@@ -19,7 +19,7 @@ const LATENCY_US: u64 = 1_000;
 const JITTER_US: u64 = 9_000;
 
 /// On each node, one task sends a datagram to the next node at every interval, and another task receives. The
-/// datagrams are *control messages*, which a program sends on its own, outside the plan's workload.
+/// datagrams are control messages, outside the plan's workload.
 struct Datagrams {
     nodes: u16,
     datagrams_per_node: u32,

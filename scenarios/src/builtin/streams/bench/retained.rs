@@ -63,7 +63,6 @@ struct AdmissionCost {
 
 /// Runs the benchmark.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    // `?` passes on the outer error. The inner one is the failure of a benchmark run.
     let costs = match exit_on_interrupt(&current_command_line(), || arguments.median_costs())? {
         Ok(costs) => costs,
         Err(failure) => return Ok(print_failures(&[failure.repeat(current_command_line())], arguments.json)),
@@ -146,8 +145,7 @@ fn plan(retained: u32, admissions: u32) -> Plan {
         action.id = ActionId(id);
         action.at_us += SETUP_US;
     }
-    // Each message of the flood comes from a new account, and so opens a stream. `keys` is the number of the
-    // attacker that owns the accounts.
+    // Each message of the flood comes from a new account, and so opens a stream.
     let flood = Entry::of(&json!({
         "do": "flood", "to": RECEIVER, "class": "storage", "keys": 0, "count": retained, "every_us": 100, "bytes": 64,
     }));
@@ -155,7 +153,7 @@ fn plan(retained: u32, admissions: u32) -> Plan {
     // The flood arrives through one connection slot, so raise its guaranteed streams (`floor`) to hold them.
     let slots = SlotLimits { slots: 64, floor: 16_384, pool: 0, inbox: 0, self_share: 0 };
     plan.config.change(|config: &mut Config| config.slots = Some(slots));
-    // `quiesce_us` is the time by which the traffic is over, so delay it as much as the messages.
+    // The traffic now ends later too.
     plan.quiesce_us += SETUP_US;
     // Metrics divide a run into time slices, and scan the whole store once per slice. That would add a cost
     // for each retained stream. A long idle tail avoids it by putting all traffic in the first slice.

@@ -54,7 +54,6 @@ pub struct Arguments {
     json: bool,
 }
 
-/// One row of the output.
 #[derive(Serialize)]
 struct Measurement {
     /// The quantity and its unit.
@@ -167,7 +166,6 @@ pub(super) fn timed_run(plan: &Plan, run: RunFunction) -> Result<(Outcome, Durat
     let outcome = run(plan, RunOptions::default());
     let time = processor_time() - began;
     let failure = match outcome {
-        // `intended` counts the offered messages.
         Ok(outcome) if outcome.has_passed() && outcome.dispatched == outcome.intended => {
             return Ok((outcome, time));
         }

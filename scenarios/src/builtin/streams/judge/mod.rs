@@ -1,7 +1,4 @@
 //! `groundhog judge streams`: runs the log of a real node through the streams engine.
-//!
-//! Each log record is parsed as a [`Line`] and applied to an engine on an in-memory disk. The engine's
-//! verdict becomes the record's [`Answer`].
 
 mod limits;
 mod line;
@@ -60,7 +57,6 @@ fn link_local_namespace() -> Namespace {
 impl Judge for Streams {
     type Line = Line;
     type Config = Limits;
-    /// The field of a log record that identifies the sender.
     const ORIGIN: &'static str = "origin";
 
     fn open(machine: &Arc<MemoryMachine>, name: &str, limits: &Limits) -> Opening<Self> {
@@ -95,8 +91,7 @@ impl Judge for Streams {
             }
             Line::Reserve { destination, class, count } => self.reserve(&destination, class, count),
             Line::FailFlush {} => {
-                let any_path = "";
-                self.machine.fail("flush", any_path, DiskErrorKind::Io);
+                self.machine.fail("flush", "", DiskErrorKind::Io);
                 Answer::done().into_ready()
             }
             Line::Corrupt(key) => self.rewrite_record(&key, |mut record| {
@@ -133,15 +128,12 @@ impl Streams {
         // Only application traffic has namespaces. Other classes always use the durable window.
         let is_link_local = arriving.link_local && arriving.class == Class::Application;
         let namespace = is_link_local.then(link_local_namespace);
-        // A transaction belongs to a namespace if its data starts with that namespace's prefix.
         let prefix = namespace.as_ref().map(Namespace::prefix);
         let payload = self.signers.sign_payload(arriving, prefix)?;
         let verified = self.verifier.verify(payload, now).map_err(|error| error.id())?;
         // Only the logged digest may distinguish a replay from a fork, so an id derived from it replaces the
         // computed digest.
         let verified = verified.with_recorded_digest(id_from_name(&arriving.digest));
-        // The introducer is the slot or share whose limit a new stream counts against. `link` holds the
-        // connection's in-memory window for link-local traffic.
         let (introducer, link) = match arriving.via.as_deref() {
             Some(via) if self.is_keyword(via, "inbox") => (Introducer::Inbox, None),
             Some(via) if self.is_keyword(via, "self") => (Introducer::Own, None),
@@ -150,7 +142,6 @@ impl Streams {
                 (Introducer::Slot(lease.slot()), Some(&**lease.link()))
             }
         };
-        // The witness signs the evidence if the transaction is a fork.
         let witness = &self.signers.signer(&self.own_name);
         let admitting = self.engine.admit(&verified, Arrival { introducer, link, witness });
         Ok(Box::pin(async move { admission_answer(admitting.await) }))

@@ -1,7 +1,6 @@
 //! The options, runs and output that `size slot-floor` and `size custody` share.
 //!
-//! Both are *ramps*: they run a series of rising loads, and compare each result with a formula. The series is
-//! repeated for each value of a second parameter, which gives one *curve* of the chart.
+//! The series of loads is repeated for each value of a second parameter, which gives one curve of the chart.
 
 use crate::runner::exit::{WriteErrors, claim_folder, exit_on_interrupt, print_failures, with_verdict};
 use crate::support::Result;
@@ -44,8 +43,6 @@ pub fn load_failure(
     } else if let Some(cut) = &outcome.cut {
         (Exit::Incomplete, command, format!("the run was stopped early: {cut:?}"))
     } else {
-        // `Slow` is the verdict for any metric that misses its expected value. Without a mismatch, `?`
-        // returns `None`.
         (Exit::Slow, command, mismatch?)
     };
     Some(Failure::new(exit, subject, format!("{load}: {message}")).repeat(current_command_line()))
@@ -69,21 +66,18 @@ impl RampOptions {
             return Err(format!("{option}: got {} different values, but {limit}", curves.len()).into());
         }
         // A ramp cannot be resumed, so the folder's earlier contents are always archived.
-        let resume_file = None;
-        let folder = self.out.as_ref().map(|folder| claim_folder(folder, resume_file)).transpose()?;
+        let folder = self.out.as_ref().map(|folder| claim_folder(folder, None)).transpose()?;
         let progress = Progress::new(Some((curves.len() * loads.len()) as u64), "runs");
         let run_series = || -> Result<Vec<Point>> {
             let mut points = Vec::new();
             for &curve in &curves {
                 for &load in &loads {
                     points.push(run(*curve, *load)?);
-                    let no_failures = || 0;
-                    progress.step(no_failures);
+                    progress.step(|| 0);
                 }
             }
             Ok(points)
         };
-        // The first `?` is for an error of `exit_on_interrupt` itself, and the second for one of a run.
         let points = exit_on_interrupt(&current_command_line(), run_series)??;
         Ok((folder, points))
     }

@@ -1,10 +1,9 @@
 //! `groundhog size slot-floor`: floods one node, without faults, and counts the streams of the flooder and of
 //! honest peers.
 //!
-//! Each connection occupies a slot. A slot is guaranteed a *floor* of streams, and all slots share a *pool*
-//! beyond that. In a *rotation*, the flooder reconnects to get other slots and their floors. The number of
-//! streams that it opens is compared with a formula. There is one run, a [`Point`], for each combination of
-//! `--rotations` and `--slots`.
+//! In a *rotation*, the flooder reconnects to get other slots and their floors. The number of streams that it
+//! opens is compared with a formula. There is one run, a [`Point`], for each combination of `--rotations` and
+//! `--slots`.
 
 use super::ramp::{RampOptions, load_failure};
 use crate::support::{Result, target};
@@ -93,7 +92,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let table_limit = limits.max_streams();
     let options = &arguments.output;
     let measure = |rotations, flooder_slots| run_point(options.seed, &limits, flooder_slots, rotations);
-    // The points are sorted by rotations and then by slots. The flag's name is for error messages.
+    // The points are sorted by rotations and then by slots.
     let (_output_folder_lock, points) =
         options.run_all("--rotations", &arguments.rotations, &arguments.slots, measure)?;
     let answer = answer_sentence(&limits, &points);
@@ -192,7 +191,6 @@ fn flood_plan(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64
 fn run_point(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64) -> Result<Point> {
     let plan = flood_plan(seed, limits, flooder_slots, rotations)?;
     let outcome = run(&plan, RunOptions::default())?;
-    // The metric `attackers` is a table, whose columns are read by name.
     let attack_count = |column| outcome.counted("attackers", column);
     let taken = attack_count("streams opened");
     let predicted = formula(limits, flooder_slots, rotations);

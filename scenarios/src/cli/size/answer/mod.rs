@@ -1,16 +1,5 @@
 //! Turns the trials of one search of `size` into the answer that the user reads: the value, what it assumes,
 //! and how it was confirmed.
-//!
-//! A *trial* runs some seeds with one value of the varied key, and passes if it meets every requirement. A
-//! [`Check`] is one requirement, resolved to a metric. The search looks for a [`Boundary`]: a passing
-//! (`good`) value and the nearest failing (`bad`) one. The good value is the answer.
-//!
-//! After the search, the *confirmation* repeats trials with more seeds or a longer run. The [`Finding`]
-//! records whether each tested value passed. Its *decisive* verdicts are those of the confirmation if there
-//! was one, and otherwise those of the search.
-//!
-//! An *objection* is a reason to withhold the answer, for example that the trials were too short. A *warning*
-//! leaves the answer in place, but gives a reason to distrust it.
 
 mod warnings;
 
@@ -192,8 +181,8 @@ impl Analysis<'_> {
     /// seen to fail, and its most thorough trial must not have passed.
     fn certainly_fails(&self, value: i64) -> bool {
         let failing_trial = self.search.failing_trial(value);
-        // A failure was seen if noise cannot explain it (`fails_clearly`), or if a measurement misses its
-        // requirement. Otherwise only a confidence bound missed it, and the value is merely unproven.
+        // Unless a failure was seen, only a confidence bound missed the requirement, and the value is merely
+        // unproven.
         let failure_was_observed = failing_trial.fails_clearly()
             || self.checks.iter().any(|check| !check.holds(&failing_trial.metrics));
         failure_was_observed && !self.last_trial(value).passed()
@@ -219,8 +208,8 @@ impl Analysis<'_> {
                 "{interval}. The answer is the safe end, which holds with 99% confidence over {seeds}."
             ));
         }
-        // A worst-case requirement, which one bad seed can violate, has no confidence bound. Its answer may
-        // keep a safety margin instead. That shows as a value between `good` and `bad` that passed.
+        // The answer for a worst-case requirement may keep a safety margin. That shows as a value between
+        // `good` and `bad` that passed.
         let between = good.min(bad) + 1..good.max(bad);
         let has_margin = self.trials.iter().any(|trial| trial.passed() && between.contains(&trial.value));
         let margin = if has_margin { " It keeps a margin from the last value that passed." } else { "" };
@@ -269,7 +258,6 @@ impl Analysis<'_> {
             confirmed.filter(|trial| boundary.is_none_or(|boundary| trial.value == boundary.good));
         let trial = of_answer.max_by_key(|trial| trial.seeds)?;
         let seeds = counted(trial.seeds, "seed");
-        // `length_settings` are the settings that made the trial longer than those of the search.
         if trial.length_settings.is_empty() {
             return Some(format!("with {seeds} of the same length; steady state was not checked"));
         }

@@ -1,12 +1,4 @@
 //! Finds the reasons to distrust an answer of `size` that are not serious enough to withhold it.
-//!
-//! `size` searches the values of one key. A *trial* runs one value, and its *verdict* is whether it meets the
-//! user's requirements (`checks`). After the search, a *confirmation* may test values again, possibly in
-//! longer runs.
-//!
-//! A `Finding` holds the verdicts. The `searched` ones come from the search. The *decisive* ones come from
-//! the confirmation if there was one, and otherwise from the search. A `Boundary` is a passing (`good`) value
-//! next to a failing (`bad`) one. The answer is the good value of the decisive boundary.
 
 use super::{Analysis, Warning};
 use crate::cli::size::bottleneck;
@@ -75,8 +67,8 @@ impl Analysis<'_> {
     /// Warns if the verdict changes more than once over the range.
     fn monotonicity_warning(&self, finding: &Finding) -> Option<String> {
         let boundaries = finding.searched.boundaries();
-        // `clearly_bad` is the nearest value that fails beyond doubt. Between it and the answer, noise
-        // decides the verdict, so reversals there need no warning.
+        // Between `clearly_bad` and the answer, noise decides the verdict, so reversals there need no
+        // warning.
         if let Some((answer, clearly_bad)) = finding.decisive().boundary().zip(finding.clearly_bad) {
             let interval = answer.good.min(clearly_bad)..=answer.good.max(clearly_bad);
             let touches_interval =
@@ -107,18 +99,15 @@ impl Analysis<'_> {
     /// Compares a lengthened trial with the shorter one of the same value, and describes the first peak that
     /// grew.
     fn describe_growth(&self, long: &Trial) -> Option<String> {
-        // `length_settings` are the settings that made a confirmation longer, so other trials have none.
         let length_setting = long.length_settings.first()?;
         let is_short_counterpart =
             |trial: &&Trial| trial.phase == Phase::Search && trial.value == long.value && trial.passed();
         let short = self.trials.iter().find(is_short_counterpart)?;
         let relative_load_increase = long.metrics.messages / short.metrics.messages - 1.0;
-        // `can_bind` skips metrics whose growth predicts no failure: utilisations, and tables that are full
-        // by design unless a requirement names them.
+        // Skip metrics whose growth predicts no failure.
         for (name, metric) in short.metrics.iter().filter(|(name, _)| bottleneck::can_bind(name, self.checks))
         {
-            // A gauge is the use of a limit, and `most` is its peak. A level is a size that has no limit. The
-            // only level to compare is the backlog, which can grow too slowly to fail the longer trial.
+            // The only level to compare is the backlog, which can grow too slowly to fail the longer trial.
             let (before, after) = match (metric, long.metrics.get(name)) {
                 (Metric::Gauge(before), Some(Metric::Gauge(after))) => {
                     (before.most as f64, after.most as f64)
@@ -153,7 +142,6 @@ impl Analysis<'_> {
         if metrics.messages <= 0.0 {
             return Some(format!("No message was offered at {value}. Lengthen the load."));
         }
-        // A column is sparse if it is a percentile with too few samples above it.
         let name = &self.checks.iter().find(|check| check.column.is_sparse(metrics))?.column.name;
         Some(format!(
             "At {value}, fewer than ten samples are above {name}. Lengthen the load or raise --seeds."

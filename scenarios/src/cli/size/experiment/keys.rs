@@ -1,15 +1,13 @@
 //! Reads the keys of a scenario, and formats the values of the varied key.
 //!
-//! Scenarios store every value as an integer, including decimals and keywords. A `Draw` is a key's value in a
-//! scenario, which is either fixed or sampled for each seed.
+//! Scenarios store every value as an integer, including decimals and keywords.
 
 use crate::support::quantity::Unit;
 use crate::support::scenario_file::Setting;
 use groundhog_reports::count;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
 
-/// The only numeric key outside any section. All others are in the protection's *vocabulary*, which is the
-/// list of the keys that its scenarios can set.
+/// The only numeric key outside any section.
 const NODES: &str = "nodes";
 
 /// The key that `--vary` names.

@@ -1,8 +1,7 @@
 //! Validates the question of `size` against its scenario, and builds the scenario of each trial.
 //!
 //! The *question* is `--vary`, `--by`, `--require` and the related options. The scenario's `[question]`
-//! section supplies their defaults. An `Axis` is one key with its range or list of values, and a `Setting` is
-//! one key with one value. A *trial* runs the scenario with one setting from each axis, loaded as a `Target`.
+//! section supplies their defaults.
 
 mod keys;
 mod question;
@@ -178,7 +177,6 @@ fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) ->
     let scenario = scenario_of(&target);
     let Some(key) = key_of(scenario, REFUSAL_BOUND) else { return Ok(None) };
     let is_an_axis = settings.iter().any(|setting| setting.key == REFUSAL_BOUND);
-    // A scenario's value is either fixed or sampled for each seed.
     match scenario.distribution(key) {
         // A bound at its default value adds no requirement.
         Draw::Fixed(bound) if !is_an_axis && bound == key.default => Ok(None),

@@ -1,7 +1,4 @@
 //! What the trials of `size` measured, and whether each passed. `simulation` runs them.
-//!
-//! A `Trial` tests one value of the varied key with some seeds. `SearchTrials` holds the trials of one
-//! search, and `Measurements` holds all searches of an experiment.
 
 mod simulation;
 
@@ -63,8 +60,7 @@ impl Trial {
             || self.assessments.iter().any(|verdict| verdict.fails_clearly)
     }
 
-    /// Whether the verdict is still open, and `range` allows more seeds. An assessment is *settled* if more
-    /// seeds are not needed to decide it.
+    /// Whether the verdict is still open, and `range` allows more seeds.
     ///
     /// A trial runs at least `range.first` seeds, needs `range.to_pass` to pass, and stops at `range.max`.
     fn needs_more_seeds(&self, range: SeedRange) -> bool {
@@ -154,7 +150,6 @@ impl Measurements {
     /// Keeps the first failure of each cause.
     fn add_failures(&mut self, failures: Vec<Failure>) {
         for failure in failures {
-            // `what` names the cause, such as the violated invariant.
             if self.failures.iter().all(|known| known.what != failure.what) {
                 self.failures.push(failure);
             }

@@ -1,13 +1,9 @@
-//! Runs the trials of `groundhog size`. A *trial* tests one value of the varied key, with as many seeds as
-//! its verdict needs.
+//! Runs the trials of `groundhog size`, as the `Oracle` of its search.
 //!
-//! The bisection in `support::sizing::search` chooses the values of the varied key, and has `Simulation` test
-//! them through the `Oracle` trait. A trial starts with a few seeds and doubles them while its verdict is in
-//! doubt. If there is a confirmation phase, its longer trials are *decisive*: the answer rests on them, and
-//! the trials of the search phase only guide the bisection.
+//! A trial starts with a few seeds and doubles them while its verdict is in doubt. If there is a confirmation
+//! phase, the answer rests on its longer trials, and those of the search phase only guide the bisection.
 //!
-//! A `Check` is a `--require` expression with its metric resolved. Only a run reveals which metrics a
-//! protection has, so there are no checks until the first results arrive.
+//! Only a run reveals which metrics a protection has, so there are no checks until the first results arrive.
 
 use super::{Measurements, SearchTrials, Trial};
 use crate::cli::size::confirmation;
@@ -52,7 +48,7 @@ pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Resul
             if has_no_trials {
                 return Err(error);
             }
-            // Keep the earlier trials, and report the invalid input (`Exit::Wrong`) beside them.
+            // Keep the earlier trials, and report the invalid input beside them.
             measurements.failures.push(Failure::new(Exit::Wrong, "size", error.to_string()));
         }
         break;
@@ -102,7 +98,7 @@ impl OpenTrial {
     }
 }
 
-/// Whether the single run in `results` finished. `cuts` lists the runs that were stopped early.
+/// Whether the single run in `results` finished.
 fn ran_to_end(results: &TargetResults) -> bool {
     results.totals.seeds == 1 && results.totals.cuts.is_empty()
 }
@@ -175,7 +171,6 @@ impl Simulation<'_> {
             return Ok(false);
         }
 
-        // The runner returns a separate result for each run, in the order of `runs`.
         let results_by_run = self.runner.run(runs);
         let is_complete = results_by_run.iter().all(ran_to_end);
         let metrics_by_run: Vec<Metrics> =
@@ -217,7 +212,6 @@ impl Simulation<'_> {
         trial.seeds = totals.seeds;
         trial.metrics = Metrics::of(totals);
         trial.adjustments = totals.adjustments();
-        // `causes` groups the failing seeds by the invariant that they violated.
         trial.violated = totals.causes.keys().next().copied();
         trial.violating_seeds = totals.causes.values().map(|cause| cause.seeds).sum();
         trial.is_overloaded = trial.metrics.is_overloaded
@@ -229,8 +223,6 @@ impl Simulation<'_> {
         );
         trial.assessments.clear();
         for (check, samples) in checks.iter().zip(samples) {
-            // Faults may strike only the measured time. A ratio over the whole run would then be diluted by
-            // the time without faults and pass too easily, so a requirement on such a ratio is an error.
             confirmation::check_undiluted(&trial.scenario, check)
                 .map_err(|why| format!("--require {why}"))?;
             // Confidence bounds are computed from the samples of the seeds. A trial that only guides the

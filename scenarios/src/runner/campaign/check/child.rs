@@ -2,11 +2,10 @@
 //!
 //! The child repeats a run, so that the parent can compare it with its own. It is this executable or another
 //! build of it, started with the hidden command `say-checkpoints`. It reads the plan from standard input,
-//! writes *records* (one line of JSON each) to standard output, and exits early if its input is closed.
+//! writes records (one line of JSON each) to standard output, and exits early if its input is closed.
 //!
-//! The child has two modes. By default it writes one result, with the run's fingerprint, its metrics
-//! (`figures`) and its *checkpoints*: a hash after every 1,024 events, which shows roughly where two runs
-//! diverge. In *lockstep* it writes every event, and the parent compares each with its own as it arrives.
+//! The child has two modes. By default it writes one result, with the run's fingerprint, its metrics and its
+//! checkpoints. In lockstep it writes every event.
 
 use crate::runner::campaign::monitor::POLL_INTERVAL;
 use crate::support::external;
@@ -71,7 +70,6 @@ pub(super) fn start_child(
     let mut command = Command::new(program);
     let polls = run_settings.max_polls.to_string();
     command.args(["say-checkpoints", "--max-polls", &polls, "--invariants", &id(&run_settings.invariants)]);
-    // `plant` is nondeterminism that is injected to test this check.
     command.args(run_settings.plant.iter().flat_map(|plant| ["--plant", plant.id()]));
     if prints_events {
         command.arg("--events");

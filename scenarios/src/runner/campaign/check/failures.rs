@@ -1,8 +1,7 @@
 //! Describes how two runs of one plan differ.
 //!
-//! The determinism check runs a plan in this process, the parent, and again in a child process. In these
-//! failures, "here" is the parent's run, which is the `left` side of a comparison. "There" is the child's
-//! run, which is the `right` side.
+//! In these failures, "here" is the parent's run, which is the `left` side of a comparison. "There" is the
+//! child's run, which is the `right` side.
 
 use super::MAX_PAIRS;
 use crate::support::external;
@@ -36,8 +35,7 @@ pub(super) fn missing_outcome_failure(run_name: &str, error: String) -> Failure 
     with_usual_causes(failure.detail("here", "an outcome").detail("there", error))
 }
 
-/// Reports identical events with different metrics, which is a bug in the ledger, the part of the
-/// simulator that derives the metrics from the events.
+/// Reports identical events with different metrics, which is a bug in the ledger.
 pub(super) fn metric_failure(run_name: &str, Difference { name, left, right }: Difference) -> Failure {
     let value = |value: Option<String>| value.unwrap_or_else(|| "nothing".to_owned());
     let description = format!("{run_name}: identical events, but different metrics");

@@ -2,10 +2,8 @@
 //!
 //! First only the fingerprints are compared. Nondeterministic runs may diverge at a different point each
 //! time, so the first differing event is then found with a new pair of runs in *lockstep*: the child prints
-//! each event, and the parent compares it with its own. If no such pair diverges, the *checkpoints* of the
-//! first two runs, which are hashes of their events so far, narrow the difference to a range of events.
-//!
-//! In a `Divergence`, `left` is the parent's event and `right` is the child's.
+//! each event, and the parent compares it with its own. If no such pair diverges, the checkpoints of the
+//! first two runs (a hash after every 1,024 events) narrow the difference to a range of events.
 
 mod child;
 mod failures;
@@ -36,7 +34,7 @@ pub fn rerun_and_compare(
     run_settings: &RunSettings,
 ) -> io::Result<Option<Failure>> {
     let program = super::executable::path()?;
-    // `input` is the child's standard input. Closing it ends the child, so it stays open during the wait.
+    // Closing `input` ends the child, so it stays open during the wait.
     let (process, input) = start_child(&program, plan, run_settings, ChildOutput::Outcome)?;
     let output = wait_for_output(process, input, &run_settings.stop)?;
     let run_name = run_name(plan);
@@ -48,7 +46,7 @@ pub fn rerun_and_compare(
         None => return Err(child_error(&output.status, String::from_utf8_lossy(&output.stderr).trim())),
     };
     if fingerprint == hex(&outcome.fingerprint) {
-        // The events are identical, so compare the metrics (`figures`).
+        // The events are identical, so compare the metrics.
         let difference = first_difference(&outcome.values(), &figures);
         return Ok(difference.map(|difference| metric_failure(&run_name, difference)));
     }
@@ -81,7 +79,6 @@ pub fn event_by_event(
     let stop_requested = Arc::clone(&run_settings.stop);
     let stop_local_run = Arc::new(AtomicBool::new(false));
     let local_settings = RunSettings { stop: Arc::clone(&stop_local_run), ..run_settings.clone() };
-    // `gather` runs the plan and passes each event to the closure, which compares it with the child's next.
     let run = simulate::gather(plan, &local_settings, Lockstep::beside(events), move |lockstep, line| {
         let is_identical = lockstep.event(line);
         if !is_identical || stop_requested.load(Ordering::Relaxed) {

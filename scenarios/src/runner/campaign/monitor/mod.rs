@@ -2,7 +2,7 @@
 //! prints the partial results and exits the process.
 //!
 //! Stopping is cooperative: a watcher thread polls the limits and sets [`Monitor::stop`], which every run
-//! checks. A *target* is the index of a scenario or plan in the campaign.
+//! checks.
 
 mod limits;
 mod watcher;
@@ -87,7 +87,6 @@ impl Monitor {
     /// If the system refuses a thread or a signal handler, or cannot enforce the memory limit.
     pub fn listen(limits: Limits) -> std::io::Result<Self> {
         limits.check_enforceable(resident_bytes().is_some())?;
-        // The default memory limit is lowered if `ulimit -v` would otherwise be reached first.
         signals::listen().map(|()| Self::new(limits.within_address_space()))
     }
 
@@ -107,7 +106,6 @@ impl Monitor {
         self.reason.lock().expect("watching does not panic").clone()
     }
 
-    /// Whether a stop has been requested.
     pub fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }

@@ -1,11 +1,7 @@
-//! Flattens the totals of a scenario's runs into [`Metrics`]: single named values that a sizing requirement,
-//! such as `undelivered<=0.1%`, can test.
+//! Flattens the totals of a scenario's runs into [`Metrics`].
 //!
-//! The input is *figures*: structured measurements with an id and a [`Shape`], such as counts by name, a
-//! table or latency histograms. Each becomes one or more [`Metric`]s, such as `losses.partition`. The names
-//! are derived from the id and the shape, so the figures of a third-party protection become metrics too.
-//!
-//! A figure covers either the whole run or the *measured time*, which is the steady load after the warm-up.
+//! Each figure becomes one or more [`Metric`]s, such as `losses.partition`. The names are derived from its id
+//! and its [`Shape`], so the figures of a third-party protection become metrics too.
 
 use super::overload::keeps_rising;
 use super::{Metric, Metrics};
@@ -56,8 +52,8 @@ impl Period {
 
 /// The messages of the measured time, summed over the seeds.
 struct MeasuredTraffic {
-    /// Whether the protection provides an `Instrument`, which derives the common metrics from its events.
-    /// Without one, the messages are those of the whole run, and the period has no length.
+    /// Whether the protection provides an `Instrument`. Without one, the messages are those of the whole run,
+    /// and the period has no length.
     is_instrumented: bool,
     /// Its `messages` are the offered ones.
     period: Period,
@@ -86,7 +82,6 @@ impl Metrics {
     pub fn of(totals: &Totals) -> Self {
         let seeds = totals.seeds.max(1) as f64;
         let traffic = MeasuredTraffic::new(totals, seeds);
-        // For the whole run, `intended` counts the offered messages and `dispatched` the delivered ones.
         let whole_run = Period { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
         let lowest_backlog_by_quarter =
             QUARTERS.map(|quarter| count_in(totals, BACKLOG_TROUGHS, quarter) as f64 / seeds);
@@ -230,7 +225,6 @@ fn count_in(totals: &Totals, figure_id: &str, name: &str) -> u64 {
 
 /// A metric for a single time. `ns` is `None` if there was no sample.
 fn time_metric(ns: Option<u64>) -> Metric {
-    // `is_sparse` marks a percentile with too few samples, so it does not apply here.
     Metric::Time { ns: ns.map(|ns| ns as f64), is_sparse: false }
 }
 

@@ -1,8 +1,8 @@
 //! The results of a scenario's runs as named numbers, such as `p99` and `losses.partition`, which
-//! requirements can refer to. `flatten` derives them from the *figures* (structured measurements) that runs
-//! report.
+//! requirements can refer to. `flatten` derives them from the figures that runs report.
 //!
-//! A count covers either the whole run, or only the *measured time*: the steady load after the warm-up.
+//! Related counts form a *counter*: `losses` has `losses.partition` and one count for each other cause. A
+//! count covers either the whole run, or only the *measured time*: the steady load after the warm-up.
 
 mod flatten;
 mod overload;

@@ -1,5 +1,5 @@
-//! Detects overload from the *backlog*, the number of messages in progress. It compares the *trough* (the
-//! lowest backlog) of each quarter of the measured time.
+//! Detects overload from the backlog, the number of messages in progress. It compares the lowest backlog of
+//! each quarter of the measured time.
 
 use groundhog_sim::metrics::QUARTERS;
 

@@ -50,8 +50,7 @@ impl Metrics {
         })
     }
 
-    /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each named with `prefix`. A percentile is
-    /// marked as *sparse* if fewer than ten samples are above it.
+    /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each named with `prefix`.
     pub(super) fn add_percentiles(&mut self, prefix: &str, delivered: &Histogram<u64>, undelivered: u64) {
         let ladder = LADDER.iter().map(|step| (step.label, u64::from(step.per_100_000)));
         let buckets: Arc<[_]> = delivered

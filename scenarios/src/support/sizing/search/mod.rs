@@ -1,8 +1,7 @@
 //! The search of `groundhog size`: finds the value of a key at which a pass turns into a failure, in either
-//! direction. An [`Oracle`] runs the *trials*, each of which tests one value over one or more seeds.
+//! direction. An [`Oracle`] runs the trials.
 //!
-//! A *boundary* is a passing (`good`) value and the nearest failing (`bad`) one. Its `direction` is 1 if
-//! larger values fail, and -1 if smaller ones do. The search's *answer* is the final `good` value.
+//! The answer is the `good` value of the final [`Boundary`].
 //!
 //! 1. Test both ends of the range, bisect, and spot-check each side of the boundary.
 //! 2. Confirm the boundary with more thorough trials. This can only move it away from the failing values.

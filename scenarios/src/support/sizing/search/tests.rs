@@ -1,14 +1,4 @@
-//! Tests the search of `groundhog size` against a fake *oracle*. A real oracle simulates each value to see
-//! whether it meets the requirement. The fake one asks a closure.
-//!
-//! The search bisects to a `Boundary` between a good and a bad value, and spot-checks one more value on each
-//! side. It then confirms the boundary with more thorough trials. A `Finding` has the verdicts of both
-//! phases, `searched` and `confirmed`. `decisive` returns the confirmed ones, or the searched ones if there
-//! are none.
-//!
-//! Values just before the boundary may fail too rarely for the tested seeds to show it. If one bad seed
-//! violates the requirement, the search therefore moves the answer back by a safety *margin*. The margin is
-//! proportional to the distance from the first failure to the first *clear* one, which chance cannot explain.
+//! Tests the search of `groundhog size` against a fake oracle, which asks a closure instead of simulating.
 
 use super::{Boundary, Finding, Options, Oracle, Phase, search};
 use std::ops::RangeInclusive;

@@ -38,7 +38,6 @@ pub struct Timings {
 impl Timings {
     /// The latency percentile with a label such as `p99`, or `None` if there are too few samples for it.
     pub fn percentile_ns(&self, label: &str) -> Option<u64> {
-        // `LADDER` lists the percentiles that reports show.
         let wanted = LADDER.iter().find(|step| step.label == label)?;
         percentile(&self.latency_ns, *wanted)
     }
@@ -78,7 +77,6 @@ struct RunningLoad {
     load: ClosedLoop,
     node: Node,
     started_ns: u64,
-    /// The index of the next transaction to admit.
     next_index: Mutex<usize>,
     latency_ns: Mutex<Histogram<u64>>,
 }

@@ -31,7 +31,6 @@ use tempfile::TempDir;
 /// The most streams that a store admits through all its connection slots. It also caps the transactions of
 /// one row.
 pub const STREAMS_MAX: u32 = {
-    // Each slot is guaranteed `floor` streams, and all slots share `pool` further ones.
     let SlotLimits { slots, floor, pool, .. } = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
     slots as u32 * floor + pool
 };
@@ -135,8 +134,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
             stop: Arc::clone(&monitor.stop),
         };
         rows.push(measure_row(load, &store)?);
-        let no_failures = || 0;
-        progress.step(no_failures);
+        progress.step(|| 0);
     }
     drop(progress);
     let streams = arguments.streams;
@@ -169,8 +167,7 @@ pub fn prepare_transactions(streams: Option<u32>, now: WallMs) -> Vec<Verified> 
         let classes = Class::ALL.len() as u64;
         let class = Class::ALL[(stream % classes) as usize];
         // Every account signs through its first delegated key.
-        let delegatee = 0;
-        let origin = signer(stream / classes, delegatee);
+        let origin = signer(stream / classes, 0);
         let transaction_id = u128::from(*number);
         let payload = sign_payload(&origin, class, sequence, transaction_id, now);
         verify(payload, Bugs::NONE, now).expect("it was just signed")

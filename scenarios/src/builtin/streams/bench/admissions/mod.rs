@@ -107,7 +107,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // The benchmark has no limits, so the monitor only watches for signals such as Ctrl-C.
     let monitor = Monitor::listen(Limits::NONE)?;
     let interrupted = || interrupted("the benchmark was stopped");
-    // If the benchmark ignores a request to stop, the monitor calls this and then exits the process.
     let on_forced_exit = || print_failures(&[interrupted()], arguments.json);
     let bench = if arguments.kill {
         kill::main
@@ -132,7 +131,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         scratch_directory::remove(directory);
     }
     for failure in &mut failures {
-        // `see` is the path that the failure refers the user to.
         failure.see = kept_path.clone();
         failure.repeat = Some(current_command_line());
     }

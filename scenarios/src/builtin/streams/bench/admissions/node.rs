@@ -85,7 +85,6 @@ impl Node {
     /// Opens or creates the store in `directory`. `on_commit` receives its commit events.
     pub async fn open(directory: &Path, bugs: Bugs, on_commit: fn(CommitEvent<'_>)) -> Result<Self> {
         let machine = NativeMachine::new(directory)?;
-        // `watch` is the machine's slot for an observer of commit events.
         machine.watch.get_or_init(|| on_commit);
         Self::on_host(machine.host(), &DiskPath::root(), bugs).await
     }
@@ -105,11 +104,8 @@ impl Node {
     pub fn admit(&self, verified: &Verified) -> Admitting {
         let turn = self.next_connection.fetch_add(1, Ordering::Relaxed);
         let connection = &self.connections[turn % self.connections.len()];
-        // A new stream counts against the limit of its introducer, here the connection's slot.
         let introducer = Introducer::Slot(connection.slot());
-        // The link tells the engine which authenticated connection delivered the transaction.
         let link = Some(&**connection.link());
-        // The witness signs the evidence if the transaction is a fork.
         self.streams.admit(verified, Arrival { introducer, link, witness: &NODE })
     }
 }

@@ -33,8 +33,6 @@ const LEGEND: &str = "Simulated and measured values are medians over the runs; m
 /// comparison has no verdict.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     warn_of_debug_build();
-    // `settings` configure the simulated machine. Without `--profile` they come from calibrating this
-    // machine, and `calibrated` keeps that profile for the JSON output.
     let (settings, calibrated) = match &arguments.profile {
         Some(name) => (vec![profile::setting(name)], None),
         None => {
@@ -78,9 +76,6 @@ fn compare(
 ) -> Result<Vec<Row>> {
     let runs = 2 * u64::from(arguments.repeats) * arguments.in_flight.len() as u64;
     let progress = Progress::new(Some(runs), "runs");
-    // The progress display asks for the number of failed runs, and a benchmark has none.
-    let no_failures = || 0;
-    // A closed loop keeps `in_flight` admissions running, and starts another whenever one ends.
     let new_load = |transactions: &Arc<_>, in_flight| ClosedLoop {
         transactions: Arc::clone(transactions),
         in_flight,
@@ -88,8 +83,8 @@ fn compare(
         stop: Arc::clone(&monitor.stop),
     };
 
-    // `measured` has one row for each value of `--in-flight`. Repeats are the outer loop, so that each row's
-    // runs are spread over the whole measurement, and show how the disk's speed varies over time.
+    // Repeats are the outer loop, so that each row's runs are spread over the whole measurement, and show how
+    // the disk's speed varies over time.
     let mut measured: Vec<Vec<Timings>> = arguments.in_flight.iter().map(|_| Vec::new()).collect();
     for repeat in 0..arguments.repeats {
         if monitor.is_stopped() {
@@ -99,7 +94,7 @@ fn compare(
         for (row, in_flight) in arguments.in_flight.iter().enumerate() {
             let store = directory.path().join(format!("{repeat}-{row}"));
             measured[row].push(run_on_real_disk(new_load(&transactions, *in_flight), &store)?);
-            progress.step(no_failures);
+            progress.step(|| 0);
         }
     }
 
@@ -114,7 +109,7 @@ fn compare(
                 let node = Node::on_host(host, &directory, Bugs::NONE).await?;
                 load.run(node).await
             })?);
-            progress.step(no_failures);
+            progress.step(|| 0);
         }
         rows.push(Row::new(*in_flight, &simulated, &measured));
     }

@@ -1,10 +1,7 @@
 //! `groundhog size custody`: measures when relay custody stalls, and for how long, with production limits.
 //!
-//! A message for a node that is down becomes *mail*, which other nodes, its *carriers*, hold. The node
-//! collects its mail in a periodic *drain pass*, and keeps a custody entry for each mail that it has admitted
-//! but that its application has not taken. If every carrier loses such mail, the entry stays until it is
-//! *spent*, which is when no copy can be valid any more. Once all entries are used, the node *stalls*: it can
-//! admit no new mail.
+//! If every carrier loses a mail that a node has admitted but that its application has not taken, the mail's
+//! custody entry stays until it is spent. Once all entries are used, the node can admit no new mail.
 //!
 //! Each run loses a given number of mails, and then sends one new message a day for `DAYS` days. The result
 //! is compared with a formula that shares no code with the engine. `plan.rs` builds a run, `point.rs`
@@ -40,8 +37,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let options = &arguments.output;
     let seed = options.seed;
     let measure = |lifetime_s, lost| Ok(Point::run(seed, lost, lifetime_s * 1_000)?);
-    // Measure every pair of a lifetime and a loss. The points are sorted by lifetime. The lock keeps other
-    // commands out of the output folder until the results are written.
     let (_folder_lock, points) =
         options.run_all("--lifetimes", &arguments.lifetimes, &arguments.lost, measure)?;
     let answer = answer_sentence(&points);
@@ -74,7 +69,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
          Refused: delivery attempts during the stall, counted at every pass.",
         DRAIN_INTERVAL_US / 1_000_000
     );
-    // A point has `trouble` if its run violated an invariant, stopped early or contradicted the formula.
     let failures = points.iter().filter_map(|point| point.trouble.clone()).collect();
     let json = serde_json::json!({
         "question": "custody", "answer": answer, "seed": seed, "entries": CUSTODY_MAX_ENTRIES,

@@ -1,11 +1,10 @@
 //! Builds the plan for one run of `size custody`.
 //!
-//! The run shows whether lost mail causes a *custody stall*, in which a node's custody is full and it cannot
-//! admit new mail. In the first minutes, one node admits some mail, and every carrier loses that mail before
-//! the node's application takes it. Each lost mail keeps a custody entry until it is spent, which takes seven
-//! days plus its transaction's lifetime. Meanwhile the node is sent one new mail a day.
+//! In the first minutes, one node admits some mail, and every carrier loses that mail before the node's
+//! application takes it. Each lost mail keeps a custody entry until it is spent, which takes seven days plus
+//! its transaction's lifetime. Meanwhile the node is sent one new mail a day.
 //!
-//! The node fetches its mail from the carriers in a periodic *drain pass*. A message becomes mail only if its
+//! The node fetches its mail from the carriers in a periodic drain pass. A message becomes mail only if its
 //! destination is down, so the plan crashes the node whenever another node sends it one.
 
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
@@ -43,9 +42,7 @@ const DAY_US: u64 = 86_400_000_000;
 /// The plan in which `lost` mails are lost. It has no other traffic or faults, and all clocks are accurate.
 pub fn lost_mail_plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
     // Start from a benchmark's plan. Its load is removed below.
-    let messages_per_stream = 1;
-    let mut plan =
-        benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, messages_per_stream, Crypto::KeyedHash);
+    let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
     "size custody".clone_into(&mut plan.scenario);
     plan.seed = seed;
     plan.schedule_seed = seed;

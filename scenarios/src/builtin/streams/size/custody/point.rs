@@ -1,12 +1,5 @@
-//! Runs one plan of `size custody`, and compares the result with a formula.
-//!
-//! In the plan, a node admits some mail, and the carriers lose that mail before the application takes it.
-//! Each lost mail keeps a custody entry until it is *spent*, which is when no copy of it can be valid any
-//! more. The node is then sent one new mail a day. It fetches mail from its relay inbox in periodic *drain
-//! passes*.
-//!
-//! The formula predicts the peak number of custody entries, and the end of the *stall*: the time during which
-//! all entries are used.
+//! Runs one plan of `size custody`, and compares the result with a formula for the peak number of custody
+//! entries and the end of the stall.
 
 use super::plan::{DRAIN_INTERVAL_US, SIGNED_US, lost_mail_plan};
 use crate::builtin::streams::size::ramp::load_failure;

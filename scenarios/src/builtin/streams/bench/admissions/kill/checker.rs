@@ -1,8 +1,5 @@
 //! The checker of `groundhog bench admissions --kill`.
 //!
-//! A worker process is repeatedly killed and restarted. Each start is an *incarnation*, or boot. The worker
-//! is both sender and receiver. It first *resubmits* earlier transactions as replays, then signs new ones.
-//!
 //! The checker reads only the [`Line`]s that the workers print. It checks that no transaction is admitted
 //! twice, no sequence number is signed twice, no new transaction is refused, and a kill skips at most one
 //! lease of sequences.
@@ -16,7 +13,6 @@ use groundhog_sim::streams::invariants::one_digest::OneDigest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A transaction's digest.
 pub type Digest = [u8; 32];
 
 /// One line of a worker's report to its parent.

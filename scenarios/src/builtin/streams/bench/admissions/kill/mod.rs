@@ -1,14 +1,13 @@
 //! `groundhog bench admissions --kill`: checks that killing a real process never makes the engine admit a
 //! transaction twice or sign a sequence twice.
 //!
-//! Each *round* starts a worker process on the same store and kills it. A worker is both the sender and the
+//! Each round starts a worker process on the same store and kills it. A worker is both the sender and the
 //! receiver. It is first given earlier transactions again, as replays, and then signs and admits new ones. It
-//! prints a line for each such action, which the [`KillChecker`] checks. The checker keeps every signed
-//! transaction in its `exposed` list, from which the replays are taken. After the rounds, a last worker gets
-//! the whole list and is not killed.
+//! prints a line for each such action, which the [`KillChecker`] checks. After the rounds, a last worker gets
+//! all transactions again and is not killed.
 //!
-//! Each worker is one *incarnation* (boot) of the node, and `--life` gives it its number. The parent reads
-//! every complete line of a worker, and waits for it to exit before starting the next.
+//! Each worker is one incarnation of the node, and `--life` gives it its number. The parent reads every
+//! complete line of a worker, and waits for it to exit before starting the next.
 
 mod checker;
 pub mod worker;
@@ -48,7 +47,6 @@ const RESUBMITTED: usize = 200;
 /// New transactions per stream in the last incarnation, which is not killed.
 const NEW_AT_THE_END: u64 = 4;
 
-/// The width of the summary's label column.
 const LABEL_WIDTH: usize = 18;
 
 const SIGKILL: i32 = 9;
@@ -65,7 +63,7 @@ struct KillPoint {
 
 impl KillPoint {
     fn generate(random: &RandomSource, round: u64) -> Self {
-        // `draw` derives a random number from the seed and a key. Each choice in a round has its own key.
+        // Each choice in a round has its own key.
         const LINES: u64 = 0;
         const DELAY: u64 = 1;
         const AT_START: u64 = 2;
@@ -90,9 +88,8 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
         if monitor.is_stopped() {
             return Ok(checker.failures());
         }
-        // `step` asks for a number of failures to log. Violations are reported only at the end.
-        let no_failures = || 0;
-        progress.step(no_failures);
+        // Violations are reported only at the end.
+        progress.step(|| 0);
     }
     drop(progress);
     // The last worker is given every transaction so far.

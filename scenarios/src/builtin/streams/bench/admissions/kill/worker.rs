@@ -99,7 +99,6 @@ async fn send(node: &Node, bugs: Bugs, stream: usize, incarnation: u32, count: u
         // The id is unique across incarnations.
         let id = (u128::from(incarnation) << 64) | u128::from(number);
         let payload = sign_payload(&signer, class, reserved.first, id, node.host.wall_now());
-        // A transaction is exposed once it is signed and about to leave its sender.
         report(&Line::Exposed {
             digest: payload.transaction.digest(),
             stream: format!("{}/{class}", signer.account()),
