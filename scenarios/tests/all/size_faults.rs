@@ -159,12 +159,12 @@ fn trials_that_did_not_test_the_question_give_no_answer() {
     for (command, settings, cause) in [
         (
             "steady-guard --vary clocks.offset_ms=1s..15m",
-            "clocks.skewed_per_mille=500",
+            "clocks.skewed_per_mille=500 guard.clock_tolerance_ms=1s",
             "guard.clock_tolerance_ms",
         ),
         (
             "steady-guard --vary guard.max_peers=1..4",
-            "clocks.skewed_per_mille=500 clocks.offset_ms=10m",
+            "clocks.skewed_per_mille=500 clocks.offset_ms=10m guard.clock_tolerance_ms=1s",
             "clocks.offset_ms",
         ),
         ("steady-guard --vary crashes.down_us=1s..2s", "", "set crashes.at_time"),

@@ -21,6 +21,8 @@ crate::section! {
         deferred_ceiling_ms = 60_000, 0..=600_000;
         /// 1 sends the receipt when the handler has finished. With 0, it is sent before the handler starts.
         receipt_after_handler = 0, 0..=1;
+        /// 1 if all nodes were introduced to each other before the run, so that no ordinary message is deferred.
+        introduced = 0, 0..=1;
     }
 }
 
@@ -34,6 +36,7 @@ pub(super) struct Timing {
     pub introduction_burst: NonZeroU32,
     pub deferred_ceiling_ms: u64,
     receipt_after_handler: u8,
+    introduced: u8,
 }
 
 /// The defaults of the keys, for plans that omit them. They do not come from the engine, so that the
@@ -50,6 +53,7 @@ impl Default for Timing {
             introduction_burst: burst.expect("the range starts at 1"),
             deferred_ceiling_ms: default_of(&TIMING.deferred_ceiling_ms),
             receipt_after_handler: 0,
+            introduced: 0,
         }
     }
 }
@@ -69,5 +73,9 @@ impl Timing {
 
     pub const fn is_receipt_after_handler(&self) -> bool {
         self.receipt_after_handler == 1
+    }
+
+    pub const fn are_peers_introduced(&self) -> bool {
+        self.introduced == 1
     }
 }

@@ -28,7 +28,7 @@ crate::section! {
     /// Each node's registry and its clients.
     REGISTRY Keys registry {
         /// Maximum number of ids in a registry. 0 means 10,000; a negative value refuses every message.
-        max_entries = 0, -1..=1_000_000;
+        max_entries = 0, -1..=100_000_000;
         /// Maximum remaining lifetime of an accepted message, in seconds. 0 means 1,800.
         max_lifetime_s = 0, 0..=1_000_000;
         /// Policy for the ids of rejected messages: 0 keeps them, 1 releases them, 2 runs both policies side by side.
@@ -45,8 +45,8 @@ crate::section! {
         late_copies = 0, 0..=1_000;
         /// Share of messages that are overtaken by a forged copy, per 1,000.
         forged_per_mille = 0, 0..=1_000;
-        /// Messages that a client signs before it changes to its next certificate.
-        certificate_messages = 1_000, 1..=1_000_000;
+        /// Messages that a client signs before it changes to its next certificate; 0 never changes it.
+        certificate_messages = 1_000, 0..=1_000_000;
         /// Maximum time to authenticate a message, in milliseconds.
         authentication_ms = 0, 0..=604_800_000;
         /// Maximum running time of a message's handler, in milliseconds.

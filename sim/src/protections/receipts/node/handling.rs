@@ -1,6 +1,6 @@
 //! The simulated application of a device: its message handler, and its log of abandoned messages. An ordinary
 //! message is deferred until an introduction of its sender has been handled, and is abandoned if that has
-//! failed.
+//! failed. With `receipts.introduced`, it needs no introduction.
 
 use super::{Device, random_purpose};
 use crate::program::Packet;
@@ -29,7 +29,7 @@ impl Device {
     pub(super) fn start_handler(&self, from: Did, message: engine::Message) -> BoxFuture<'static, Handled> {
         let is_introduction = message.kind.is_introduction();
         let introduction_succeeded = self.state().introductions.get(&from).copied();
-        if !is_introduction {
+        if !is_introduction && !self.config.timing.are_peers_introduced() {
             match introduction_succeeded {
                 None => return ready(Handled::NotYet).boxed(),
                 Some(false) => return ready(Handled::Abandoned).boxed(),

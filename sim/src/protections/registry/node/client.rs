@@ -76,8 +76,7 @@ impl Client {
         let expires_at_s = host.wall_now().0 / 1_000 + valid_for_s;
         host.charge(Work { signatures: 1, ..Work::default() }).await;
         let crypto = self.peer.crypto();
-        // The client changes to its next certificate after every `certificate_messages` messages.
-        let certificate = number / certificate_messages;
+        let certificate = number.checked_div(certificate_messages).unwrap_or(0);
         let signed = Submission::sign(crypto, &self.keys, number, expires_at_s as u32, certificate);
         let signed = Submission { releases_rejected, ..signed };
         // Sometimes a forged copy goes first. It must not reserve the real message's id.
