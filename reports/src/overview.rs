@@ -26,12 +26,8 @@ pub(crate) fn covers_metric(id: &str, figure: &Figure) -> bool {
 /// because message counts and percentiles would not reveal them.
 pub(crate) fn period_lines(totals: &Totals) -> Vec<(String, String)> {
     let mut lines = Vec::new();
-    for (id, total) in &totals.figures {
+    for (id, total) in totals.metrics() {
         let Shape::Spans(spans) = &total.figure.shape else { continue };
-        // This metric lists the settings that were adjusted. It is stored as spans, but they are not periods.
-        if *id == crate::totals::adjusted::ADJUSTMENTS_ID {
-            continue;
-        }
         let Some(longest) = spans.iter().max_by_key(|span| span.length_ns()) else { continue };
         let label = &longest.label;
         let length = format_period(longest.length_ns());

@@ -1,12 +1,13 @@
 //! Keeps programs and files of earlier releases working.
 //!
 //! This file has the old names of renamed items and the deprecated methods. The submodules handle old file
-//! formats and the old names in [`crate::history`].
+//! formats, the old names in [`crate::history`], and the data for which [`Totals`] has no field.
 
 pub(crate) mod history_names;
 pub(crate) mod history_text;
 pub(crate) mod output_folder;
 pub(crate) mod summary_format_1;
+pub(crate) mod totals;
 
 use crate::{PointRate, ScenarioFacts, Totals};
 use groundhog_sim::outcome::Outcome;

@@ -19,7 +19,7 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     let mut sections = vec![
         counts_with_shares("messages", &totals.losses).with_id_and_title("not delivered", "Lost, by cause"),
     ];
-    sections.extend(totals.figures.iter().filter_map(|(id, total)| metric_section(id, total)));
+    sections.extend(totals.metrics().filter_map(|(id, total)| metric_section(id, total)));
     for section in &mut sections {
         // A latency covers only the delivered messages, so its note mentions the others.
         if let Some(excluded) = overview::excluded_messages_note(totals, section.id) {
@@ -97,7 +97,7 @@ fn limit_row(total: &FigureTotal, seeds: u64) -> Option<Vec<StyledCell>> {
 }
 
 /// Metrics that only carry data for other parts of Groundhog, and are never shown as tables.
-const INTERNAL_METRICS: [&str; 3] = [crate::totals::adjusted::ADJUSTMENTS_ID, MET_TRAFFIC, BACKLOG_TROUGHS];
+const INTERNAL_METRICS: [&str; 2] = [MET_TRAFFIC, BACKLOG_TROUGHS];
 
 /// The table of one metric, or `None` if the metric is internal or is shown elsewhere.
 fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {

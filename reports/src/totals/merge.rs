@@ -2,7 +2,7 @@
 //!
 //! Counts are summed. If only one example can be kept, it comes from the lowest seed.
 
-use super::{CutTotal, DeviationUse, FigureTotal, InvariantViolations, MAX_FINGERPRINTS, Totals, adjusted};
+use super::{CutTotal, DeviationUse, FigureTotal, InvariantViolations, MAX_FINGERPRINTS, Totals};
 use groundhog_sim::figures::{ByName, Shape, Span, add_row};
 use groundhog_sim::metrics::SETTING;
 use groundhog_sim::plan::Crypto;
@@ -12,10 +12,8 @@ use std::collections::BTreeMap;
 impl Totals {
     /// Adds other seeds of the same scenario.
     pub fn add(&mut self, mut other: Self) {
-        // Adjustments are settings that were not applied as requested. They are stored among the metrics, but
-        // are merged separately.
         self.add_adjustments(other.adjustments());
-        other.figures.shift_remove(adjusted::ADJUSTMENTS_ID);
+        other.clear_adjustments();
         self.seeds += other.seeds;
         self.passed += other.passed;
         self.differ += other.differ;

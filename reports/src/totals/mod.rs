@@ -3,20 +3,16 @@
 //! [`Totals::of_run`] converts the outcome of one seed, and [`Totals::add`] merges totals. Of several
 //! violations of an invariant, or several stopped runs, the example that is kept comes from the lowest seed.
 
-pub(crate) mod adjusted;
 mod merge;
 mod single_run;
 
 use crate::failure::Exit;
-use groundhog_sim::figures::{ByName, Figure, Shape};
+use groundhog_sim::figures::{ByName, Figure};
 use groundhog_sim::outcome::{Cut, Violation};
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::plan::swarm::{Level, PerKind};
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The id of the metric that counts seeds without a delivered message.
-const NOTHING_DELIVERED: &str = "nothing-delivered";
 
 /// The maximum number of seeds whose fingerprints are kept.
 pub(crate) const MAX_FINGERPRINTS: usize = 100;
@@ -150,7 +146,7 @@ pub struct Totals {
     /// Faults that took effect, by kind.
     pub faults: BTreeMap<&'static str, u64>,
     /// All other metrics, by id.
-    #[serde(serialize_with = "adjusted::serialize_figures")]
+    #[serde(serialize_with = "crate::compat::totals::serialize_figures")]
     pub figures: ByName<FigureTotal>,
 }
 
@@ -181,14 +177,6 @@ impl Totals {
     /// Creates empty totals.
     pub fn new(scenario: &str) -> Self {
         Self { scenario: scenario.to_owned(), ..Self::default() }
-    }
-
-    /// The number of seeds that violated no invariant but delivered no message, and so checked nothing.
-    pub(crate) fn seeds_without_delivery(&self) -> u64 {
-        match self.figures.get(NOTHING_DELIVERED).map(|total| &total.figure.shape) {
-            Some(Shape::Counts(counts)) => counts.values().sum(),
-            _ => 0,
-        }
     }
 
     /// Whether the invariants had traffic to judge: a delivered message or, in a plan without honest

@@ -1,15 +1,12 @@
 //! Converts the outcome of one run to [`Totals`], which can then be merged with those of other seeds.
 
-use super::{
-    Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, NOTHING_DELIVERED, Totals, adjusted,
-    cut_id,
-};
+use super::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id};
 use crate::format::hex;
 use groundhog_sim::figures::{Figure, Shape};
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::Plan;
 use groundhog_sim::plan::swarm::Level;
-use std::collections::BTreeMap;
+use groundhog_sim::plan::{Adjustment, Plan};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The key in `Outcome::losses` for losses without a known cause.
 const UNEXPLAINED: &str = "unexplained";
@@ -63,20 +60,11 @@ impl Totals {
             faults: faults_by_kind(plan, outcome),
             figures,
         };
-        // Adjustments are the settings that the run did not apply as requested.
-        totals.add_adjustments(adjusted::run_adjustments(plan, outcome));
+        totals.add_adjustments(run_adjustments(plan, outcome));
         if completed_without_violation && !totals.checked_traffic() {
             totals.record_seed_without_delivery();
         }
         totals
-    }
-
-    /// Counts this seed as one that checked nothing. The count is kept as a metric, because `Totals` is a
-    /// released struct and cannot gain a field.
-    fn record_seed_without_delivery(&mut self) {
-        let counts = Shape::Counts([("seeds", 1)].into());
-        let figure = Figure::new("Seeds that delivered nothing", "seeds", counts);
-        self.figures.insert(NOTHING_DELIVERED, FigureTotal { figure, seed: None });
     }
 }
 
@@ -94,6 +82,20 @@ impl FigureTotal {
         };
         Some(Self { figure: Figure { shape, ..*figure }, seed })
     }
+}
+
+/// The plan's adjustments, and one more if planned faults never took effect although the run completed.
+fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
+    let mut adjustments = plan.adjustments();
+    let effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
+    let ran_to_end = outcome.cut.is_none();
+    if ran_to_end && effective_faults.len() < plan.faults.len() {
+        let remedy = "the others found their node down, or met no trigger or disk operation";
+        let requested = plan.faults.len() as i64;
+        let applied = effective_faults.len() as i64;
+        adjustments.push(Adjustment::new("faults", requested, Some(applied), remedy));
+    }
+    adjustments
 }
 
 /// The number of faults of each kind that took effect.

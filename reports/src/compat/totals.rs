@@ -1,22 +1,25 @@
-//! Records the scenario settings that were not applied as requested.
-//!
-//! [`Totals`] is a released struct and cannot gain a field. The list is therefore stored as a reserved entry
-//! of its `figures`, which merges and shard files preserve. The entry is a list of spans (labelled intervals
-//! of time), one for each adjustment. A span's label is the adjustment as JSON, and its times are unused.
-//! Only this module reads that entry.
+//! Stores later additions to [`Totals`] among its `figures`, because the released struct cannot gain a field.
+//! Merges and shard files preserve those entries.
 
 use crate::totals::{FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Figure, Shape, Span};
-use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Adjustment, Plan};
+use groundhog_sim::plan::Adjustment;
 use groundhog_sim::units::SimTime;
 use serde::Serializer;
-use std::collections::BTreeSet;
 
-/// The id of the reserved entry.
-pub(crate) const ADJUSTMENTS_ID: &str = "groundhog-adjusted";
+/// The id of the entry that holds the adjustments. It has one span for each, whose label is the adjustment
+/// as JSON and whose times are unused.
+const ADJUSTMENTS_ID: &str = "groundhog-adjusted";
+
+/// The id of the metric that counts seeds without a delivered message.
+const NOTHING_DELIVERED: &str = "nothing-delivered";
 
 impl Totals {
+    /// The entries of `figures` that are metrics.
+    pub(crate) fn metrics(&self) -> impl Iterator<Item = (&'static str, &FigureTotal)> {
+        self.figures.iter().map(|(id, total)| (*id, total)).filter(|(id, _)| *id != ADJUSTMENTS_ID)
+    }
+
     /// The settings that any of these runs changed or left unused.
     pub fn adjustments(&self) -> Vec<Adjustment> {
         let Some(Shape::Spans(spans)) = self.figures.get(ADJUSTMENTS_ID).map(|entry| &entry.figure.shape)
@@ -49,23 +52,24 @@ impl Totals {
         let figure = Figure::new("Adjusted settings", "settings", Shape::Spans(spans.collect()));
         self.figures.insert(ADJUSTMENTS_ID, FigureTotal { figure, seed: None });
     }
-}
 
-/// The plan's adjustments, and one more if planned faults never took effect although the run completed.
-pub(crate) fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
-    let mut adjustments = plan.adjustments();
-    let effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
-    let ran_to_end = outcome.cut.is_none();
-    if ran_to_end && effective_faults.len() < plan.faults.len() {
-        let remedy = "the others found their node down, or met no trigger or disk operation";
-        let requested = plan.faults.len() as i64;
-        let applied = effective_faults.len() as i64;
-        adjustments.push(Adjustment::new("faults", requested, Some(applied), remedy));
+    /// The number of seeds that violated no invariant but delivered no message, and so checked nothing.
+    pub(crate) fn seeds_without_delivery(&self) -> u64 {
+        match self.figures.get(NOTHING_DELIVERED).map(|total| &total.figure.shape) {
+            Some(Shape::Counts(counts)) => counts.values().sum(),
+            _ => 0,
+        }
     }
-    adjustments
+
+    /// Counts this seed as one that checked nothing.
+    pub(crate) fn record_seed_without_delivery(&mut self) {
+        let counts = Shape::Counts([("seeds", 1)].into());
+        let figure = Figure::new("Seeds that delivered nothing", "seeds", counts);
+        self.figures.insert(NOTHING_DELIVERED, FigureTotal { figure, seed: None });
+    }
 }
 
-/// Leaves the reserved entry out of JSON, which has a typed `adjusted` field instead. Binary formats keep it.
+/// Leaves the adjustments out of JSON, which has a typed `adjusted` field instead. Binary formats keep it.
 pub(crate) fn serialize_figures<S: Serializer>(
     figures: &ByName<FigureTotal>,
     serializer: S,
