@@ -1,20 +1,23 @@
-//! Keeps the code and the plans of releases 0.1.0, 0.1.1 and 0.1.2 working. New code should not use these
-//! items.
+//! Keeps the code and the plans of releases 0.1.0, 0.1.1 and 0.1.2 working. New code should not use the
+//! old names.
 //!
 //! | Module | Contents |
 //! |---|---|
 //! | `methods`, `streams_methods` | Deprecated methods that forward to their new names |
 //! | `modules`, `paths` | Old paths of modules and items that have moved |
 //! | `renamed` | Old names of items that were renamed in place |
+//! | `entry_options`, `plan_extensions` | How later additions are stored in the released types of a plan |
 //! | `plan_format_1` | The migration of plans that 0.1.0 wrote |
 //! | `streams_model`, `text` | Released functions that have since been replaced |
 
+mod entry_options;
 mod methods;
 #[doc(hidden)]
 pub mod modules;
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub mod paths;
+mod plan_extensions;
 pub mod plan_format_1;
 #[doc(hidden)]
 pub mod renamed;

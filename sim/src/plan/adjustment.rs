@@ -6,7 +6,6 @@
 use super::Plan;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
-use std::sync::Arc;
 
 /// A setting that was changed or left unused while a plan was generated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,9 +59,7 @@ impl Plan {
     /// The settings that generation changed or left unused, and the repeated actions that `end_us` cuts
     /// short.
     pub fn adjustments(&self) -> Vec<Adjustment> {
-        // The generator's adjustments are stored with the protection's fields in `own`, because the released
-        // `Plan` cannot gain a field.
-        let mut adjustments = self.own.adjustments.to_vec();
+        let mut adjustments = self.extensions().adjustments.clone();
         // The shrinker ends a minimal case early on purpose, so its actions are not checked.
         let is_minimal_case = self.shows.is_some();
         if is_minimal_case {
@@ -88,7 +85,7 @@ impl Plan {
 
     /// Drops the record of changed settings. This does not change the run.
     pub fn clear_adjustments(&mut self) {
-        self.own.adjustments = Arc::default();
+        self.change_extensions(|extensions| extensions.adjustments.clear());
     }
 }
 

@@ -9,7 +9,6 @@ use crate::sorted::SortedSet;
 use crate::units::FaultId;
 use groundhog_engine::host::observe::Step;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 pub(crate) const MAX_RECENT_REPLAYS: u32 = 1_000;
 
@@ -126,14 +125,16 @@ impl Plan {
             recent_replays: 0,
             triggers: Vec::new(),
         };
-        self.own.crash_model.as_deref().unwrap_or(&ALL_OFF)
+        self.extensions().crash_model.as_ref().unwrap_or(&ALL_OFF)
     }
 
     /// Edits the crash rules, if the plan has them.
     pub(crate) fn change_crash_model(&mut self, change: impl FnOnce(&mut CrashModel)) {
-        if let Some(model) = &mut self.own.crash_model {
-            change(Arc::make_mut(model));
-        }
+        self.change_extensions(|extensions| {
+            if let Some(model) = &mut extensions.crash_model {
+                change(model);
+            }
+        });
     }
 
     /// The trigger of a crash. Its `after` is cleared if the earlier crash that it names is no longer in the

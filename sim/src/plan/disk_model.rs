@@ -166,6 +166,6 @@ impl Percentiles {
 
 impl Plan {
     pub(crate) fn disk_model(&self) -> Option<&DiskModel> {
-        self.own.disk_model.as_deref()
+        self.extensions().disk_model.as_ref()
     }
 }

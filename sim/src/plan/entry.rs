@@ -1,9 +1,7 @@
 //! `Entry` holds a part of a plan whose type only the protection knows, such as its configuration or the
 //! content of an action. The entry stores JSON text, and the protection reads and edits it as its own type.
 
-use super::Adjustment;
-use super::crash_model::CrashModel;
-use super::disk_model::DiskModel;
+use super::Extensions;
 use super::json_text::{Cacheable, JsonText};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -12,14 +10,11 @@ use std::fmt;
 use std::sync::Arc;
 
 /// A protection-specific JSON object in a plan, such as `{"do": "send", "to": 3}`. Field order is preserved.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Eq)]
 pub struct Entry {
-    pub(super) text: JsonText,
-    // The remaining fields belong to the plan, and are stored here because the released `Plan` cannot gain
-    // fields. They are set only in `Plan::own`, and are invisible to protections.
-    pub(super) disk_model: Option<Arc<DiskModel>>,
-    pub(super) crash_model: Option<Arc<CrashModel>>,
-    pub(super) adjustments: Arc<[Adjustment]>,
+    pub(crate) text: JsonText,
+    /// Belongs to the plan, not to the entry. Only `compat::plan_extensions` uses it.
+    pub(crate) extensions: Option<Arc<Extensions>>,
 }
 
 impl Entry {
@@ -30,7 +25,7 @@ impl Entry {
     pub fn of(value: &impl Serialize) -> Self {
         let text = serde_json::to_string(value).expect("the value serializes to JSON");
         assert!(text.starts_with('{'), "an entry is an object, not {text}");
-        Self { text: JsonText::new(&text), disk_model: None, crash_model: None, adjustments: Arc::default() }
+        Self { text: JsonText::new(&text), extensions: None }
     }
 
     /// Deserializes the entry.
@@ -77,7 +72,6 @@ impl Entry {
         change(&mut value);
         // `T` may have no `options` field, so carry that over from the old entry.
         let edited = self.keep_options::<T>(Self::of(&value));
-        // Replace only the text, to keep the fields that belong to the plan.
         self.text = edited.text;
     }
 
@@ -95,7 +89,13 @@ impl Entry {
 /// An empty object.
 impl Default for Entry {
     fn default() -> Self {
-        Self { text: JsonText::new("{}"), disk_model: None, crash_model: None, adjustments: Arc::default() }
+        Self { text: JsonText::new("{}"), extensions: None }
+    }
+}
+
+impl PartialEq for Entry {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
     }
 }
 

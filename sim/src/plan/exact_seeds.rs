@@ -28,7 +28,7 @@ pub(super) fn add(plan: &mut Map<String, Value>) {
 }
 
 /// Removes the strings, which would otherwise be taken for fields of the protection.
-pub(super) fn remove(fields: &mut Map<String, Value>) {
+pub(crate) fn remove(fields: &mut Map<String, Value>) {
     for (_, exact_field) in FIELDS {
         fields.shift_remove(exact_field);
     }

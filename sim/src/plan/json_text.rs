@@ -15,7 +15,7 @@ impl<T: Any + Send + Sync + UnwindSafe + RefUnwindSafe> Cacheable for T {}
 
 /// Immutable text. Clones share the cache, so the candidates of a shrink parse only the entries that differ.
 #[derive(Clone)]
-pub(super) struct JsonText(Arc<Shared>);
+pub(crate) struct JsonText(Arc<Shared>);
 
 struct Shared {
     text: Box<str>,

@@ -10,8 +10,7 @@ mod describe;
 mod dice;
 pub(crate) mod disk_model;
 mod entry;
-mod exact_seeds;
-mod extensions;
+pub(crate) mod exact_seeds;
 pub(crate) mod fault;
 #[doc(hidden)]
 pub mod generator;
@@ -19,7 +18,6 @@ mod hardware;
 mod json_text;
 pub(crate) mod message_limits;
 mod notation;
-mod options;
 mod outline;
 mod parse;
 pub(crate) mod scenario;
@@ -80,7 +78,7 @@ pub const MAX_NODES: usize = 10_000;
 
 /// The complete input of one run. Its JSON form is the supported way to edit individual nodes, links, actions
 /// and faults.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Eq)]
 pub struct Plan {
     /// The version of the plan format.
     pub format: u32,
@@ -110,11 +108,9 @@ pub struct Plan {
     #[doc(hidden)]
     pub links: Vec<LinkPlan>,
     /// If this is a minimal case, the id of the invariant that it violates.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shows: Option<String>,
     /// Present if it is a regression case.
     #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regression: Option<Regression>,
     /// Workload and attacker actions, in order of id.
     #[doc(hidden)]
@@ -130,12 +126,25 @@ pub struct Plan {
     pub deviations: BTreeMap<String, u64>,
     /// The swarm level chosen for each kind of fault, for information only. Empty without swarm.
     #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "swarm::Levels::is_empty")]
     pub swarm: swarm::Levels,
-    /// Additional protection-specific fields. Edit them with [`Entry::change`]. This entry also stores the
-    /// plan's disk model and crash rules, so assigning a new one drops them.
-    #[serde(flatten, with = "extensions")]
+    /// Additional protection-specific fields.
+    ///
+    /// The plan keeps its disk model and crash rules if you assign a new entry to this field or to `config`.
+    /// To replace both, use [`Entry::change`] for one of them. The `own` of another plan brings that plan's
+    /// disk model and crash rules with it.
     pub own: Entry,
+}
+
+/// The parts of a plan that have no public field. In JSON, the prefix `groundhog_` avoids a collision with a
+/// field of a third-party protection.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Extensions {
+    #[serde(rename = "groundhog_disk_model", default, skip_serializing_if = "Option::is_none")]
+    pub disk_model: Option<disk_model::DiskModel>,
+    #[serde(rename = "groundhog_crashes", default, skip_serializing_if = "Option::is_none")]
+    pub crash_model: Option<crash_model::CrashModel>,
+    #[serde(rename = "groundhog_adjusted", default, skip_serializing_if = "Vec::is_empty")]
+    pub adjustments: Vec<Adjustment>,
 }
 
 /// A scheduled action of the workload or of an attacker.

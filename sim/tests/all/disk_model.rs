@@ -160,6 +160,25 @@ fn the_model_is_stored_in_the_plan_and_hidden_from_the_protection() {
 }
 
 #[test]
+fn assigning_own_or_config_keeps_the_disk_and_crash_models() {
+    let (generated, receiver) = flusher_plan(2, SERIAL);
+    let json = generated.to_json();
+    assert!(json.contains("groundhog_disk_model") && json.contains("groundhog_crashes"));
+    let parsed = Plan::from_json_of(&json, &[generated.protection]).unwrap();
+    for original in [&generated, &parsed] {
+        let with_new_own = Plan { own: Entry::of(&original.own), ..original.clone() };
+        let with_new_config = Plan { config: Entry::of(&original.config), ..original.clone() };
+        for plan in [with_new_own, with_new_config] {
+            assert_eq!(plan.to_json(), json);
+            assert_eq!(plan, generated);
+        }
+    }
+    let plan = Plan { own: Entry::default(), ..generated };
+    assert_ne!(plan, Plan { own: Entry::default(), ..flusher_plan(2, &[]).0 });
+    assert_eq!(reported_times_us((plan, receiver)), [1_001, 2_001]);
+}
+
+#[test]
 fn a_slow_disk_delays_its_queue_only_until_faults_end() {
     let (mut plan, receiver) = flusher_plan(3, SERIAL);
     let slow = FaultKind::Disk {

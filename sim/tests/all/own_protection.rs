@@ -12,7 +12,7 @@ use groundhog_engine::bugs::Bugs;
 use groundhog_sim::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, shrink};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Draw, Fault, FaultKind, LinkFault, Plan, Scenario, generate};
+use groundhog_sim::plan::{Draw, Entry, Fault, FaultKind, LinkFault, Plan, Scenario, generate};
 use groundhog_sim::program::protected;
 use groundhog_sim::protection;
 use groundhog_sim::run::{RunError, RunOptions, run};
@@ -154,6 +154,8 @@ fn shrinking_keeps_the_disk_model() {
         vpn_scenario(&[("window.save_every", 64), ("crashes.at_time", 10), ("machines.flush_depth", 1)]);
     let plan =
         (0..100).map(|seed| generate(&scenario, seed)).find(|plan| !outcome_of(plan).has_passed()).unwrap();
+    // The shrinker replaces `config`, which must not lose the model after `own` was replaced too.
+    let plan = Plan { own: Entry::of(&plan.own), ..plan };
     let minimal = shrink(&plan, "program/acted-once", &mut SequentialRunner, None).expect("it shrinks").plan;
     assert!(minimal.nodes.len() < plan.nodes.len());
     assert!(minimal.to_json().contains("\"flush_depth\": 1"), "{}", minimal.to_json());

@@ -195,7 +195,7 @@ fn reset_groups(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 /// The plan with the protection's default configuration, and without the plan's own limits on how many
 /// deviations are tolerated.
 fn with_default_config(plan: &Plan) -> Plan {
-    let mut reset = Plan { config: plan.protection.vocabulary().config.clone(), ..plan.clone() };
+    let mut reset = plan.with_config(plan.protection.vocabulary().config.clone());
     reset.deviations.clear();
     reset
 }

@@ -30,7 +30,7 @@ pub use draft::{Draft, Hub, Span};
 use super::check::MAX_RUN_US;
 use super::crash_model::CrashModel;
 use super::swarm::{self, Levels};
-use super::{Action, Dice, Entry, Fault, Plan, Scenario, When};
+use super::{Action, Dice, Entry, Extensions, Fault, Plan, Scenario, When};
 use crate::units::ActionId;
 use std::sync::{Mutex, PoisonError};
 
@@ -125,16 +125,14 @@ fn empty_draft(scenario: Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> 
 fn finish(mut draft: Draft) -> Plan {
     let nodes = clocks::generate_nodes(&mut draft);
     let profile = machines::sample_profile(&draft);
-    // The disk model, the crash rules and the adjustments are stored in `own`, because the released `Plan`
-    // cannot gain fields.
-    draft.own.disk_model = disk_model::sample(&draft).map(Into::into);
+    let disk_model = disk_model::sample(&draft);
     // Choose when the wait for each trigger starts and ends. The crash rules hold the triggers, and the
     // number of recently accepted packets that are replayed to a node after its crash.
     crash_times::sample(&mut draft);
     let triggers = std::mem::take(&mut draft.triggers);
-    draft.own.crash_model = Some(CrashModel::current(crashes::recent_replays(&draft), triggers).into());
+    let crash_model = Some(CrashModel::current(crashes::recent_replays(&draft), triggers));
     report_unused_keys(&draft);
-    draft.own.adjustments = draft.adjustments.into_inner().unwrap_or_else(PoisonError::into_inner).into();
+    let adjustments = draft.adjustments.into_inner().unwrap_or_else(PoisonError::into_inner);
 
     let Draft { scenario, seed, levels, mut actions, mut faults, .. } = draft;
     sort_and_number_actions(&mut actions);
@@ -165,6 +163,7 @@ fn finish(mut draft: Draft) -> Plan {
         swarm: levels,
         own: draft.own,
     };
+    plan.set_extensions(Extensions { disk_model, crash_model, adjustments });
     plan.renumber_faults();
     // Lengthen the run if the nodes may still be working at its end.
     let work_finished_us = plan.protection.at_rest_us(&plan);

@@ -5,7 +5,7 @@
 //! type that rejects unknown fields cannot read such an entry, so the options are left out for reading and
 //! put back after an edit.
 
-use super::Entry;
+use crate::plan::Entry;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -30,7 +30,7 @@ impl Entry {
 
     /// Returns `edited`, the result of editing this entry as a `T`, with this entry's options if the edit has
     /// dropped them.
-    pub(super) fn keep_options<T: DeserializeOwned>(&self, edited: Self) -> Self {
+    pub(crate) fn keep_options<T: DeserializeOwned>(&self, edited: Self) -> Self {
         let Ok(Some(options)) = self.options::<Self>() else { return edited };
         // If `T` cannot read the whole entry, it was read without the options.
         let were_dropped = serde_json::from_str::<T>(&self.text).is_err();
@@ -38,7 +38,7 @@ impl Entry {
     }
 
     /// Deserializes everything but the options. Returns `None` if there are none, or the rest is not a `T`.
-    pub(super) fn read_without_options<T: DeserializeOwned>(&self) -> Option<T> {
+    pub(crate) fn read_without_options<T: DeserializeOwned>(&self) -> Option<T> {
         let mut fields = self.fields();
         fields.remove(OPTIONS)?;
         serde_json::from_value(fields.into()).ok()
