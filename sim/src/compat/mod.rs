@@ -6,7 +6,7 @@
 //! | `methods`, `streams_methods` | Deprecated methods that forward to their new names |
 //! | `modules`, `paths` | Old paths of modules and items that have moved |
 //! | `renamed` | Old names of items that were renamed in place |
-//! | `entry_options`, `plan_extensions` | How later additions are stored in the released types of a plan |
+//! | `entry_options`, `plan_extensions`, `streams_plan` | How later additions are stored in the released types of a plan |
 //! | `plan_format_1` | The migration of plans that 0.1.0 wrote |
 //! | `streams_model`, `text` | Released functions that have since been replaced |
 
@@ -25,4 +25,6 @@ pub mod renamed;
 mod streams_methods;
 #[cfg(feature = "streams")]
 mod streams_model;
+#[cfg(feature = "streams")]
+mod streams_plan;
 pub mod text;

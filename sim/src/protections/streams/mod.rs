@@ -29,6 +29,7 @@ pub use crate::compat::modules::streams::*;
 pub use world::transport_benchmark::run_transport_alone;
 
 pub use config::{Config, Quota};
+pub(crate) use workload::acts::ParsedAct;
 pub use workload::acts::{Accounts, Act, Burst, Flood, Forgery, FrameName, Replay, Route};
 pub use workload::benchmark_plans;
 pub use workload::fault::OwnFault;
@@ -37,6 +38,8 @@ pub use workload::mail::{MailAct, MailPlan};
 pub use workload::ring::{HOP_BUDGET, LinkTemplate, RingPlan, Span};
 pub use workload::store_acts::{RecordOf, StoreAct};
 
+use self::workload::fault::ParsedFault;
+use self::workload::hostile::HostileBurst;
 use crate::plan::fault::check_fault_kind;
 use crate::plan::scenario::merge_sections;
 use crate::plan::series::FIT_SECTION;
@@ -129,10 +132,10 @@ pub struct Plan {
     pub ring: Option<RingPlan>,
     /// Workload and adversary actions, in order of id.
     pub actions: Vec<Action>,
-    /// The parsed content of each streams-specific fault.
+    /// The streams-specific faults as the public methods show them.
     own_faults: SortedMap<FaultId, OwnFault>,
-    /// The kind of invalid input of each flood that a hostile peer sends.
-    hostilities: SortedMap<ActionId, workload::hostile::Hostility>,
+    parsed_faults: SortedMap<FaultId, ParsedFault>,
+    pub(crate) hostile_bursts: SortedMap<ActionId, HostileBurst>,
     /// The lease length, custody size and lane window of the engines.
     tuning: Tuning,
     /// The nodes that run without a store.
@@ -155,13 +158,13 @@ impl Plan {
     pub fn of(plan: &Arc<crate::plan::Plan>) -> Result<Self, PlanError> {
         let Own { ring } = plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
         let config = plan.config.read_cached().map_err(|error| PlanError::wrong("config", error))?;
-        let actions = parse_actions(plan)?;
         Ok(Self {
-            hostilities: workload::hostile::read_hostilities(plan, &actions, &config)?,
+            actions: parse_actions(plan)?,
+            hostile_bursts: HostileBurst::read_all(plan, &config)?,
             config,
             ring,
-            actions,
             own_faults: parse_own_faults(plan)?,
+            parsed_faults: ParsedFault::read_all(plan)?,
             tuning: config::read_tuning(plan)?,
             nodes_without_store: config::nodes_without_store(plan)?,
             plan: Arc::clone(plan),
@@ -201,7 +204,7 @@ fn parse_own_faults(plan: &crate::plan::Plan) -> Result<SortedMap<FaultId, OwnFa
             Ok(()) => PlanError::wrong(format_args!("fault {}", fault.id.0), error),
             Err(unknown_kind) => unknown_kind,
         };
-        Some(entry.read().map(|parsed| (fault.id, parsed)).map_err(to_plan_error))
+        Some(entry.read_cached().map(|parsed| (fault.id, parsed)).map_err(to_plan_error))
     });
     own_faults.collect()
 }

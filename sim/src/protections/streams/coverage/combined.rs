@@ -156,8 +156,9 @@ impl Monitor for Combined {
     reads!(World { FrameSent Died } Seen { Arrived Answered Dispatched });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        // This monitor reads every frame, which is slow. Run it only if the plan has a flood and a crash.
-        plan.actions.iter().any(|action| matches!(action.act, Act::Flood(_)))
+        // This monitor reads every frame, which is slow. Run it only if the plan has an attack and a crash.
+        let mut acts = plan.actions.iter().map(|action| plan.parsed_act(action));
+        acts.any(|act| matches!(act, ParsedAct::Plain(Act::Flood(_)) | ParsedAct::Hostile(_)))
             && plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. }))
     }
 

@@ -27,13 +27,16 @@ impl Monitor for Authentic {
         // Collect the accounts that send forgeries.
         let mut forged = SortedMap::new();
         for action in &plan.actions {
-            if let Act::Flood(flood @ Flood { forgery: Some(forgery), .. }) = &action.act {
-                forged.extend(accounts(flood).map(|account| (account, (flood, *forgery))));
+            if let ParsedAct::Plain(Act::Flood(flood)) = plan.parsed_act(action)
+                && let Some(forgery) = flood.forgery
+            {
+                forged.extend(accounts(flood).map(|account| (account, (flood, forgery))));
             }
         }
         // Remove those that also send valid transactions.
         for action in &plan.actions {
-            match &action.act {
+            let ParsedAct::Plain(act) = plan.parsed_act(action) else { continue };
+            match act {
                 Act::Flood(flood @ Flood { forgery: None, .. }) => {
                     for account in accounts(flood) {
                         forged.remove(&account);
@@ -80,6 +83,7 @@ mod tests {
     use crate::protections::streams::invariants::fake::{
         Ledger, RECEIVER, RETRANSMITTED, SENDER, first_transaction,
     };
+    use crate::protections::streams::workload::hostile::{HostileBurst, Hostility};
     use crate::units::ActionId;
 
     /// Account 0 sends one flood per element, which is valid if the element is `None`. Then a transaction of
@@ -97,6 +101,18 @@ mod tests {
         // Mark it as a retransmission, because it is not new, in-order traffic of the workload.
         ledger.arrived(RECEIVER, &sent, RETRANSMITTED);
         ledger.finish().len()
+    }
+
+    #[test]
+    fn a_hostile_peer_does_not_use_the_accounts_of_a_flood_with_the_same_party_number() {
+        let to = NodeId(RECEIVER);
+        let flood = Flood { forgery: Some(Forgery::Payload), ..Flood::one(to, Class::Application, 0) };
+        let hostility = Hostility::Frames;
+        let burst = HostileBurst { hostility, to, party: 0, count: 1, every_us: 0, bytes: 1 };
+        let mut plan = Ledger::plan();
+        let action = |id, act| Action { id: ActionId(id), at_us: 0, node: NodeId(SENDER), act };
+        plan.actions = vec![action(0, Act::Flood(flood).into()), action(1, burst.into())];
+        assert!(Authentic::default().begin(&Plan::of(&plan.into()).unwrap()));
     }
 
     #[test]

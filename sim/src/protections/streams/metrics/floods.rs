@@ -56,9 +56,12 @@ impl Monitor for Floods {
     fn begin(&mut self, plan: &Plan) -> bool {
         // An attacker's size is the number of its own nodes, even if they send through relays.
         for action in &plan.actions {
-            if let Act::Flood(flood) = &action.act {
-                self.victims.entry(flood.to).or_default().attackers.insert(action.node);
-            }
+            let victim = match plan.parsed_act(action) {
+                ParsedAct::Plain(Act::Flood(flood)) => flood.to,
+                ParsedAct::Hostile(burst) => burst.to,
+                ParsedAct::Plain(_) => continue,
+            };
+            self.victims.entry(victim).or_default().attackers.insert(action.node);
         }
         !self.victims.is_empty()
     }

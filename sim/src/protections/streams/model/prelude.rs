@@ -14,7 +14,7 @@ pub(crate) use crate::protections::streams::event::{Event, Observed, Report, Wor
 pub(crate) use crate::protections::streams::model::interning::{
     DenseMap, PerNode, RecordNumber, StreamNumber, TransactionNumber,
 };
-pub(crate) use crate::protections::streams::{Act, Plan, StoreAct};
+pub(crate) use crate::protections::streams::{Act, ParsedAct, Plan, StoreAct};
 pub(crate) use crate::units::{FaultId, FrameNumber, Life, MessageId, NodeId, SimTime};
 pub(crate) use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName};
 pub(crate) use groundhog_engine::streams::events::EngineEvent;

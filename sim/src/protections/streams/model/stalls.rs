@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::plan::{Fault, FaultKind, LinkFault};
-use crate::protections::streams::OwnFault;
+use crate::protections::streams::workload::fault::ParsedFault;
 
 /// What a stall blocks while it lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,9 +33,9 @@ impl Stall {
                 fault: LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel },
                 ..
             } => Some(Self::Channel { from, to, one_way, channel }),
-            _ => match plan.own(fault)? {
-                OwnFault::StallHandler { node, class } => Some(Self::Handler(*node, *class)),
-                OwnFault::Store { .. } => None,
+            _ => match plan.parsed_faults.get(&fault.id)? {
+                ParsedFault::StallHandler { node, class } => Some(Self::Handler(*node, *class)),
+                ParsedFault::Store { .. } => None,
             },
         }
     }

@@ -2,12 +2,12 @@
 //! written by hand, so each error names the entry that is wrong and the reason.
 
 use super::acts::ActionContext;
-use super::rewrites::Rewrite;
+use super::fault::ParsedFault;
 use crate::plan::PlanError;
 use crate::plan::check::{MAX_CALENDAR_SPAN_MS, MAX_WAIT_US, SHARE_TOO_HIGH, ensure, ensure_in_range};
 use crate::plan::message_limits::MessageTotal;
 use crate::protections::streams::{
-    ChunksPlan, HOP_BUDGET, LinkTemplate, LinksPlan, OwnFault, Plan, ReferencesPlan, RingPlan,
+    ChunksPlan, HOP_BUDGET, LinkTemplate, LinksPlan, Plan, ReferencesPlan, RingPlan,
 };
 use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES};
 use groundhog_engine::streams::transaction::LIFETIME_MAX_MS;
@@ -122,19 +122,13 @@ impl Plan {
         Ok(())
     }
 
-    /// Checks the options of each fault. A fault that is specific to streams (`OwnFault`) must also name
-    /// existing nodes, and only records that are in its own node's store.
+    /// Checks that each streams-specific fault names existing nodes, and only records in its own node's store.
     fn check_faults(&self) -> Result<(), PlanError> {
-        for fault in &self.faults {
-            // Parse the fault's `rewrite` option, if it has one, only to validate it.
-            Rewrite::read(&fault.kind)
-                .map_err(|problem| PlanError::wrong(format!("fault {}", fault.id.0), problem))?;
-        }
-        for (id, fault) in &self.own_faults {
+        for (id, fault) in &self.parsed_faults {
             let entry = format_args!("fault {}", id.0);
             let (node, records) = match fault {
-                OwnFault::StallHandler { node, .. } => (*node, Vec::new()),
-                OwnFault::Store { node, act, .. } => (*node, act.records()),
+                ParsedFault::StallHandler { node, .. } => (*node, Vec::new()),
+                ParsedFault::Store { node, edit, .. } => (*node, edit.records()),
             };
             self.node_exists(node, entry)?;
             for record in records {

@@ -178,8 +178,6 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     fault::generate(draft);
     store_faults::generate(draft);
     link_features::generate_dropped_connections(draft);
-    // Hostile bursts carry options that a typed `Action` cannot hold, so they are returned already
-    // serialized.
     let hostile_actions = hostile::generate(draft);
     super::dependencies::report_unused_keys(draft);
 

@@ -4,7 +4,9 @@
 //! This file also generates the `[handlers]` section: stalled handlers and slow processors.
 
 use super::draft::prelude::*;
+use super::rewrites::Rewrite;
 use crate::plan::{Entry, FaultDescription, Span};
+use crate::protections::streams::RecordOf;
 use crate::words::time;
 use serde::{Deserialize, Serialize};
 
@@ -34,23 +36,55 @@ pub enum OwnFault {
 impl OwnFault {
     /// The `kind` of each variant in a plan.
     pub(crate) const KINDS: [&str; 2] = ["stall-handler", "store"];
+}
 
-    /// Describes the fault for reports. `end_phrase` is the text for its end time. A lowered budget is the
-    /// only store fault that has an end time.
-    pub(crate) fn describe(&self, end_phrase: &str) -> FaultDescription {
+/// An [`OwnFault`] in the form in which the simulator executes it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ParsedFault {
+    StallHandler { node: NodeId, class: Class },
+    Store { node: NodeId, edit: StoreEdit, stopped_us: u64 },
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum StoreEdit {
+    Act(StoreAct),
+    Rewrite(Rewrite, RecordOf),
+}
+
+impl StoreEdit {
+    /// The records that the edit refers to.
+    pub fn records(&self) -> Vec<RecordOf> {
         match self {
-            OwnFault::StallHandler { node, class } => {
+            Self::Act(act) => act.records(),
+            Self::Rewrite(_, record) => vec![*record],
+        }
+    }
+
+    /// Whether it lasts until the fault's end time. Only a lowered budget does.
+    pub const fn has_duration(&self) -> bool {
+        matches!(self, Self::Act(StoreAct::LowerBudget { .. }))
+    }
+}
+
+impl ParsedFault {
+    /// Describes the fault for reports. `end_phrase` is the text for its end time.
+    pub fn describe(&self, end_phrase: &str) -> FaultDescription {
+        match self {
+            Self::StallHandler { node, class } => {
                 let sentence_start = format!("the {class} handler of {node} is stalled");
                 FaultDescription {
                     whom: format!("{node} {class}"),
                     ..FaultDescription::lasting("stalled-handler", *node, sentence_start)
                 }
             }
-            OwnFault::Store { node, act, stopped_us } => {
-                let (kind, sentence_start) = act.kind_and_description(*node);
+            Self::Store { node, edit, stopped_us } => {
+                let (kind, sentence_start) = match edit {
+                    StoreEdit::Act(act) => act.kind_and_description(*node),
+                    StoreEdit::Rewrite(rewrite, record) => rewrite.kind_and_description(*record),
+                };
                 let label_suffix =
-                    act.records().first().map_or_else(String::new, |record| format!(": {record}"));
-                let sentence_end = if matches!(act, StoreAct::LowerBudget { .. }) {
+                    edit.records().first().map_or_else(String::new, |record| format!(": {record}"));
+                let sentence_end = if edit.has_duration() {
                     end_phrase.to_owned()
                 } else if *stopped_us == 0 {
                     ", while it runs".to_owned()

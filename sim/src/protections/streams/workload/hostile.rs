@@ -1,13 +1,8 @@
-//! Generates, validates and describes the bursts of peers that violate the link protocol.
-//!
-//! The released [`Act`] cannot gain a variant, so a plan stores each such burst as a flood with the option
-//! `hostile`. The option names the kind of invalid input, which is built when the action runs.
+//! Generates and describes the bursts of peers that violate the link protocol. Their invalid input is built
+//! when the action runs.
 
 use super::draft::prelude::*;
-use crate::plan::check::ensure;
-use crate::plan::{Entry, PlanError};
-use crate::protections::streams::{Config, Flood};
-use crate::sorted::SortedMap;
+use crate::protections::streams::Config;
 use crate::units::ActionId;
 use crate::words::{apart, counted};
 use serde::{Deserialize, Serialize};
@@ -58,12 +53,21 @@ pub(crate) enum Hostility {
     Envelopes,
 }
 
-/// The `options` of a hostile flood in a plan.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct FloodOptions {
-    hostile: Hostility,
+/// The action of a hostile peer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct HostileBurst {
+    pub hostility: Hostility,
+    pub to: NodeId,
+    /// Bursts with the same number share an account.
+    pub party: u32,
+    pub count: u32,
+    pub every_us: u64,
+    /// Bytes of data in each message.
+    pub bytes: u32,
 }
+
+/// The message size of the kinds that need no particular one.
+const SMALL_BYTES: u32 = 64;
 
 /// Large enough for three chunks of the minimum size.
 const CHUNKED_BYTES: u32 = 2_000;
@@ -90,8 +94,8 @@ const KEYS_AND_KINDS: [(&Key, Hostility); 10] = [
 /// that also carry honest traffic.
 pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
     let mut actions = Vec::new();
-    for (key, hostile) in KEYS_AND_KINDS {
-        if !hostile.applies_to(&draft.config) {
+    for (key, hostility) in KEYS_AND_KINDS {
+        if !hostility.applies_to(&draft.config) {
             continue;
         }
         let purpose = key.path;
@@ -99,94 +103,61 @@ pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
         // Each burst samples from its own random stream, which `purpose` names.
         for mut dice in draft.occurrence_streams(key, count, purpose) {
             let (node, to) = draft.busy_link(&mut dice);
-            // A different party number gives each burst its own accounts.
-            let party = actions.len() as u32;
-            let mut flood = Flood::one(to, Class::Application, party);
-            flood.count = draft.roll(&HOSTILE.hostile_messages, &mut dice);
-            flood.every_us = draft.roll(&HOSTILE.hostile_every_us, &mut dice);
-            flood.bytes = hostile.message_bytes().unwrap_or(flood.bytes);
-            let act = Entry::from(Act::Flood(flood)).with_options(&FloodOptions { hostile });
+            let burst = HostileBurst {
+                hostility,
+                to,
+                party: actions.len() as u32,
+                count: draft.roll(&HOSTILE.hostile_messages, &mut dice),
+                every_us: draft.roll(&HOSTILE.hostile_every_us, &mut dice),
+                bytes: hostility.message_bytes(),
+            };
             actions.push(plan::Action {
                 // The id is assigned when the plan is complete.
                 id: ActionId(0),
                 at_us: draft.start_us(&mut dice, draft.chaos_us / 2 + 1, NO_DURATION),
                 node,
-                act,
+                act: burst.into(),
             });
         }
     }
     actions
 }
 
-/// Returns the kind of each hostile flood in a plan, and validates it. `actions` are the plan's parsed
-/// actions, which lack their options.
-pub(crate) fn read_hostilities(
-    plan: &plan::Plan,
-    actions: &[Action],
-    config: &Config,
-) -> Result<SortedMap<ActionId, Hostility>, PlanError> {
-    let mut hostilities = SortedMap::new();
-    for (action, serialized) in actions.iter().zip(&plan.actions) {
-        let Act::Flood(flood) = &action.act else { continue };
-        if !is_hostile(&serialized.act) {
-            continue;
-        }
-        let place = format_args!("options of action {}", action.id.0);
-        let options = serialized.act.options().map_err(|error| PlanError::wrong(place, error))?;
-        let Some(FloodOptions { hostile }) = options else { continue };
-        // Only these five fields apply to a hostile flood, so the others must have their defaults.
-        let &Flood { to, keys, count, every_us, bytes, .. } = flood;
-        let with_defaults = Flood { count, every_us, bytes, ..Flood::one(to, Class::Application, keys) };
-        let rule = "a hostile flood must have class application and no via, first_key, sequence, stamp_ms or forgery";
-        ensure(*flood == with_defaults, place, rule)?;
-        ensure(hostile.applies_to(config), place, "hostile payloads need config.links.namespace")?;
-        hostilities.insert(action.id, hostile);
+impl HostileBurst {
+    /// The class of its frames, except that a batch uses every lane.
+    pub const CLASS: Class = Class::Application;
+
+    /// Describes the burst in a sentence. `node` is the hostile peer.
+    pub fn describe(&self, node: NodeId) -> String {
+        let &Self { hostility, to, count, every_us, .. } = self;
+        let noun = match hostility {
+            Hostility::Frames => "frame",
+            Hostility::Batches => "batched frame",
+            Hostility::Chunks => "chunk",
+            Hostility::Payloads => "namespace payload",
+            Hostility::Mail => "invalid mail",
+            Hostility::Signals => "false signal",
+            Hostility::Fields => "altered frame",
+            Hostility::MailFields => "altered mail",
+            Hostility::Sequences => "edge-case sequence number",
+            Hostility::Envelopes => "mismatched chunk",
+        };
+        let messages = counted(count.into(), noun);
+        format!("a hostile peer at {node} sends {messages} to {to}{}", apart(count, every_us))
     }
-    Ok(hostilities)
-}
-
-/// Whether an action is a flood with the option `hostile`, whatever its value.
-pub(crate) fn is_hostile(act: &Entry) -> bool {
-    let options = act.options::<serde_json::Value>().ok().flatten();
-    let has_option = options.is_some_and(|options| options.get("hostile").is_some());
-    has_option && matches!(act.read(), Ok(Act::Flood(_)))
-}
-
-/// Describes an action if it is hostile.
-pub(crate) fn describe(node: NodeId, act: &Entry) -> Option<String> {
-    let Ok(Some(FloodOptions { hostile })) = act.options() else { return None };
-    let Ok(Act::Flood(Flood { to, count, every_us, .. })) = act.read() else { return None };
-    let noun = match hostile {
-        Hostility::Frames => "frame",
-        Hostility::Batches => "batched frame",
-        Hostility::Chunks => "chunk",
-        Hostility::Payloads => "namespace payload",
-        Hostility::Mail => "invalid mail",
-        Hostility::Signals => "false signal",
-        Hostility::Fields => "altered frame",
-        Hostility::MailFields => "altered mail",
-        Hostility::Sequences => "edge-case sequence number",
-        Hostility::Envelopes => "mismatched chunk",
-    };
-    Some(format!(
-        "a hostile peer at {node} sends {} to {to}{}",
-        counted(count.into(), noun),
-        apart(count, every_us)
-    ))
 }
 
 impl Hostility {
-    /// The message size that this kind needs, or `None` if the default size of a flood will do.
-    const fn message_bytes(self) -> Option<u32> {
+    const fn message_bytes(self) -> u32 {
         match self {
-            Self::Chunks | Self::Envelopes => Some(CHUNKED_BYTES),
-            Self::Fields | Self::MailFields | Self::Sequences => Some(VARIED_BYTES),
-            _ => None,
+            Self::Chunks | Self::Envelopes => CHUNKED_BYTES,
+            Self::Fields | Self::MailFields | Self::Sequences => VARIED_BYTES,
+            _ => SMALL_BYTES,
         }
     }
 
     /// Whether the configuration allows this kind. Hostile payloads need a namespace.
-    fn applies_to(self, config: &Config) -> bool {
+    pub fn applies_to(self, config: &Config) -> bool {
         self != Self::Payloads || config.links.namespace.is_some()
     }
 }

@@ -1,26 +1,14 @@
 //! Faults that replace the value of a stored record. The file keeps a valid checksum, so only the record's
 //! decoder can notice.
-//!
-//! The released [`StoreAct`] cannot gain a variant, so a plan stores such a fault as
-//! [`StoreAct::WithoutCharge`] with the option `rewrite`.
 
-use crate::plan::{Entry, FaultDescription, FaultKind};
+use crate::protections::streams::RecordOf;
 use crate::protections::streams::model::record_format::{
     MAX_CUSTODY_ENTRIES, RECEIVER_TAG, SENDER_TAG, encode_key, parse,
 };
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
-use crate::protections::streams::{OwnFault, RecordOf, StoreAct};
 use groundhog_engine::host::observe::number as append_varint;
-use groundhog_engine::streams::key::{StreamKey, Table};
+use groundhog_engine::streams::key::StreamKey;
 use serde::{Deserialize, Serialize};
-
-/// The options of [`StoreAct::WithoutCharge`]. Without options, that act rewrites a record in the legacy
-/// format. With them, it writes the chosen value instead.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Options {
-    rewrite: Rewrite,
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -49,29 +37,8 @@ impl Rewrite {
         Self::TooMuchCustody,
     ];
 
-    /// Returns a fault's rewrite and the record that it targets, or `None` if it has none. Fails if the
-    /// options are invalid or do not fit the act.
-    pub fn read(fault: &FaultKind) -> Result<Option<(Self, RecordOf)>, String> {
-        let FaultKind::Own(fault) = fault else { return Ok(None) };
-        let options = fault.options().map_err(|error| format!("options: {error}"))?;
-        let Some(Options { rewrite }) = options else { return Ok(None) };
-        let Ok(OwnFault::Store { act: StoreAct::WithoutCharge { of }, stopped_us: 1.., .. }) = fault.read()
-        else {
-            return Err("`rewrite` needs the act `without-charge` and a `stopped_us` of at least 1".into());
-        };
-        if rewrite == Self::ExhaustedLease && of.table != Table::Sender {
-            return Err("`exhausted-lease` needs a sender record".into());
-        }
-        Ok(Some((rewrite, of)))
-    }
-
-    /// Serializes `fault` with this rewrite as its option.
-    pub fn attach_to(self, fault: &OwnFault) -> FaultKind {
-        FaultKind::Own(Entry::of(fault).with_options(&Options { rewrite: self }))
-    }
-
-    /// Adapts the description of the fault that carries this rewrite.
-    pub fn describe(self, record: RecordOf, fault: FaultDescription) -> FaultDescription {
+    /// Returns the id under which the rewrite is counted, and the start of a sentence that describes it.
+    pub fn kind_and_description(self, record: RecordOf) -> (&'static str, String) {
         let content = match self {
             Self::TrailingByte => "an extra byte",
             Self::MissingByte => "its last byte missing",
@@ -81,8 +48,7 @@ impl Rewrite {
             Self::ExhaustedLease => "no sequence numbers left",
         };
         let kind = if self == Self::ExhaustedLease { "lease-exhausted" } else { "record-malformed" };
-        let sentence = format!("the {record} at {} is rewritten with {content}", record.holder());
-        FaultDescription { kind, what: sentence, ..fault }
+        (kind, format!("the {record} at {} is rewritten with {content}", record.holder()))
     }
 
     /// Returns the new value, or `None` if the old one is already invalid.
@@ -146,8 +112,6 @@ fn receiver_value(stream: &StreamKey, Contents { digests, custody_entries }: Con
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::stream;
-    use crate::units::NodeId;
-    use groundhog_engine::streams::key::Class;
     use groundhog_engine::streams::record::{RecordError, decode};
     use groundhog_engine::streams::window::InvalidWindow;
     use groundhog_engine::units::Sequence;
@@ -167,23 +131,6 @@ mod tests {
             (Rewrite::TooMuchCustody, RecordError::CustodyTooLong { entries: 65 }),
         ] {
             assert_eq!(decode(&rewrite.apply(&valid).unwrap()), Err(error));
-        }
-    }
-
-    #[test]
-    fn a_rewrite_that_cannot_be_applied_is_rejected() {
-        let node = NodeId(1);
-        let of =
-            RecordOf { origin: NodeId(0), destination: node, class: Class::Control, table: Table::Receiver };
-        // The invalid cases do not stop the node, use another act, or treat a receiver record as a lease.
-        for (rewrite, act, stopped_us, is_valid) in [
-            (Rewrite::TrailingByte, StoreAct::WithoutCharge { of }, 1, true),
-            (Rewrite::TrailingByte, StoreAct::WithoutCharge { of }, 0, false),
-            (Rewrite::TrailingByte, StoreAct::Clear { of }, 1, false),
-            (Rewrite::ExhaustedLease, StoreAct::WithoutCharge { of }, 1, false),
-        ] {
-            let fault = rewrite.attach_to(&OwnFault::Store { node, act, stopped_us });
-            assert_eq!(Rewrite::read(&fault).is_ok(), is_valid, "{fault:?}");
         }
     }
 }

@@ -5,8 +5,9 @@
 //! empties, plus the time for the remaining disk writes and for one more message to travel end to end.
 
 use super::draft::PlannedStream;
+use super::hostile::HostileBurst;
 use crate::plan::LinkPlan;
-use crate::protections::streams::{Act, Action, Burst, Flood, Plan, RingPlan, Route};
+use crate::protections::streams::{Act, Action, Burst, Flood, ParsedAct, Plan, RingPlan, Route};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use groundhog_engine::streams::key::Class;
@@ -39,7 +40,7 @@ pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
     // No node counts as idle before all faults have ended, at `quiesce_us`.
     let mut last_sent_us = plan.quiesce_us;
     for action in &plan.actions {
-        last_sent_us = last_sent_us.max(action.at_us.saturating_add(sending_us(&action.act)));
+        last_sent_us = last_sent_us.max(action.at_us.saturating_add(sending_us(plan.parsed_act(action))));
         backlog.add_action(action);
     }
     let disks_ns = backlog.remaining_writes_ns();
@@ -49,16 +50,17 @@ pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
 }
 
 /// The time from the first frame of an action to its last.
-fn sending_us(act: &Act) -> u64 {
+fn sending_us(act: ParsedAct<'_>) -> u64 {
     let series_us = |count: u32, every_us: u64| every_us.saturating_mul(count.saturating_sub(1).into());
-    match *act {
-        Act::Send(Burst { count, every_us, copies, copy_every_us, .. }) => {
+    match act {
+        ParsedAct::Plain(&Act::Send(Burst { count, every_us, copies, copy_every_us, .. })) => {
             series_us(count, every_us).saturating_add(series_us(copies, copy_every_us))
         }
-        Act::Flood(Flood { count, every_us, .. }) | Act::Signalling { count, every_us, .. } => {
-            series_us(count, every_us)
-        }
-        _ => 0,
+        ParsedAct::Plain(
+            &Act::Flood(Flood { count, every_us, .. }) | &Act::Signalling { count, every_us, .. },
+        )
+        | ParsedAct::Hostile(&HostileBurst { count, every_us, .. }) => series_us(count, every_us),
+        ParsedAct::Plain(_) => 0,
     }
 }
 
@@ -109,8 +111,8 @@ struct Backlog<'a> {
 impl Backlog<'_> {
     /// Adds the work of a burst or flood. Other actions are ignored.
     fn add_action(&mut self, action: &Action) {
-        match &action.act {
-            Act::Send(burst) => {
+        match self.plan.parsed_act(action) {
+            ParsedAct::Plain(Act::Send(burst)) => {
                 let frames_per_message = match self.plan.config.links.chunks {
                     Some(chunks) => burst.bytes.div_ceil(chunks.chunk_bytes).max(1),
                     None => 1,
@@ -119,12 +121,16 @@ impl Backlog<'_> {
             }
             // A flood causes the same work as a burst of its size. It is assumed to travel over the ring,
             // unless it names a relay in `via`.
-            &Act::Flood(Flood { to, via, class, count, bytes, .. }) => {
+            ParsedAct::Plain(&Act::Flood(Flood { to, via, class, count, bytes, .. })) => {
                 let route = if via.is_some() { Route::Links } else { Route::Ring };
                 let burst = Burst { via, route, count, bytes, ..Burst::one(to, class) };
                 self.add_burst(action, &burst, 1);
             }
-            _ => {}
+            ParsedAct::Hostile(&HostileBurst { to, count, bytes, .. }) => {
+                let burst = Burst { route: Route::Ring, count, bytes, ..Burst::one(to, HostileBurst::CLASS) };
+                self.add_burst(action, &burst, 1);
+            }
+            ParsedAct::Plain(_) => {}
         }
     }
 

@@ -5,6 +5,7 @@
 //! of mail, is the node that stores it.
 
 use super::draft::{Draft, PlannedBurst, PlannedStream};
+use super::fault::{ParsedFault, StoreEdit};
 use super::rewrites::Rewrite;
 use super::store_acts::STORE;
 use crate::plan::generator::adjust::LONGER_CHAOS;
@@ -33,7 +34,8 @@ struct ActKind {
     key: &'static Key,
     /// The name of their random streams.
     purpose: &'static str,
-    build: BuildAct,
+    /// `None` if they rewrite a record.
+    build: Option<BuildAct>,
     /// The table that they target, or `None` for either.
     table: Option<Table>,
     /// The replacement values to choose from, if they rewrite a record.
@@ -42,13 +44,12 @@ struct ActKind {
 
 impl ActKind {
     const fn new(key: &'static Key, purpose: &'static str, build: BuildAct) -> Self {
-        Self { key, purpose, build, table: None, rewrites: &[] }
+        Self { key, purpose, build: Some(build), table: None, rewrites: &[] }
     }
 
-    /// A kind that rewrites a record's value. `StoreAct` is released and cannot gain variants, so a plan
-    /// stores it as [`StoreAct::WithoutCharge`] with an option.
+    /// A kind that rewrites a record's value.
     const fn rewriting(key: &'static Key, purpose: &'static str, rewrites: &'static [Rewrite]) -> Self {
-        Self { key, purpose, build: without_charge, table: None, rewrites }
+        Self { key, purpose, build: None, table: None, rewrites }
     }
 
     const fn only_in(self, table: Table) -> Self {
@@ -135,7 +136,7 @@ fn add_acts(draft: &mut Draft<'_>, kind: &ActKind, targeted_nodes: &mut Vec<Node
 fn add_act(draft: &mut Draft<'_>, kind: &ActKind, table: Table, bursts: &BurstPair, dice: &mut Dice) {
     let BurstPair { target, other } = bursts;
     let record = record_of(target, table);
-    let act = (kind.build)(dice, record, record_of(other, table));
+    let act = kind.build.map(|build| build(dice, record, record_of(other, table)));
 
     // Strike soon after the bursts have created their records, and leave time for the traffic afterwards.
     let burst_length_us = u64::from(target.burst.count) * target.burst.every_us;
@@ -145,15 +146,14 @@ fn add_act(draft: &mut Draft<'_>, kind: &ActKind, table: Table, bursts: &BurstPa
     let max_stopped_us = draft.chaos_us / 20;
     // If the downtime has to be shortened, the user is told to lengthen the fault period.
     let stopped_us = draft.limit_and_report(&STORE.stopped_us, stopped_us, max_stopped_us, LONGER_CHAOS);
-    // A lowered budget stays in force for ten times the downtime. The other acts are instantaneous.
-    let has_duration = matches!(act, StoreAct::LowerBudget { .. });
-    let until_us = has_duration.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
-    let fault = OwnFault::Store { node: record.holder(), act, stopped_us };
-    let fault = match dice.pick(kind.rewrites) {
-        Some(rewrite) => rewrite.attach_to(&fault),
-        None => fault.into(),
+    let edit = match act {
+        Some(act) => StoreEdit::Act(act),
+        None => StoreEdit::Rewrite(*dice.pick(kind.rewrites).expect("the kind has a rewrite"), record),
     };
-    draft.fault(When::Time { us: at_us }, until_us, fault);
+    // A lowered budget stays in force for ten times the downtime.
+    let until_us = edit.has_duration().then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
+    let fault = ParsedFault::Store { node: record.holder(), edit, stopped_us };
+    draft.fault(When::Time { us: at_us }, until_us, fault.into());
 
     let resume_us = until_us.unwrap_or(at_us + stopped_us) + MARGIN_US;
     resume_and_replay(draft, target, resume_us, dice);

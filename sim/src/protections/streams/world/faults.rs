@@ -9,8 +9,8 @@
 use super::prelude::*;
 use super::store_editor::StoreEditor;
 use crate::plan::Death;
-use crate::protections::streams::workload::rewrites::Rewrite;
-use crate::protections::streams::{OwnFault, RecordOf, StoreAct};
+use crate::protections::streams::workload::fault::{ParsedFault, StoreEdit};
+use crate::protections::streams::{RecordOf, StoreAct};
 use crate::units::FaultId;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::record_name;
@@ -23,16 +23,16 @@ impl StreamsWorld<'_> {
         let plan = Arc::clone(&self.streams().plan);
         let fault = &plan.faults[index];
         self.record(&Event::FaultBegan { fault: fault.id });
-        let (node, act, stopped_us) = match plan.own(fault).expect("the plan was checked") {
-            OwnFault::Store { node, act, stopped_us } => (*node, act, *stopped_us),
-            OwnFault::StallHandler { node, class } => {
+        let (node, edit, stopped_us) = match &plan.parsed_faults[&fault.id] {
+            ParsedFault::Store { node, edit, stopped_us } => (*node, edit, *stopped_us),
+            ParsedFault::StallHandler { node, class } => {
                 self.node_state(*node).handler_stalls[class.index()] += 1;
                 return true;
             }
         };
         // A lowered budget lasts until the world ends the fault. Any other act ends when the node that it
         // stopped boots again, or immediately if it stopped none.
-        let has_planned_end = matches!(act, StoreAct::LowerBudget { .. });
+        let has_planned_end = edit.has_duration();
         let stops_node = stopped_us > 0 && self.is_up(node);
         if stops_node {
             if !has_planned_end {
@@ -40,10 +40,7 @@ impl StreamsWorld<'_> {
             }
             self.crash_for_fault(index, node, Death::Process, stopped_us);
         }
-        // The fault's options may specify how to replace a record's value.
-        let rewrite_option = Rewrite::read(&fault.kind).expect("the plan was checked");
-        let rewrite = rewrite_option.map(|(rewrite, _record)| rewrite);
-        self.tamper_with_store(node, fault.id, act, rewrite);
+        self.tamper_with_store(node, fault.id, edit);
         if !stops_node && !has_planned_end {
             self.end_fault(index);
         }
@@ -60,8 +57,8 @@ impl StreamsWorld<'_> {
 
     pub(super) fn end_own_fault(&mut self, index: usize) {
         let plan = Arc::clone(&self.streams().plan);
-        match plan.own(&plan.faults[index]).expect("the plan was checked") {
-            OwnFault::Store { node, act: StoreAct::LowerBudget { .. }, .. } => {
+        match &plan.parsed_faults[&plan.faults[index].id] {
+            ParsedFault::Store { node, edit: StoreEdit::Act(StoreAct::LowerBudget { .. }), .. } => {
                 // A second runtime inherits the lowered budget when it starts, so restore its budget too.
                 let accounts = plan.accounts();
                 for runtime in plan.nodes.iter().map(|planned| planned.id) {
@@ -71,8 +68,8 @@ impl StreamsWorld<'_> {
                 }
             }
             // The fault has ended, so `None` keeps the next boot from ending it again.
-            OwnFault::Store { node, .. } => self.end_fault_at_boot(*node, None),
-            OwnFault::StallHandler { node, class } => {
+            ParsedFault::Store { node, .. } => self.end_fault_at_boot(*node, None),
+            ParsedFault::StallHandler { node, class } => {
                 let active_stalls = &mut self.node_state(*node).handler_stalls[class.index()];
                 *active_stalls -= 1;
                 if *active_stalls == 0 {
@@ -120,8 +117,8 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Performs `act` on the node's store, and records its effects as those of `fault`.
-    fn tamper_with_store(&mut self, node: NodeId, fault: FaultId, act: &StoreAct, rewrite: Option<Rewrite>) {
+    /// Performs `edit` on the node's store, and records its effects as those of `fault`.
+    fn tamper_with_store(&mut self, node: NodeId, fault: FaultId, edit: &StoreEdit) {
         let budget_bytes = self.streams().plan.config.store_budget_bytes;
         let root = super::node::store_root();
         let network_id = NetworkId(self.streams().plan.config.network_id);
@@ -131,17 +128,17 @@ impl StreamsWorld<'_> {
             let stream = StreamKey { network_id, origin, destination, class: record.class };
             record_name(&storage_key(record.table, &stream))
         };
-        let names: Vec<RecordName> = act.records().iter().map(name_of).collect();
+        let names: Vec<RecordName> = edit.records().iter().map(name_of).collect();
         if !self.is_up(node) {
             // The operator remounts a file system that has turned read-only. `prepare_boot` does that, as at
             // a boot.
             self.disk_mut(node).prepare_boot();
         }
-        if let StoreAct::LowerBudget { to_bytes } = act {
+        if let StoreEdit::Act(StoreAct::LowerBudget { to_bytes }) = edit {
             self.node_state(node).lowered_budget_bytes = Some(*to_bytes);
         }
         self.tamper_with_disk(node, Some(fault), |disk| {
-            StoreEditor { disk, root, budget_bytes }.perform(act, &names, rewrite);
+            StoreEditor { disk, root, budget_bytes }.perform(edit, &names);
         });
     }
 }

@@ -14,12 +14,10 @@ use crate::plan::{
 };
 use crate::protection::{Protection, Setup, Vocabulary};
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
-use crate::protections::streams::workload::hostile::{describe as describe_hostile, is_hostile};
-use crate::protections::streams::workload::rewrites::Rewrite;
+use crate::protections::streams::workload::fault::ParsedFault;
+use crate::protections::streams::workload::hostile::HostileBurst;
 use crate::protections::streams::workload::{draft, lost_mail, overtaking, settle_time};
-use crate::protections::streams::{
-    Act, Own, OwnFault, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage,
-};
+use crate::protections::streams::{Act, Own, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage};
 use crate::words::time;
 use crate::world::Node;
 use futures_util::future::BoxFuture;
@@ -67,8 +65,8 @@ impl Protection for Streams {
     }
 
     fn told(&self, node: NodeId, act: &Entry) -> String {
-        if let Some(description) = describe_hostile(node, act) {
-            return description;
+        if let Ok(Some(burst)) = HostileBurst::read(act) {
+            return burst.describe(node);
         }
         act.read().map_or_else(|error| error.to_string(), |act: Act| act.describe(node))
     }
@@ -76,11 +74,7 @@ impl Protection for Streams {
     /// Describes a streams-specific fault, whose content is `own`, for reports.
     fn told_fault(&self, plan: &GeneralPlan, fault: &Fault, own: &Entry) -> FaultDescription {
         let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
-        let description = own.read::<OwnFault>().expect("the plan was checked").describe(&until);
-        match Rewrite::read(&fault.kind) {
-            Ok(Some((rewrite, record))) => rewrite.describe(record, description),
-            _ => description,
-        }
+        ParsedFault::read(own).expect("the plan was checked").describe(&until)
     }
 
     /// The link that a ring creates on demand between two nodes.
@@ -109,9 +103,9 @@ impl Protection for Streams {
         Some(Box::new(StreamsInstrument::new(limits, tuning)))
     }
 
-    /// Whether streams itself parses this action's `options`. It does for a hostile flood.
+    /// Whether streams itself parses this action's `options`. It does for a hostile burst.
     fn reads_options(&self, act: &Entry) -> bool {
-        is_hostile(act)
+        !matches!(HostileBurst::read(act), Ok(None))
     }
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {

@@ -1,7 +1,7 @@
 //! Changes a store's files as an operator or another program would. Every change is durable at once.
 
 use crate::protections::streams::StoreAct;
-use crate::protections::streams::workload::rewrites::Rewrite;
+use crate::protections::streams::workload::fault::StoreEdit;
 use crate::world::disk::Disk;
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
@@ -27,11 +27,15 @@ pub(super) struct StoreEditor<'a> {
 }
 
 impl StoreEditor<'_> {
-    /// Performs `act`. `names` identifies the records that it affects: none, one, or two for a rename or a
-    /// swap. `rewrite` selects another edit for [`StoreAct::WithoutCharge`].
-    pub fn perform(&mut self, act: &StoreAct, names: &[RecordName], rewrite: Option<Rewrite>) {
+    /// Performs `edit`. `names` identifies the records that it affects: none, one, or two for a rename or a
+    /// swap.
+    pub fn perform(&mut self, edit: &StoreEdit, names: &[RecordName]) {
         let paths: Vec<DiskPath> = names.iter().map(|name| record_path(&self.root, *name)).collect();
         let markers: Vec<DiskPath> = names.iter().map(|name| marker_path(&self.root, *name)).collect();
+        let act = match edit {
+            StoreEdit::Act(act) => act,
+            StoreEdit::Rewrite(rewrite, _) => return self.replace_value(&paths[0], |old| rewrite.apply(old)),
+        };
         match act {
             // Skip these acts if the record has no marker: the engine could not detect its loss. Only
             // `StoreAct::Clear` is meant to remove a record without a trace.
@@ -56,10 +60,7 @@ impl StoreEditor<'_> {
                 self.remove(&markers[0]);
                 self.remove(&paths[0]);
             }
-            StoreAct::WithoutCharge { .. } => self.replace_value(&paths[0], |value| match rewrite {
-                Some(rewrite) => rewrite.apply(value),
-                None => without_charge(value),
-            }),
+            StoreAct::WithoutCharge { .. } => self.replace_value(&paths[0], without_charge),
             StoreAct::SharedSnapshot => self.write_shared_snapshot(),
         }
     }

@@ -10,7 +10,7 @@
 use super::prelude::*;
 use crate::ledger::alias::{Alias, AliasKind};
 use crate::protections::streams::event::transaction::Transaction;
-use crate::protections::streams::{Act, Flood, MailAct};
+use crate::protections::streams::{Act, Flood, MailAct, ParsedAct};
 use crate::sorted::SortedSet;
 use crate::world::nondeterminism::InjectedNondeterminism;
 use smallvec::SmallVec;
@@ -70,21 +70,24 @@ impl StreamsWorld<'_> {
         let plan = Arc::clone(&self.streams().plan);
         let action = &plan.actions[index as usize];
         let node = action.node;
-        if let Some(Repetitions { count, every_us }) = Repetitions::of_act(&action.act) {
+        let act = match plan.parsed_act(action) {
+            ParsedAct::Plain(act) => act,
+            ParsedAct::Hostile(burst) => {
+                self.schedule_repetition(index, ordinal, burst.count, burst.every_us);
+                return self.run_hostile_action(action, ordinal, burst);
+            }
+        };
+        if let Some(Repetitions { count, every_us }) = Repetitions::of_act(act) {
             self.schedule_repetition(index, ordinal, count, every_us);
         }
-        match &action.act {
+        match act {
             Act::Send(burst) => self.queue_message(node, MessageId { action: action.id, ordinal }, burst),
             Act::RotateDelegatee {} => self.rotate_delegatee(node),
             Act::Mail(act) => self.run_mail_action(action, ordinal, act),
             Act::Join {} => self.join(node),
             Act::Leave { hand_off } => self.leave(node, *hand_off),
             Act::Replay(replay) => self.run_replay_action(action, replay),
-            // A flood with a hostility sends invalid input of that kind instead of ordinary transactions.
-            Act::Flood(flood) => match plan.hostilities.get(&action.id) {
-                Some(hostility) => self.run_hostile_action(action, ordinal, flood, *hostility),
-                None => self.send_flood_transaction(action, ordinal, flood),
-            },
+            Act::Flood(flood) => self.send_flood_transaction(action, ordinal, flood),
             Act::Signalling { keys, .. } => self.deliver_signalling(action, ordinal, *keys),
             // The first repetition closes the connection, and the second opens it again.
             Act::Reconnect { peer, after_us } if ordinal == 0 => {

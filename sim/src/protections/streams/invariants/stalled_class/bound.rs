@@ -46,10 +46,11 @@ fn max_links_per_node(plan: &Plan) -> u64 {
 }
 
 fn largest_frame_bytes(plan: &Plan) -> u64 {
-    let bytes = plan.actions.iter().map(|action| match &action.act {
-        Act::Send(burst) => u64::from(burst.bytes),
-        Act::Flood(flood) => u64::from(flood.bytes),
-        _ => 0,
+    let bytes = plan.actions.iter().map(|action| match plan.parsed_act(action) {
+        ParsedAct::Plain(Act::Send(burst)) => u64::from(burst.bytes),
+        ParsedAct::Plain(Act::Flood(flood)) => u64::from(flood.bytes),
+        ParsedAct::Hostile(burst) => u64::from(burst.bytes),
+        ParsedAct::Plain(_) => 0,
     });
     bytes.max().unwrap_or(0) + FRAME_OVERHEAD_BYTES
 }

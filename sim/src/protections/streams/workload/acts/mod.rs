@@ -13,6 +13,7 @@ pub use flood::{Flood, Forgery};
 pub(crate) use validation::ActionContext;
 
 use self::validation::{DataLimit, FRAME_LIMIT};
+use super::hostile::HostileBurst;
 use crate::plan::Entry;
 use crate::protections::streams::{MailAct, Plan};
 use crate::sorted::SortedMap;
@@ -77,6 +78,14 @@ pub enum Act {
         /// Whether it announces its departure and hands over its mail. Otherwise it disappears as in a crash.
         hand_off: bool,
     },
+}
+
+/// The content of an action, in the form in which the simulator executes it. Read floods only through this
+/// type.
+#[derive(Clone, Copy)]
+pub(crate) enum ParsedAct<'a> {
+    Plain(&'a Act),
+    Hostile(&'a HostileBurst),
 }
 
 /// A byte-for-byte replay of a recorded frame, by an adversary at the action's node.

@@ -20,10 +20,9 @@ use self::sequences::EdgeStream;
 use super::prelude::*;
 use super::sending::QueuedFrame;
 use crate::plan::Dice;
-use crate::protections::streams::Flood;
 use crate::protections::streams::conformance::framing::Form;
 use crate::protections::streams::conformance::verification::wire::WirePayload;
-use crate::protections::streams::workload::hostile::Hostility;
+use crate::protections::streams::workload::hostile::{HostileBurst, Hostility};
 use groundhog_engine::identity::signing::{Crypto, KeyPair, sha256};
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
@@ -32,7 +31,7 @@ use std::collections::VecDeque;
 
 /// The sequence in the [`FrameName`] of every hostile frame. A name identifies a frame in the simulator, and
 /// is independent of the signed transaction. This value keeps the names apart from those of the workload and
-/// of other floods.
+/// of floods.
 const FRAME_SEQUENCE: u64 = 1 << 49;
 
 /// The number of frames in a batch, which [`Hostility::Batches`] queues on the sender's lanes at once.
@@ -69,9 +68,8 @@ pub(super) struct HostilePeer {
 }
 
 impl HostilePeer {
-    fn new(plan: &Plan, action: ActionId, flood: &Flood, victim: Did) -> Self {
-        // Actions with the same `flood.keys` share an account.
-        let mut dice = Dice::new(plan.seed, "hostile-peer", flood.keys.into());
+    fn new(plan: &Plan, action: ActionId, burst: &HostileBurst, victim: Did) -> Self {
+        let mut dice = Dice::new(plan.seed, "hostile-peer", burst.party.into());
         let key = KeyPair::from_seed(&sha256(&[&dice.bits().to_le_bytes()]));
         let network_id = NetworkId(plan.config.network_id);
         // Valid on any clock. These bounds also exercise the shortest and the longest encoding of a number.
@@ -85,7 +83,7 @@ impl HostilePeer {
             crypto: plan.crypto,
             victim,
             lifetime_ms: plan.config.transaction_lifetime_ms,
-            message_bytes: flood.bytes.max(1) as usize,
+            message_bytes: burst.bytes.max(1) as usize,
             latest_sequence: 0,
             chunked: VecDeque::new(),
             batch: Vec::new(),
@@ -146,17 +144,11 @@ impl HostilePeer {
 }
 
 impl StreamsWorld<'_> {
-    /// Runs repetition `ordinal` of a hostile action. In a plan, such an action is a `flood` with a `hostile`
-    /// option, so `flood` specifies its victim, class and message size.
-    pub(super) fn run_hostile_action(
-        &mut self,
-        action: &Action,
-        ordinal: u32,
-        flood: &Flood,
-        hostility: Hostility,
-    ) {
+    /// Runs repetition `ordinal` of a hostile action.
+    pub(super) fn run_hostile_action(&mut self, action: &Action, ordinal: u32, burst: &HostileBurst) {
         let node = action.node;
-        let &Flood { to, class, .. } = flood;
+        let &HostileBurst { hostility, to, .. } = burst;
+        let class = HostileBurst::CLASS;
         // The peer knows its victim's clock, so it can aim at the edges of a lifetime.
         let now = self.wall_now(to);
         let monotonic_now = self.monotonic_now(to);
@@ -169,7 +161,7 @@ impl StreamsWorld<'_> {
         let RunState { plan, hostile_peers, nodes, sending, audit, .. } = self.streams_mut();
         let peer = hostile_peers
             .entry(action.id)
-            .or_insert_with(|| HostilePeer::new(plan, action.id, flood, victim));
+            .or_insert_with(|| HostilePeer::new(plan, action.id, burst, victim));
         // An auditor reports the violations of one engine component. Some frames are built with the engine's
         // encoder; if that panics, `call` reports it and returns `None`.
         let framing = audit.auditor(Component::Framing, node);
@@ -205,7 +197,7 @@ impl StreamsWorld<'_> {
         if hostility != Hostility::Batches {
             return self.send_as_adversary(action, to, class, tag, Some(bytes));
         }
-        let is_last_repetition = ordinal + 1 == flood.count;
+        let is_last_repetition = ordinal + 1 == burst.count;
         peer.add_to_batch(bytes, tag);
         if peer.batch.len() == BATCH_FRAMES || is_last_repetition {
             let batch = std::mem::take(&mut peer.batch);

@@ -204,7 +204,7 @@ fn start_tasks(machine: &world::Node, process: &Arc<Process>) {
         start("drain", "mail", Box::pin(mail::drain(Arc::clone(process), mail.drain_every_us)));
         start("taker", "mail", Box::pin(mail::take(Arc::clone(process))));
     }
-    let mut hostilities = process.plan.hostilities.values();
+    let mut hostilities = process.plan.hostile_bursts.values().map(|burst| burst.hostility);
     if hostilities.any(|hostility| matches!(hostility, Hostility::Mail | Hostility::MailFields)) {
         // Hostile mail bypasses the relay inbox, so a separate task offers it to the engine.
         start("drain", "hostile mail", Box::pin(hostile_mail::drain(Arc::clone(process))));
