@@ -189,7 +189,7 @@ fn plans_use_compat_only_for_old_names_and_the_old_format() {
         import.module.first().is_some_and(|top| top == "plan") && import.item[0] == "compat"
     });
     let used: BTreeSet<&str> = imports.iter().map(|import| import.item[1].as_str()).collect();
-    assert_eq!(used, ["paths", "plan_format_1", "renamed"].into());
+    assert_eq!(used, ["keys", "paths", "plan_format_1", "renamed"].into());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //!
 //! | Module | Contents |
 //! |---|---|
+//! | `keys` | The released structs of scenario keys |
 //! | `methods`, `streams_methods` | Deprecated methods that forward to their new names |
 //! | `modules`, `paths` | Old paths of modules and items that have moved |
 //! | `renamed` | Old names of items that were renamed in place |
@@ -11,6 +12,8 @@
 //! | `streams_model`, `text` | Released functions that have since been replaced |
 
 mod entry_options;
+#[doc(hidden)]
+pub mod keys;
 mod methods;
 #[doc(hidden)]
 pub mod modules;

@@ -5,15 +5,14 @@
 //! need.
 
 use super::boot::with_world;
-use super::gate::generate::{self, ServerKeys};
-use super::gate::{self, faults, server};
+use super::gate::{self, faults, generate, server};
 use super::invariants::{NoExit, NumberOnce};
 use super::protocol::NUMBER_BITS;
 use super::sessions::{self, Session};
-use super::settings::{self, Exec, TIMING, Timing};
-use super::{crash_times, node, replays, restrictions, wire};
+use super::{crash_times, node, replays, restrictions, settings, wire};
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
+use crate::plan::keys::program::{EXEC, ExecKeys, ServerKeys};
 use crate::plan::{Draft, Fault, FaultDescription, PlanError, Scenario};
 use crate::program::attacks::Attack;
 use crate::program::plan_fields::PlanFields;
@@ -38,8 +37,8 @@ struct Proxy;
 
 impl Program for Proxy {
     const ID: &'static str = EXTERNAL_ID;
-    const SECTIONS: &'static [Section] = &[Exec::SECTION];
-    const OPTIONAL_SECTIONS: &'static [Section] = &[Timing::SECTION];
+    const SECTIONS: &'static [Section] = &[ExecKeys::SECTION.before(&EXEC.cpu_us)];
+    const OPTIONAL_SECTIONS: &'static [Section] = &[ExecKeys::SECTION.starting_at(&EXEC.cpu_us)];
 
     /// A plan does not depend on the program, so it has every attack. An attack has no effect unless the
     /// program declares the matching ability, such as `authenticates`.
@@ -95,7 +94,7 @@ impl Protection for Supervised {
         generate::add_attacks_and_faults(draft);
         replays::generate(draft);
         crash_times::spread(draft);
-        let timed_boots: u8 = settings::sample(draft, &TIMING.timed_boots);
+        let timed_boots: u8 = settings::sample(draft, &EXEC.timed_boots);
         // Unless the scenario gives boots a duration, the load and the faults wait until a node is ready.
         draft.own.change(|fields: &mut PlanFields| fields.instant_boots = timed_boots == 0);
     }

@@ -1,12 +1,12 @@
 //! Adds replay attacks to a plan, aimed at the packets that a program is most likely to forget after a crash
 //! or an expiry. Real processes run too slowly for random replays to find those packets.
 
-use super::settings::{EXEC, sample};
+use super::settings::sample;
 use crate::plan::check::MAX_RUN_US;
+use crate::plan::keys::program::{EXEC, GUARANTEE};
 use crate::plan::{Draft, FaultKind, When};
 use crate::program::attacks::generate::{final_replay_count, replay_after_faults};
 use crate::program::attacks::{Attack, ReplaySelection};
-use crate::program::guarantee::GUARANTEE;
 use crate::program::{Act, Burst, add_action};
 
 /// The number of each sender's latest packets that are replayed with an unsigned field changed, in every run.

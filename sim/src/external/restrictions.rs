@@ -7,62 +7,25 @@ use super::gate::faults;
 use super::settings::{can_be_positive, has_server, is_traced};
 use crate::plan::check::{ensure, ensure_in_range};
 use crate::plan::crash_model::Point;
+use crate::plan::keys::properties::{ExecSupport, NO_CASE_FOLDING, NO_DISK_ERRORS};
 use crate::plan::scenario::WAIT_US;
-use crate::plan::{Death, DiskFault, Fault, FaultKind, Plan, PlanError, Scenario, When};
+use crate::plan::{Death, DiskFault, Fault, FaultKind, Plan, PlanError, Scenario, When, keys};
 use crate::program::Act;
 use crate::program::plan_fields::PlanFields;
 
 /// Each node needs two processes and five descriptors, in every parallel run.
 const MAX_NODES: usize = 32;
 
-/// The reasons for rejecting a setting, as error messages give them.
-const NO_ERRORS: &str =
-    "disk errors cannot be injected into an external program, which has already seen each call succeed";
-const NO_CASE_FOLDING: &str = "an external program sees the case sensitivity of the real file system";
 const NEEDS_TRACE: &str = "--no-trace supports only process crashes between requests";
-
-/// Keys that must be 0, each group with its reason.
-const UNSUPPORTED: &[(&[&str], &str)] = &[
-    (
-        &[
-            "disks.errors",
-            "disks.failed_directory_flushes",
-            "disks.failed_flushes",
-            "disks.failing_batches",
-            "disks.lost_markers",
-            "disks.no_space",
-            "disks.read_only",
-            "disks.stuck",
-            "machines.disk_capacity_bytes",
-            "machines.evict_failed_pages",
-        ],
-        NO_ERRORS,
-    ),
-    (&["machines.disk_ignores_case_per_mille"], NO_CASE_FOLDING),
-    (&["crashes.in_commit"], "an external program reports no commit steps; use crashes.at_operation"),
-];
-
-/// Keys that must be 0 without tracing, because the simulated disk is not used.
-const TRACED_ONLY: &[&str] = &[
-    "crashes.at_operation",
-    "crashes.power_per_mille",
-    "disks.misdirected",
-    "disks.slow",
-    "disks.write_backs",
-    "machines.garbage_appends",
-    "stores.bit_rot",
-    "stores.lying_flushes",
-    "stores.put_backs",
-];
 
 /// Finds a key that is enabled although it cannot work. Returns its path and the reason.
 pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     let mut enabled = scenario.protection.vocabulary().keys().filter(|key| can_be_positive(scenario, key));
     enabled.find_map(|key| {
-        let reason = match UNSUPPORTED.iter().find(|(paths, _)| paths.contains(&key.path)) {
-            Some((_, reason)) => reason,
-            None if !is_traced() && TRACED_ONLY.contains(&key.path) => NEEDS_TRACE,
-            None => return None,
+        let reason = match keys::all().find(|properties| properties.key.path == key.path)?.exec {
+            ExecSupport::Never(reason) => reason,
+            ExecSupport::IfTraced if !is_traced() => NEEDS_TRACE,
+            ExecSupport::IfTraced | ExecSupport::Always => return None,
         };
         Some((key.path, format!("must be 0: {reason}")))
     })
@@ -107,12 +70,12 @@ pub fn check(plan: &Plan) -> Result<(), PlanError> {
         "nodes",
         format_args!("an external program can have at most {MAX_NODES}"),
     )?;
-    ensure(plan.profile.disk_capacity_bytes == 0, "disk_capacity_bytes", NO_ERRORS)?;
+    ensure(plan.profile.disk_capacity_bytes == 0, "disk_capacity_bytes", NO_DISK_ERRORS)?;
     ensure(!plan.profile.disk_ignores_case, "disk_ignores_case", NO_CASE_FOLDING)?;
     for fault in &plan.faults {
         let subject = format_args!("fault {}", fault.id.0);
         if let FaultKind::Disk { fault: disk_fault, .. } = &fault.kind {
-            ensure(lets_call_succeed(disk_fault), subject, NO_ERRORS)?;
+            ensure(lets_call_succeed(disk_fault), subject, NO_DISK_ERRORS)?;
         }
         ensure(is_traced() || !uses_disk(plan, fault), subject, NEEDS_TRACE)?;
     }

@@ -16,6 +16,8 @@ pub(crate) mod fault;
 pub mod generator;
 mod hardware;
 mod json_text;
+#[doc(hidden)]
+pub mod keys;
 pub(crate) mod message_limits;
 mod notation;
 mod outline;
@@ -58,7 +60,6 @@ pub use hardware::DiskProfile;
 pub use hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, Profile};
 #[doc(hidden)]
 pub use notation::Notation;
-pub(crate) use notation::Notations;
 #[doc(hidden)]
 pub use scenario::Kind;
 pub use scenario::{Key, Scenario, Section};

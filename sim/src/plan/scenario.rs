@@ -2,7 +2,7 @@
 //!
 //! A scenario describes a family of runs. Its *keys* are integer settings, which are grouped into *sections*.
 //! The scenario gives each key a fixed value or a distribution (a `Draw`). To generate a plan, these are
-//! sampled with seeded random streams (`Dice`). Each key is declared once, next to the code that samples it.
+//! sampled with seeded random streams (`Dice`).
 
 use super::check::MAX_WAIT_US;
 use super::dice::{Dice, Draw};
@@ -52,8 +52,25 @@ pub struct Section {
     pub keys: &'static [&'static Key],
 }
 
-/// Joins sections of the same name. A released section cannot gain keys, so later keys are declared
-/// separately.
+#[cfg(any(feature = "guard", feature = "registry", feature = "receipts", feature = "external"))]
+impl Section {
+    /// The keys that are declared before `key`.
+    pub(crate) const fn before(self, key: &Key) -> Self {
+        let mut index = 0;
+        // `==` on strings is not `const`.
+        while !self.keys[index].path.eq_ignore_ascii_case(key.path) {
+            index += 1;
+        }
+        Self { keys: self.keys.split_at(index).0, ..self }
+    }
+
+    /// `key` and the keys that are declared after it.
+    pub(crate) const fn starting_at(self, key: &Key) -> Self {
+        Self { keys: self.keys.split_at(self.before(key).keys.len()).1, ..self }
+    }
+}
+
+/// Joins sections of the same name, such as a shared section and a protection's extension of it.
 pub(crate) fn merge_sections(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
     let mut merged: Vec<Section> = Vec::new();
     for section in sections {
@@ -174,7 +191,7 @@ pub(crate) const SIZE: RangeInclusive<i64> = 0..=i64::MAX;
 #[macro_export]
 macro_rules! section {
     (
-        #[doc = $about:literal] $static_name:ident $type:ident $section:ident {
+        #[doc = $about:literal] $(#[$attribute:ident])? $static_name:ident $type:ident $section:ident {
             $(
                 #[doc = $key_about:literal]
                 $key:ident = $default:literal, $range:expr
@@ -184,6 +201,7 @@ macro_rules! section {
     ) => {
         #[doc = $about]
         #[derive(Debug)]
+        $(#[$attribute])?
         pub struct $type {
             $( #[doc = $key_about] pub $key: $crate::plan::Key, )*
         }

@@ -10,6 +10,7 @@
 //! Without swarm, every kind is light.
 
 use super::dice::Dice;
+use super::keys::LINKS;
 use super::scenario::{Key, Scenario};
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
@@ -66,7 +67,8 @@ fn can_occur(scenario: &Scenario, key: &Key) -> bool {
     // The value that means no fault is the lowest one in the key's range that is not negative: usually 0, and
     // 1 for a number of copies. The exception is the share of ordered channels, where the fault is a lack of
     // order.
-    let off_value = if key.path == "links.ordered_per_mille" { 1_000 } else { (*key.range.start()).max(0) };
+    let off_value =
+        if key.path == LINKS.ordered_per_mille.path { 1_000 } else { (*key.range.start()).max(0) };
     let is_always_off = scenario.distribution(key).bounds() == (off_value, off_value);
     if is_always_off {
         return false;

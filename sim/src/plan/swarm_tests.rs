@@ -1,103 +1,29 @@
 //! Tests of swarm levels and of the keys that declare kinds of fault.
-//!
-//! A key of a fault section either declares a kind, or is a *detail* that swarm leaves alone, such as a
-//! duration.
 
 use super::*;
 use crate::plan::series::keys::SeriesKeys;
-use crate::plan::{Draw, Kind};
+use crate::plan::{Draw, Kind, keys};
 use crate::protection::Protection;
 use crate::protections::streams::Streams;
-
-/// The keys that set the details of faults whose number another key sets.
-const DETAILS: &[&str] = &[
-    "crashes.power_per_mille",
-    "crashes.down_us",
-    "crashes.recent_replays",
-    "disks.slow_factor",
-    "disks.lasts_ms",
-    "network.one_way_per_mille",
-    "network.loss_per_mille",
-    "network.duplicate_per_mille",
-    "network.delay_us",
-    "network.narrow_bytes_per_s",
-    "network.lasts_ms",
-    "scenes.quiet_per_mille",
-    "scenes.quiet_chaos_ms",
-    "scenes.behind",
-    "scenes.beside",
-    "scenes.flood",
-    "scenes.every_us",
-    "scenes.lasts_ms",
-    "handlers.slow_factor",
-    "handlers.lasts_ms",
-    "clocks.skewed_per_mille",
-    "clocks.wrong_at_boot_ms",
-    "clocks.corrected_after_us",
-    "clocks.step_ms",
-    "clocks.drifts_ppm",
-    "clocks.snapshot_behind_ms",
-    "clocks.lasts_ms",
-    "adversaries.other_lane_per_mille",
-    "adversaries.readdressed_per_mille",
-    "adversaries.parties",
-    "adversaries.party_slots",
-    "adversaries.party_factor",
-    "adversaries.flood_every_us",
-    "adversaries.flood_waves",
-    // An episode adds honest traffic and faults during a flood wave. Swarm does not scale traffic.
-    "adversaries.flood_episodes",
-    "adversaries.flood_wave_ms",
-    "adversaries.flood_relayed_per_mille",
-    "adversaries.flood_again_per_mille",
-    "adversaries.flood_application_per_mille",
-    "adversaries.flood_stamp_ms",
-    "adversaries.away_us",
-    "ring.searches_per_mille",
-    "ring.successors",
-    "ring.maintenance_ms",
-    "ring.hop_budget",
-    "ring.hand_off_per_mille",
-    "ring.hand_off_ms",
-    "ring.away_ms",
-    "store.stopped_us",
-    "mail.lifetime_ms",
-    "mail.carrier_bytes",
-    "mail.drain_every_ms",
-    "mail.take_after_us",
-    "mail.origins",
-    "mail.mails",
-    "mail.away_ms",
-    "mail.overtaking",
-    "mail.flood_mails",
-    // A steady rate that `size` varies. Like traffic, it is not scaled by swarm.
-    "mail.lost_per_day",
-    "mail.lost_for_days",
-];
 
 /// The scenario sections that enable faults. `[scenes]` combines stalls with the traffic that tests them.
 const FAULT_SECTIONS: [&str; 10] =
     ["crashes", "disks", "network", "scenes", "handlers", "clocks", "adversaries", "ring", "store", "mail"];
 
 #[test]
-fn every_fault_key_is_either_a_kind_or_a_detail() {
-    // The keys that every fault section has (`period_ms`, `target` and `arrivals`) are neither.
+fn every_fault_key_has_a_kind_or_a_reason_for_having_none() {
+    // The keys that every fault section has (`period_ms`, `target` and `arrivals`) have neither.
     let series_keys =
         Vec::from_iter(SeriesKeys::all().iter().flat_map(|keys| keys.section.keys).map(|key| key.path));
     for key in Streams.vocabulary().keys().filter(|key| !series_keys.contains(&key.path)) {
         let is_fault_key = FAULT_SECTIONS.iter().any(|section| key.path.starts_with(section));
-        let is_kind = key.kind.is_some();
-        let is_detail = DETAILS.contains(&key.path);
+        let properties = keys::all().find(|properties| properties.key.path == key.path).expect(key.path);
         assert!(
-            !is_fault_key || is_kind != is_detail,
-            "{}: must be either a swarm kind or a detail of one",
+            !is_fault_key || key.kind.is_some() == properties.no_swarm.is_empty(),
+            "{}: must have either a swarm kind or `no_swarm`",
             key.path
         );
     }
-    // Every listed detail must still be a key.
-    let stale_detail =
-        DETAILS.iter().find(|detail| !Streams.vocabulary().keys().any(|key| key.path == **detail));
-    assert_eq!(stale_detail, None);
 }
 
 fn kinds() -> Vec<&'static Kind> {

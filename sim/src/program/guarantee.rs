@@ -7,54 +7,14 @@
 use super::plan_fields::PlanFields;
 use super::{Accepted, ActedOnce, Judge};
 use crate::invariants::About;
-use crate::plan::Notations;
 use crate::plan::check::ensure;
-use crate::plan::generator::adjust::Dependency;
-use crate::plan::scenario::TIME_MS;
-use crate::plan::{Draft, Entry, Key, Notation, Plan, PlanError, Section};
+use crate::plan::keys::program::{GUARANTEE, GuaranteeKeys};
+use crate::plan::{Draft, Entry, Key, Plan, PlanError, Section};
 use serde::{Deserialize, Serialize};
-
-/// 100 % in millionths of a percent, which is how a decimal key stores it.
-pub(super) const HUNDRED_PERCENT: i64 = 100 * Notation::ONE;
-
-crate::section! {
-    /// What the protection guarantees. By default, no node ever acts on a message twice or refuses a new one that is in order.
-    GUARANTEE Keys guarantee {
-        /// Whether each node acts on a message at most once, or all nodes together. With group, packets are also replayed to other nodes.
-        scope = 0, 0..=1;
-        /// How long replays must be refused, in milliseconds; 0 is forever. Packets are also replayed shortly before this time is up.
-        horizon_ms = 0, TIME_MS;
-        /// Whether the horizon starts when a message is accepted, or restarts with each refused duplicate.
-        horizon_from = 0, 0..=1;
-        /// Whether a new packet that arrives in order must be accepted, may be challenged after a boot, may be refused, or may always be challenged.
-        new_packets = 0, 0..=3;
-        /// Maximum percentage of new messages that may be refused in one run, including reordered ones. Fractions are allowed.
-        max_refused_percent = 100_000_000, 0..=HUNDRED_PERCENT;
-    }
-}
-
-/// How scenario files write the keys that are not plain integers.
-pub(crate) static NOTATIONS: Notations = &[
-    (&GUARANTEE.scope, Notation::Words(SCOPES)),
-    (&GUARANTEE.horizon_from, Notation::Words(HORIZON_STARTS)),
-    (&GUARANTEE.new_packets, Notation::Words(NEW_PACKET_RULES)),
-    (&GUARANTEE.max_refused_percent, Notation::Decimal),
-];
-
-// The words are in the order of the variants of `Scope`, `HorizonStart` and `NewPackets`.
-pub(crate) const SCOPES: &[&str] = &["node", "group"];
-pub(crate) const HORIZON_STARTS: &[&str] = &["accept", "last-seen"];
-pub(crate) const NEW_PACKET_RULES: &[&str] = &["accept", "challenge", "may-refuse", "always-challenge"];
 
 /// The keys of `[guarantee]`. A program's scenarios offer only the keys that its invariants read: see
 /// [`Program::invariants`](super::Program::invariants).
-pub const GUARANTEE_SECTION: Section = Keys::SECTION;
-
-/// Keys that have an effect only if one of the `any_of` keys is set.
-const DEPENDENCIES: &[Dependency] = &[
-    Dependency { keys: &["guarantee.horizon_from"], any_of: &["guarantee.horizon_ms"] },
-    Dependency { keys: &["guarantee.scope", "guarantee.horizon_ms"], any_of: &["load.replays"] },
-];
+pub const GUARANTEE_SECTION: Section = GuaranteeKeys::SECTION;
 
 /// Whether each node acts on a message at most once, or all nodes together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,6 +68,7 @@ impl Guarantee {
     /// Builds a guarantee from the integer `value` of each key.
     fn from_keys(value: impl Fn(&Key) -> i64) -> Self {
         use NewPackets::{Accept, AlwaysChallenge, Challenge, MayRefuse};
+        // The variants are in the order of each key's words.
         let index = |key| value(key) as usize;
         Self {
             scope: [Scope::Node, Scope::Group][index(&GUARANTEE.scope)],
@@ -124,7 +85,7 @@ impl Guarantee {
             if has_key(section, key) { draft.roll(key, &mut draft.dice(key.path, 0)) } else { key.default }
         });
         if guarantee != Self::default() {
-            draft.check_dependencies(DEPENDENCIES);
+            draft.check_dependencies(&[GuaranteeKeys::PROPERTIES]);
             draft.own = Entry::of(&PlanFields { guarantee, ..PlanFields::default() });
         }
         guarantee
@@ -146,7 +107,7 @@ impl Guarantee {
             (&GUARANTEE.new_packets, guarantee.new_packets as i64),
             (&GUARANTEE.max_refused_percent, guarantee.max_refused_micropercent),
         ] {
-            let max = Notation::for_key(key, &[NOTATIONS]).format(*key.range.end());
+            let max = key.format(*key.range.end());
             ensure(key.range.contains(&value), key.path, format_args!("expected a value from 0 to {max}"))?;
             let is_supported = value == key.default || has_key(section, key);
             ensure(
@@ -176,5 +137,5 @@ pub(super) fn section_for(invariants: &[About], other_sections: &[Section]) -> S
     }
     keys.retain(|key| !other_sections.iter().any(|section| has_key(section, key)));
     // A section refers to its keys by a static slice.
-    Section { keys: keys.leak(), ..Keys::SECTION }
+    Section { keys: keys.leak(), ..GuaranteeKeys::SECTION }
 }

@@ -38,12 +38,12 @@ pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
 pub use peer::{CHALLENGE, Peer};
 pub use work::{ControlMessage, Message, Packet, Work};
+#[cfg(feature = "external")]
+pub(crate) use workload::add_action;
 #[cfg(feature = "guard")]
 pub(crate) use workload::has_replays;
 #[doc(hidden)]
 pub use workload::{Act, Burst, DiskRollback, RecordedPacket, ReplayMode};
-#[cfg(feature = "external")]
-pub(crate) use workload::{LOAD, add_action};
 
 /// The imports that most programs and their invariants need.
 pub mod prelude {

@@ -1,8 +1,6 @@
 //! What a protection declares about itself: its scenario keys, plan fields, invariants and injected bugs.
 
 use crate::invariants::{About, Deviation, Point};
-use crate::plan::generator::crash_replays::CrashReplayKeys;
-use crate::plan::generator::disk_model::DiskModelKeys;
 use crate::plan::{Entry, Key, Section};
 use crate::recovery::READY;
 use groundhog_engine::bugs::{Bug, Bugs};
@@ -46,16 +44,9 @@ pub struct Vocabulary {
 }
 
 impl Vocabulary {
-    /// Every key of its sections, in order. `[machines]` and `[crashes]` include the keys that extend them.
+    /// Every key of its sections, in order.
     pub fn keys(&self) -> impl Iterator<Item = &'static Key> {
-        // A released section cannot gain fields, so its newer keys are in a second section with the same
-        // name.
-        self.sections.iter().flat_map(|section| {
-            let extensions = [DiskModelKeys::SECTION, CrashReplayKeys::SECTION].into_iter();
-            let own_extensions = extensions.filter(|extension| extension.name == section.name);
-            let added_keys = own_extensions.flat_map(|extension| extension.keys);
-            section.keys.iter().chain(added_keys).copied()
-        })
+        self.sections.iter().flat_map(crate::compat::keys::listed_by)
     }
 
     /// Every invariant that a run checks: the listed ones, and `recovery/ready` even if it is not listed.

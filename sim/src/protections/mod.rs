@@ -6,7 +6,6 @@
 #[cfg(feature = "guard")]
 #[doc(hidden)]
 pub mod guard;
-mod key_notations;
 #[cfg(any(feature = "registry", feature = "receipts"))]
 mod probe_host;
 #[cfg(any(feature = "guard", feature = "registry", feature = "receipts"))]

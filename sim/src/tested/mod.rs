@@ -33,9 +33,6 @@ const UNAVAILABLE: &str = "unavailable";
 /// The id of the metric that counts runs by their greatest replay distance.
 const REPLAY_DISTANCE: &str = "replay-distance";
 
-/// The highest value of `attacks.long_run_messages`.
-pub(crate) const MAX_LONG_RUN_MESSAGES: u32 = 50_000;
-
 /// The replay distance from which a replay counts as [`Topic::LongRuns`].
 pub(crate) const LONG_RUN_MESSAGES: u64 = 1_000;
 

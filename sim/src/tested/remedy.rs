@@ -4,7 +4,9 @@
 //! A remedy uses the interface that the user has, such as `--set` flags or `SimTest` calls. It also depends
 //! on whether the program is external or written in Rust.
 
-use super::{MAX_LONG_RUN_MESSAGES, Topic};
+use super::Topic;
+use crate::plan::keys::program::{ATTACKS, EXEC, GUARANTEE, LOAD, MAX_LONG_RUN_MESSAGES, SERVER, STORES};
+use crate::plan::keys::{CLOCKS, CRASHES, DISKS, LINKS};
 
 /// What ran the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,34 +24,35 @@ pub enum Caller {
 pub(super) const SWEEP_WITH_SERVER: &str =
     "groundhog sweep exec-sweep --allow-sampling --server COMMAND -- COMMAND";
 
-/// Scenario keys with their values.
-type Settings = &'static [(&'static str, &'static str)];
-
 /// The settings that enable a topic. Empty if no setting does.
-const fn enabling_settings(topic: Topic) -> Settings {
+fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
     match topic {
-        Topic::Replays => &[("attacks.final_replays", "100")],
+        Topic::Replays => vec![(ATTACKS.final_replays.path, "100")],
         Topic::Durability => {
-            &[("crashes.at_time", "4"), ("crashes.power_per_mille", "1000"), ("attacks.final_replays", "100")]
+            vec![
+                (CRASHES.at_time.path, "4"),
+                (CRASHES.power_per_mille.path, "1000"),
+                (ATTACKS.final_replays.path, "100"),
+            ]
         }
-        Topic::Crashes => &[("crashes.at_time", "4"), ("attacks.final_replays", "100")],
-        Topic::LongRuns => &[("attacks.long_run_every", "1"), ("attacks.final_replays", "100")],
-        Topic::SeveralSenders => &[("nodes", "3"), ("load.bursts", "20")],
-        Topic::Reordering => &[("links.ordered_per_mille", "0"), ("links.jitter_us", "50ms")],
-        Topic::AlteredReplays => &[("load.replays", "20"), ("load.altered_per_mille", "500")],
-        Topic::ClockSteps => &[("clocks.steps", "1"), ("clocks.step_ms", "-1000")],
-        Topic::Forgeries => &[("attacks.forgeries", "20")],
-        Topic::Retries => &[("attacks.retries", "20")],
-        Topic::NumberGaps => &[("attacks.number_gaps_every", "1")],
-        Topic::OtherReceivers => &[("guarantee.scope", "group")],
-        Topic::StrictDisk => &[("disk", "strict")],
-        Topic::Corruption => &[("stores.bit_rot", "2")],
-        Topic::Backups => &[("stores.put_backs", "2")],
-        Topic::DiskErrors => &[("disks.errors", "4")],
-        Topic::CpuTime => &[("exec.cpu_us", "100")],
-        Topic::Races => &[("server.races", "10")],
-        Topic::Outages => &[("server.outages", "2")],
-        Topic::LostReplies => &[("server.lost_replies", "2")],
+        Topic::Crashes => vec![(CRASHES.at_time.path, "4"), (ATTACKS.final_replays.path, "100")],
+        Topic::LongRuns => vec![(ATTACKS.long_run_every.path, "1"), (ATTACKS.final_replays.path, "100")],
+        Topic::SeveralSenders => vec![("nodes", "3"), (LOAD.bursts.path, "20")],
+        Topic::Reordering => vec![(LINKS.ordered_per_mille.path, "0"), (LINKS.jitter_us.path, "50ms")],
+        Topic::AlteredReplays => vec![(LOAD.replays.path, "20"), (LOAD.altered_per_mille.path, "500")],
+        Topic::ClockSteps => vec![(CLOCKS.steps.path, "1"), (CLOCKS.step_ms.path, "-1000")],
+        Topic::Forgeries => vec![(ATTACKS.forgeries.path, "20")],
+        Topic::Retries => vec![(ATTACKS.retries.path, "20")],
+        Topic::NumberGaps => vec![(ATTACKS.number_gaps_every.path, "1")],
+        Topic::OtherReceivers => vec![(GUARANTEE.scope.path, "group")],
+        Topic::StrictDisk => vec![("disk", "strict")],
+        Topic::Corruption => vec![(STORES.bit_rot.path, "2")],
+        Topic::Backups => vec![(STORES.put_backs.path, "2")],
+        Topic::DiskErrors => vec![(DISKS.errors.path, "4")],
+        Topic::CpuTime => vec![(EXEC.cpu_us.path, "100")],
+        Topic::Races => vec![(SERVER.races.path, "10")],
+        Topic::Outages => vec![(SERVER.outages.path, "2")],
+        Topic::LostReplies => vec![(SERVER.lost_replies.path, "2")],
         Topic::Sweep
         | Topic::BlockingForgeries
         | Topic::LongerRuns
@@ -58,7 +61,7 @@ const fn enabling_settings(topic: Topic) -> Settings {
         | Topic::RealClock
         | Topic::IgnoredClock
         | Topic::ClientTimeouts
-        | Topic::RealTimers => &[],
+        | Topic::RealTimers => Vec::new(),
     }
 }
 
@@ -100,15 +103,14 @@ pub(super) fn for_longer_run(distance: u32, caller: Caller, is_external: bool) -
     }
     let messages = (distance * 2).next_multiple_of(1_000).min(MAX_LONG_RUN_MESSAGES).to_string();
     // The default scenarios of an external program have long runs already.
-    let enabling = if is_external { &[] } else { enabling_settings(Topic::LongRuns) };
-    let mut keys: Vec<(&str, &str)> = enabling.to_vec();
-    keys.push(("attacks.long_run_messages", &messages));
+    let mut keys = if is_external { Vec::new() } else { enabling_settings(Topic::LongRuns) };
+    keys.push((ATTACKS.long_run_messages.path, &messages));
     format_settings(&keys, caller)
 }
 
 /// The remedy for a topic that nothing rules out, but that no run tried.
 pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: bool) -> String {
-    let keys = format_settings(enabling_settings(topic), caller);
+    let keys = format_settings(&enabling_settings(topic), caller);
     match topic {
         // These need too many packets for a sweep.
         Topic::LongRuns

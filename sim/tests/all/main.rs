@@ -11,6 +11,7 @@ mod disk_images;
 mod disk_model;
 mod faults_together;
 mod floods;
+mod keys;
 mod link_faults;
 mod mail;
 mod own_protection;

@@ -3,6 +3,8 @@
 use super::confirmation::has_traffic;
 use super::experiment::{exact_time, key_of, keyword_value, max_value};
 use super::trials::Trial;
+use groundhog_sim::plan::keys::streams::HANDLERS;
+use groundhog_sim::plan::keys::{CLOCKS, TRAFFIC};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
 
@@ -27,7 +29,7 @@ pub fn describe(trial: &Trial) -> Option<String> {
     let mut sentences = vec![describe_arrivals(scenario).to_owned()];
     for series in all_series {
         sentences.push(describe_series(scenario, &series, &measured_time));
-        if series.key().path == "handlers.stalls" {
+        if series.key().path == HANDLERS.stalls.path {
             sentences.push(STALLED_HANDLERS.to_owned());
         }
     }
@@ -65,13 +67,13 @@ fn describe_series(scenario: &Scenario, series: &Series<'_>, measured_time: &str
 }
 
 fn describe_arrivals(scenario: &Scenario) -> &'static str {
-    if max_value(scenario, "traffic.in_flight") > 0 {
+    if max_value(scenario, TRAFFIC.in_flight.path) > 0 {
         // The key fixes the number of messages in progress, instead of their rate.
         "A closed loop, whose senders slow down with the receiver."
-    } else if max_value(scenario, "traffic.arrivals") > 0 {
+    } else if max_value(scenario, TRAFFIC.arrivals.path) > 0 {
         // The key holds the index of its keyword: 0 for `constant`, and 1 for `poisson`.
         "Poisson arrivals."
-    } else if max_value(scenario, "traffic.jitter_us") > 0 {
+    } else if max_value(scenario, TRAFFIC.jitter_us.path) > 0 {
         "Evenly spaced messages with jitter."
     } else {
         "Evenly spaced messages from perfectly staggered senders, which is the best case; for independent senders, set \
@@ -80,7 +82,7 @@ fn describe_arrivals(scenario: &Scenario) -> &'static str {
 }
 
 fn describe_clock_skew(scenario: &Scenario) -> Option<String> {
-    let per_mille = max_value(scenario, "clocks.skewed_per_mille");
+    let per_mille = max_value(scenario, CLOCKS.skewed_per_mille.path);
     if per_mille <= 0 {
         return None;
     }
@@ -92,7 +94,7 @@ fn describe_clock_skew(scenario: &Scenario) -> Option<String> {
         // The remaining targets are `senders` and `auto`.
         _ => format!("{percent}% of the senders"),
     };
-    let (low_ms, high_ms) = scenario.distribution(key_of(scenario, "clocks.offset_ms")?).bounds();
+    let (low_ms, high_ms) = scenario.distribution(key_of(scenario, CLOCKS.offset_ms.path)?).bounds();
     let offset = if low_ms == high_ms { low_ms.to_string() } else { format!("{low_ms} to {high_ms}") };
     Some(format!("Clock skew of {offset} ms at {clocks}."))
 }

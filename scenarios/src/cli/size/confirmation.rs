@@ -9,12 +9,14 @@ use crate::support::scenario_file::Setting;
 use crate::support::sizing::column::Unit;
 use crate::support::sizing::requirement::Check;
 use groundhog_sim::plan::Scenario;
+use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_sim::plan::keys::streams::MAIL;
 use groundhog_sim::plan::series::{Series, fitted_duration_us};
 use groundhog_sim::traffic::AMOUNT_KEYS;
 
-const WARMUP_KEY: &str = "traffic.warmup_ms";
-const DURATION_KEY: &str = "traffic.duration_ms";
-const LOSS_DAYS_KEY: &str = "mail.lost_for_days";
+const WARMUP_KEY: &str = TRAFFIC.warmup_ms.path;
+const DURATION_KEY: &str = TRAFFIC.duration_ms.path;
+const LOSS_DAYS_KEY: &str = MAIL.lost_for_days.path;
 
 /// Whether the scenario has steady traffic, which any of the keys for its amount turns on.
 pub fn has_traffic(scenario: &Scenario) -> bool {
@@ -52,7 +54,7 @@ pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Chec
         }
     }
     // Lost mail has a duration of its own.
-    if max_value(scenario, "mail.lost_per_day") > 0 {
+    if max_value(scenario, MAIL.lost_per_day.path) > 0 {
         lengths.push((LOSS_DAYS_KEY, 2 * max_value(scenario, LOSS_DAYS_KEY)));
     }
     lengths.retain(|(path, length)| *length > 0 && settings.iter().all(|setting| setting.key != *path));

@@ -3,6 +3,7 @@
 use super::experiment::{keyword_value, max_value};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
+use groundhog_sim::plan::keys::{NETWORK, TRAFFIC};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
 
@@ -43,7 +44,7 @@ impl Randomness {
         };
         let is_burst_or_flood =
             |path: &str| ["load.", "adversaries."].iter().any(|section| path.starts_with(section));
-        let random_timing_keys = ["traffic.arrivals", "traffic.jitter_us", "network.losses"];
+        let random_timing_keys = [TRAFFIC.arrivals.path, TRAFFIC.jitter_us.path, NETWORK.losses.path];
         let has_random_timing = random_timing_keys.iter().any(|key| max_value(scenario, key) > 0);
         let skews_random_clocks =
             || keyword_value(scenario, "clocks.target").is_some_and(|target| target == "any");

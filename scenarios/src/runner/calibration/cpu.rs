@@ -3,7 +3,7 @@
 use super::{MachineProfile, percentile_of};
 use groundhog_engine::identity::signing::{Crypto, KeyPair, Purpose, Statement, sha256};
 use groundhog_engine::streams::key::NetworkId;
-use groundhog_sim::plan::generator::machines::MACHINES;
+use groundhog_sim::plan::keys::MACHINES;
 use std::hint::black_box;
 use std::time::Instant;
 

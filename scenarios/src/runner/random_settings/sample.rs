@@ -5,12 +5,13 @@
 //! not too much work.
 
 use crate::support::scenario_file::{Setting, conflict};
+use groundhog_sim::plan::keys::TIME;
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 use groundhog_sim::protection::Vocabulary;
 
 /// The key that lets a run grow longer to make room for its faults.
-const FIT_FAULTS: &str = "time.fit_faults";
+const FIT_FAULTS: &str = TIME.fit_faults.path;
 
 /// The most sections that one run changes, and the most keys in each.
 const MAX_SECTIONS: u64 = 4;
@@ -111,7 +112,7 @@ fn choose_keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
         if section.name == GUARANTEE_SECTION.name {
             continue;
         }
-        // Select by path, because `section.keys` lacks the keys of the disk model.
+        // Select by path, because a released section lacks the keys that were added to it.
         let in_section = |key: &&Key| key.path.split('.').next() == Some(section.name);
         let candidates: Vec<_> = vocabulary.keys().filter(in_section).collect();
         for _ in 0..dice.between(1, MAX_KEYS_PER_SECTION) {

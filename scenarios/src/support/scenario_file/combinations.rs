@@ -1,20 +1,10 @@
 //! The rules that span several keys of a scenario. They apply once every key has been read.
 
 use super::reader::{Reader, ScenarioError, Setting};
+use groundhog_sim::plan::keys::program::LOAD;
+use groundhog_sim::plan::keys::{LINKS, sends_messages};
 use groundhog_sim::plan::{Key, Scenario};
 use groundhog_sim::traffic;
-
-/// Keys that make a scenario send something. A scene is a stall or a long burst that comes with its own
-/// messages.
-const SENDING_KEYS: [&str; 7] = [
-    "mail.lost_per_day",
-    "load.bursts",
-    "load.after_quiesce_bursts",
-    "scenes.stalled_classes",
-    "scenes.stalled_channels",
-    "scenes.stalled_receivers",
-    "scenes.floods",
-];
 
 /// Checks the rules that involve several keys.
 pub(super) fn check_combinations(
@@ -38,14 +28,14 @@ pub(super) fn check_combinations(
 
     // Only an explicit number of hubs can be an error. The default is capped at the number of nodes.
     // If a setting changes the number of nodes, `for_nodes` scales the hubs in proportion.
-    let hubs = scenario.for_nodes(max_value("links.hubs"));
+    let hubs = scenario.for_nodes(max_value(LINKS.hubs.path));
     if hubs > u64::from(scenario.nodes) {
         let message = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
-        reject_if_set("links.hubs", format!("{message} {hubs} and {}", scenario.nodes))?;
+        reject_if_set(LINKS.hubs.path, format!("{message} {hubs} and {}", scenario.nodes))?;
     }
-    if SENDING_KEYS.into_iter().chain(traffic::AMOUNT_KEYS).all(|key| max_value(key) == 0) {
+    if !keys.iter().any(|key| max_value(key.path) > 0 && sends_messages(key.path)) {
         let message = "the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene";
-        reject_if_set("load.bursts", message.to_owned())?;
+        reject_if_set(LOAD.bursts.path, message.to_owned())?;
     }
     Ok(())
 }

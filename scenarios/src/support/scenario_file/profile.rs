@@ -4,7 +4,7 @@ use super::reader::Reader;
 use super::values::{distribution, integer_in, string};
 use super::{FORMAT, ScenarioError, Setting, nearest};
 use groundhog_reports::input;
-use groundhog_sim::plan::generator::machines::Machines;
+use groundhog_sim::plan::keys::MachineKeys;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use std::path::Path;
 
@@ -49,7 +49,7 @@ pub(super) fn apply(
         let path = Path::new(file).with_file_name(&name);
         load(&name, &path).map_err(|message| reader.error_at(KEY, message).expect("the key was read"))?
     };
-    let in_machines = |key: &&Key| key.path.split('.').next() == Some(Machines::SECTION.name);
+    let in_machines = |key: &&Key| key.path.split('.').next() == Some(MachineKeys::SECTION.name);
     let keys: Vec<&Key> = scenario.protection.vocabulary().keys().filter(in_machines).collect();
     for (key, draw) in parse(&name, &text, &keys)? {
         let is_overridden = if from_command_line { is_set(key) } else { scenario.draws.contains_key(key) };

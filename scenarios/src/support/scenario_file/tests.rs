@@ -5,7 +5,7 @@
 use super::{Setting, read};
 use crate::support::catalogue::CATALOGUE;
 use groundhog_sim::plan::Notation;
-use groundhog_sim::plan::generator::TIME;
+use groundhog_sim::plan::keys::TIME;
 use groundhog_sim::plan::{Draw, Entry, Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::protection::all;
 use std::ops::Range;

@@ -1,37 +1,16 @@
-//! The `[server]` section of a scenario, and the node, the attacks and the faults that it adds to a plan.
+//! Generates the node, the attacks and the faults of the `[server]` section.
 //!
 //! Each attack or fault is aimed at one message of the workload, its [`Target`], so that it meets a call to
 //! the server.
 
 use super::faults::GateFault;
 use crate::external::settings::{can_be_positive, sample};
-use crate::plan::scenario::{COUNT, TIME_MS, TIME_US, WAIT_US};
+use crate::plan::keys::program::{GUARANTEE, LOAD, SERVER, ServerKeys};
 use crate::plan::{Dice, Draft, Draw, Entry, FaultKind, Key, When};
 use crate::program::attacks::{Attack, ReplaySelection};
-use crate::program::guarantee::GUARANTEE;
 use crate::program::plan_fields::PlanFields;
-use crate::program::{Act, LOAD, add_action};
+use crate::program::{Act, add_action};
 use crate::units::NodeId;
-
-crate::section! {
-    /// The server that the replicas of an external program share, if `--server` is given.
-    SERVER ServerKeys server {
-        /// Longest time that a call or a reply takes between a replica and the server, in microseconds. The shortest is a fifth of it.
-        latency_us = 500, WAIT_US;
-        /// Packets of which a second replica gets a copy at the same time.
-        races = 0, COUNT;
-        /// Periods in which one replica or all of them lose their connections to the server and cannot make new ones.
-        outages = 0, COUNT;
-        /// Replies that are lost together with their connection, after the server has run the call.
-        lost_replies = 0, COUNT;
-        /// Periods in which the calls of one replica are delayed.
-        slow_calls = 0, COUNT;
-        /// Delay of a slow call, in microseconds.
-        delay_us = 3_000, TIME_US;
-        /// Length of an outage or of a period with slow calls, in milliseconds.
-        lasts_ms = 20, TIME_MS;
-    }
-}
 
 /// The value of `guarantee.scope` that means `group`.
 const GROUP_SCOPE: i64 = 1;

@@ -4,6 +4,9 @@
 //! value applies. Generators call these methods of [`Draft`] wherever they limit a value.
 
 use super::{Draft, Span};
+use crate::plan::keys::Properties;
+use crate::plan::keys::properties::Topology;
+use crate::plan::series::Series;
 use crate::plan::{Adjustment, Dice, Draw, Key, Scenario};
 use std::sync::PoisonError;
 
@@ -12,21 +15,6 @@ pub(crate) const LONGER_CHAOS: &str = "raise time.chaos_ms";
 
 /// The remedy for anything that needs more nodes than the scenario has.
 pub(crate) const MORE_NODES: &str = "raise nodes";
-
-/// Keys that have an effect only if one of some other keys is above its minimum.
-pub(crate) struct Dependency {
-    /// The paths of the dependent keys. In both lists, a path that ends with `*` is a prefix.
-    pub keys: &'static [&'static str],
-    /// The paths of the keys that enable them.
-    pub any_of: &'static [&'static str],
-}
-
-fn matches_any(patterns: &[&str], key: &Key) -> bool {
-    patterns.iter().any(|pattern| match pattern.strip_suffix('*') {
-        Some(prefix) => key.path.starts_with(prefix),
-        None => key.path == *pattern,
-    })
-}
 
 /// The value of a distribution that is furthest from zero.
 fn largest_magnitude(distribution: &Draw) -> i64 {
@@ -97,8 +85,8 @@ impl Draft {
     }
 
     /// Reports that these keys have no effect, if the scenario changes them from their defaults.
-    pub(crate) fn report_unused(&self, keys: &[&str], remedy: &str) {
-        for key in self.scenario.protection.vocabulary().keys().filter(|key| matches_any(keys, key)) {
+    pub(crate) fn report_unused(&self, paths: &[&str], remedy: &str) {
+        for key in self.scenario.protection.vocabulary().keys().filter(|key| paths.contains(&key.path)) {
             let distribution = self.scenario.distribution(key);
             let requested = largest_magnitude(&distribution);
             // A key that is set to 0 asks for nothing, so having no effect is what was requested.
@@ -108,10 +96,10 @@ impl Draft {
         }
     }
 
-    /// Reports `keys` as unused if all the keys in `any_of` are off.
-    fn check_dependency(&self, keys: &[&str], any_of: &[&str]) {
+    /// Reports the keys at `paths` as unused if all the keys in `any_of` are off.
+    fn check_dependency(&self, paths: &[&str], any_of: &[&str]) {
         let vocabulary = self.scenario.protection.vocabulary();
-        let enablers: Vec<&Key> = vocabulary.keys().filter(|key| matches_any(any_of, key)).collect();
+        let enablers: Vec<&Key> = vocabulary.keys().filter(|key| any_of.contains(&key.path)).collect();
         // A key is off at its minimum, or at 0 if it can be negative.
         let is_off = |key: &&Key| {
             let off_value = (*key.range.start()).max(0);
@@ -123,15 +111,42 @@ impl Draft {
         if let Some(first_enabler) = first_enabler
             && enablers.iter().all(is_off)
         {
-            self.report_unused(keys, &format!("set {first_enabler}"));
+            self.report_unused(paths, &format!("set {first_enabler}"));
         }
     }
 
-    /// Reports keys whose dependencies are not met.
-    pub(crate) fn check_dependencies(&self, dependencies: &[Dependency]) {
-        for Dependency { keys, any_of } in dependencies {
-            self.check_dependency(keys, any_of);
+    /// Reports the keys of these sections whose [`needs`](Properties::needs) are not met.
+    pub(crate) fn check_dependencies(&self, sections: &[&[Properties]]) {
+        let series = Series::all(&self.scenario);
+        for Properties { key, needs, also_needs, .. } in sections.iter().copied().flatten() {
+            let is_set = self.scenario.draws.contains_key(key.path);
+            if !is_set || series.iter().any(|series| series.lasts_by(key)) {
+                continue;
+            }
+            for any_of in [needs, also_needs].into_iter().filter(|any_of| !any_of.is_empty()) {
+                self.check_dependency(&[key.path], &Vec::from_iter(any_of.iter().map(|key| key.path)));
+            }
         }
+    }
+
+    /// Reports every key of a section, including those that extend it, if all the keys in `any_of` are off.
+    pub(crate) fn check_section_dependency(&self, section_name: &str, any_of: &[&str]) {
+        let mut paths: Vec<&str> = self.scenario.draws.keys().copied().collect();
+        paths.retain(|path| path.split_once('.').is_some_and(|(name, _)| name == section_name));
+        self.check_dependency(&paths, any_of);
+    }
+
+    /// Reports the keys of these sections that need hubs, if there are none.
+    pub(crate) fn check_hubs(&self, sections: &[&[Properties]]) {
+        if self.hubs.is_empty() {
+            self.report_unused_for(Topology::Hubs, sections, "set links.hubs, and use no ring");
+        }
+    }
+
+    /// Reports the keys of these sections that need `topology`, which this plan does not have.
+    pub(crate) fn report_unused_for(&self, topology: Topology, sections: &[&[Properties]], remedy: &str) {
+        let unused = sections.iter().copied().flatten().filter(|properties| properties.topology == topology);
+        self.report_unused(&Vec::from_iter(unused.map(|properties| properties.key.path)), remedy);
     }
 
     /// Reports fault keys whose dependencies are not met. A key that sets the amount of a fault has a `kind`,

@@ -8,39 +8,14 @@
 
 mod commit;
 
+pub use crate::compat::keys::crashes::*;
+
 use super::Draft;
 use super::adjust::LONGER_CHAOS;
-use super::crash_replays::CRASH_REPLAYS;
 use crate::plan::crash_model::{Point, Trigger};
-use crate::plan::scenario::{COUNT, PER_MILLE, TIME_US};
+use crate::plan::keys;
 use crate::plan::{Death, Dice, FaultKind, Phase, When};
 use crate::units::{FaultId, NodeId};
-
-crate::section! {
-    /// Crashes and power failures of nodes.
-    CRASHES Crashes crashes {
-        /// Crashes and power failures while a batch is committed, spread evenly over its phases and roles.
-        in_commit = 0, COUNT
-            => "deaths-in-commit" x 2 "Crashes and power failures while a batch is committed.";
-        /// Share of crashes in a commit that are followed by another while the store reopens, per 1,000; at least 700 after a rename.
-        in_open_per_mille = 0, PER_MILLE
-            => "deaths-in-open" x 3 "Crashes and power failures while a store is opened, after another one during a commit."
-            with in_commit;
-        /// Crashes and power failures at a disk operation.
-        at_operation = 0, COUNT
-            => "deaths-at-operations" x 3 "Crashes and power failures at a disk operation.";
-        /// Crashes and power failures at a poll, which is any point where a task of the node runs.
-        at_poll = 0, COUNT
-            => "deaths-at-polls" x 3 "Crashes and power failures at any point where a task of a node runs.";
-        /// Crashes and power failures at a random time.
-        at_time = 0, COUNT
-            => "deaths-at-times" x 3 "Crashes and power failures at a random time.";
-        /// Share of the at_operation, at_poll and at_time crashes that are power failures, per 1,000.
-        power_per_mille = 500, PER_MILLE;
-        /// Downtime after a crash, in microseconds.
-        down_us = 50_000, TIME_US;
-    }
-}
 
 /// A crash strikes one of this many next disk operations, which covers a commit of a few records.
 const OPERATIONS_AHEAD: u64 = 8;
@@ -64,19 +39,19 @@ struct Awaited {
 /// Adds the crashes that the `[crashes]` section asks for.
 pub(super) fn add_faults(draft: &mut Draft) {
     commit::add_commit_crashes(draft);
-    for mut dice in draft.each_fault(&CRASHES.at_operation, "at-operation") {
+    for mut dice in draft.each_fault(&keys::CRASHES.at_operation, "at-operation") {
         let node = draft.busy_node(&mut dice);
         let awaited = sample_operation(&mut dice);
         let crash_kind = draft.sample_crash_kind(&mut dice);
         draft.add_triggered_crash(awaited, /* earlier_crash */ None, node, crash_kind, &mut dice);
     }
-    for mut dice in draft.each_fault(&CRASHES.at_poll, "at-poll") {
+    for mut dice in draft.each_fault(&keys::CRASHES.at_poll, "at-poll") {
         let node = draft.busy_node(&mut dice);
         let awaited = Awaited { point: Point::Poll, occurrence: dice.between(1, POLLS_AHEAD) as u32 };
         let crash_kind = draft.sample_crash_kind(&mut dice);
         draft.add_triggered_crash(awaited, /* earlier_crash */ None, node, crash_kind, &mut dice);
     }
-    for mut dice in draft.each_fault(&CRASHES.at_time, "at-time") {
+    for mut dice in draft.each_fault(&keys::CRASHES.at_time, "at-time") {
         let node = draft.busy_node(&mut dice);
         // The start need not leave room for the downtime, because `add_crash` shortens that to fit.
         let us = draft.start_us(&mut dice, draft.fault_start_bound_us(), 0);
@@ -87,7 +62,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
 
 /// Samples the number of recent packets that an attacker replays after each crash.
 pub(super) fn recent_replays(draft: &Draft) -> u32 {
-    let key = &CRASH_REPLAYS.recent_replays;
+    let key = &keys::CRASHES.recent_replays;
     draft.roll(key, &mut draft.dice(key.path, 0))
 }
 
@@ -97,7 +72,7 @@ pub(super) fn report_unused_keys(draft: &Draft) {
     let is_swarm = !draft.levels.is_empty();
     if !draft.uses_down_time && !is_swarm {
         draft.report_unused(
-            &[CRASHES.down_us.path, CRASH_REPLAYS.recent_replays.path],
+            &[keys::CRASHES.down_us.path, keys::CRASHES.recent_replays.path],
             "the seed has no crash; set crashes.at_time",
         );
     }
@@ -114,7 +89,7 @@ fn sample_operation(dice: &mut Dice) -> Awaited {
 
 impl Draft {
     fn sample_crash_kind(&self, dice: &mut Dice) -> Death {
-        if self.chance(&CRASHES.power_per_mille, dice) { Death::Power } else { Death::Process }
+        if self.chance(&keys::CRASHES.power_per_mille, dice) { Death::Power } else { Death::Process }
     }
 
     /// Adds a crash with a trigger, and returns its id in the draft. With `earlier_crash`, it strikes during
@@ -158,9 +133,9 @@ impl Draft {
                 (limit_us, "set time.fit_faults to 1")
             }
         };
-        let requested_us = self.roll(&CRASHES.down_us, dice);
+        let requested_us = self.roll(&keys::CRASHES.down_us, dice);
         let down_us =
-            self.limit_and_report(&CRASHES.down_us, requested_us, max_down_us.max(1), remedy).max(1);
+            self.limit_and_report(&keys::CRASHES.down_us, requested_us, max_down_us.max(1), remedy).max(1);
         self.uses_down_time = true;
         self.fault(at, None, FaultKind::Crash { node, death: crash_kind, down_us, survivors: None });
     }

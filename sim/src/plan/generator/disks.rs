@@ -8,49 +8,12 @@
 
 mod sequences;
 
+pub use crate::compat::keys::disks::*;
+
 use super::{Draft, Span};
-use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS};
+use crate::plan::keys;
 use crate::plan::{Death, Dice, DiskFault, DiskOperation, FaultKind, Key, When};
 use crate::units::NodeId;
-
-crate::section! {
-    /// Disk faults.
-    DISKS Disks disks {
-        /// Batches that fail on a slow disk while transitions are queued for the next batch.
-        failing_batches = 0, COUNT
-            => "failing-batches" x 3 "Batches that fail on a slow disk while transitions are queued for the next batch.";
-        /// Share of failing batches that are followed by a power failure a few batches later, per 1,000.
-        power_after_failure_per_mille = 0, PER_MILLE
-            => "power-after-failing-batches" x 3 "Power failures soon after a batch failed." with failing_batches;
-        /// Failed directory flushes just after markers were created, then good batches, then a power failure.
-        lost_markers = 0, COUNT
-            => "lost-markers" x 3 "A failed directory flush just after markers were created, then good batches, then a power failure.";
-        /// Operations that fail with an input/output error.
-        errors = 0, COUNT => "disk-errors" x 3 "Disk operations that fail with an input/output error.";
-        /// Periods in which a disk is full.
-        no_space = 0, COUNT => "no-space" x 3 "Periods in which a disk is full.";
-        /// File flushes that fail.
-        failed_flushes = 0, COUNT => "failed-flushes" x 3 "File flushes that fail.";
-        /// Directory flushes that fail.
-        failed_directory_flushes = 0, COUNT => "failed-directory-flushes" x 3 "Directory flushes that fail.";
-        /// Directory flushes that fail and turn the file system read-only until the node restarts.
-        read_only = 0, COUNT
-            => "read-only-disks" x 2 "File systems that turn read-only until their node restarts.";
-        /// Periods in which a disk is slow.
-        slow = 0, COUNT => "slow-disks" x 3 "Periods in which a disk is slow.";
-        /// Latency multiplier of a slow disk.
-        slow_factor = 10, 2..=100_000;
-        /// Periods in which disk operations hang.
-        stuck = 0, COUNT => "stuck-disks" x 3 "Disk operations that hang for a while.";
-        /// Times at which the operating system writes cached data to the disk.
-        write_backs = 0, COUNT
-            => "write-backs" x 3 "Times at which the operating system writes cached data to the disk.";
-        /// Writes of which one sector lands in another file.
-        misdirected = 0, COUNT => "misdirected-writes" x 2 "Writes of which one sector lands in another file.";
-        /// Duration of a disk fault, in milliseconds.
-        lasts_ms = 200, TIME_MS;
-    }
-}
 
 /// The `count` of a disk fault that affects every operation until it ends.
 const ALL_OPERATIONS: u32 = 0;
@@ -64,7 +27,7 @@ const MAX_LEAD_US: u64 = 2_000;
 impl Draft {
     /// Slows a node's disk for `span`.
     fn add_slow_disk(&mut self, node: NodeId, span: Span, dice: &mut Dice) {
-        let fault = DiskFault::Slow { factor: self.roll(&DISKS.slow_factor, dice) };
+        let fault = DiskFault::Slow { factor: self.roll(&keys::DISKS.slow_factor, dice) };
         self.fault_within(
             span,
             FaultKind::Disk { node, fault, operations: Vec::new(), skip: 0, count: ALL_OPERATIONS },
@@ -73,18 +36,18 @@ impl Draft {
 
     /// Picks a busy node and a span. At a hub, the span usually starts just before a wave.
     fn pick_disk_target(&self, dice: &mut Dice) -> (NodeId, Span) {
-        let lasts_ms = self.roll(&DISKS.lasts_ms, dice);
+        let lasts_ms = self.roll(&keys::DISKS.lasts_ms, dice);
         if dice.aim.is_none()
             && dice.per_mille(AT_WAVE_PER_MILLE)
             && let Some(hub) = dice.pick(&self.hubs)
             && let Some(wave_us) = dice.pick(&hub.waves_us)
         {
             let span = self.span_from(wave_us.saturating_sub(dice.below(MAX_LEAD_US)), lasts_ms);
-            return (hub.node, self.report_if_shortened(&DISKS.lasts_ms, lasts_ms, span));
+            return (hub.node, self.report_if_shortened(&keys::DISKS.lasts_ms, lasts_ms, span));
         }
         let node = self.busy_node(dice);
         let span = self.span(dice, lasts_ms);
-        (node, self.report_if_shortened(&DISKS.lasts_ms, lasts_ms, span))
+        (node, self.report_if_shortened(&keys::DISKS.lasts_ms, lasts_ms, span))
     }
 }
 
@@ -99,12 +62,12 @@ const DISK_FAULT_KINDS: [DiskFaultKind; 7] = {
     use DiskOperation::{Create, Flush, FlushDirectory, Rename, Write};
     [
         DiskFaultKind {
-            count_key: &DISKS.errors,
+            count_key: &keys::DISKS.errors,
             purpose: "disk-error",
             build: |dice, node| fault_on_one_kind(dice, node, DiskFault::Error, &[Create, Write, Rename]),
         },
         DiskFaultKind {
-            count_key: &DISKS.no_space,
+            count_key: &keys::DISKS.no_space,
             purpose: "no-space",
             build: |dice, node| {
                 let extent = Extent { max_skipped: 3, count: ALL_OPERATIONS };
@@ -112,26 +75,26 @@ const DISK_FAULT_KINDS: [DiskFaultKind; 7] = {
             },
         },
         DiskFaultKind {
-            count_key: &DISKS.failed_flushes,
+            count_key: &keys::DISKS.failed_flushes,
             purpose: "failed-flush",
             build: |dice, node| fault_on_one_kind(dice, node, DiskFault::FailedFlush, &[Flush]),
         },
         DiskFaultKind {
-            count_key: &DISKS.failed_directory_flushes,
+            count_key: &keys::DISKS.failed_directory_flushes,
             purpose: "failed-directory-flush",
             build: |dice, node| {
                 let fault = DiskFault::FailedDirectoryFlush { read_only: false };
                 fault_on_one_kind(dice, node, fault, &[FlushDirectory])
             },
         },
-        DiskFaultKind { count_key: &DISKS.stuck, purpose: "stuck", build: stuck_disk },
+        DiskFaultKind { count_key: &keys::DISKS.stuck, purpose: "stuck", build: stuck_disk },
         DiskFaultKind {
-            count_key: &DISKS.misdirected,
+            count_key: &keys::DISKS.misdirected,
             purpose: "misdirected-write",
             build: |dice, node| fault_on_one_kind(dice, node, DiskFault::MisdirectedWrite, &[Write]),
         },
         DiskFaultKind {
-            count_key: &DISKS.write_backs,
+            count_key: &keys::DISKS.write_backs,
             purpose: "write-back",
             build: |dice, node| {
                 fault_on_any_kind(dice, node, DiskFault::WriteBack, Extent { max_skipped: 11, count: 1 })
@@ -188,7 +151,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
             draft.fault_within(span, build(&mut dice, node));
         }
     }
-    for mut dice in draft.each_fault(&DISKS.slow, "slow-disk") {
+    for mut dice in draft.each_fault(&keys::DISKS.slow, "slow-disk") {
         let (node, span) = draft.pick_disk_target(&mut dice);
         draft.add_slow_disk(node, span, &mut dice);
     }
@@ -197,7 +160,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
 
 /// Adds file systems that turn read-only, each with the crash and restart that make it writable again.
 fn add_read_only_disks(draft: &mut Draft) {
-    for mut dice in draft.each_fault(&DISKS.read_only, "read-only") {
+    for mut dice in draft.each_fault(&keys::DISKS.read_only, "read-only") {
         let (node, span) = draft.pick_disk_target(&mut dice);
         let fault = DiskFault::FailedDirectoryFlush { read_only: true };
         let operations = vec![DiskOperation::FlushDirectory];

@@ -10,8 +10,8 @@
 //! In a scenario with steady traffic, each fault and burst is *aimed*: its time and target are chosen in
 //! advance, so that it affects the measured traffic, and are stored in its stream as `dice.aim`.
 
-use super::TIME;
 use crate::plan::crash_model::Trigger;
+use crate::plan::keys::TIME;
 use crate::plan::series::Steady;
 use crate::plan::swarm::{Intensity, Levels};
 use crate::plan::{Action, Adjustment, Dice, Entry, Fault, FaultKind, Key, LinkPlan, Scenario, When};

@@ -3,42 +3,14 @@
 //! Neighbours on a ring are always linked. A *hub* is also linked to each of its *spokes*, and *chords* join
 //! random pairs of nodes.
 
-pub use super::network::{NETWORK, Network};
+pub use crate::compat::keys::links::*;
 
 use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
-use crate::plan::scenario::{COUNT, PER_MILLE, SIZE, WAIT_US};
+use crate::plan::keys;
 use crate::plan::{Dice, FaultKind, Key, LinkFault, LinkPlan};
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
-
-crate::section! {
-    /// Network topology and link properties. Neighbours on a ring are always linked.
-    LINKS Links links {
-        /// Number of hubs, the nodes that get most of the traffic and faults.
-        hubs = 4, COUNT;
-        /// Nodes linked to each hub.
-        spokes = 5, 1..=64;
-        /// Random pairs of nodes to link. A pair that is already linked adds nothing.
-        chords = 8, COUNT;
-        /// Minimum one-way latency of a link, in microseconds.
-        latency_us = 1_000, WAIT_US;
-        /// Maximum random extra latency of a frame, in microseconds.
-        jitter_us = 500, WAIT_US;
-        /// Bandwidth of each direction in bytes a second; 0 is unlimited.
-        bandwidth_bytes_per_s = 0, SIZE;
-        /// Number of channels per connection.
-        channels = 2, 1..=4;
-        /// Share of links whose channels deliver in order, per 1,000.
-        ordered_per_mille = 500, PER_MILLE
-            => "unordered-channels" x 3 "Channels that deliver in any order.";
-        /// Share of frames lost throughout the run, per 1,000.
-        loss_per_mille = 0, PER_MILLE => "steady-loss" x 3 "Frame loss throughout the run.";
-        /// Share of frames duplicated throughout the run, per 1,000.
-        duplicate_per_mille = 0, PER_MILLE
-            => "steady-duplicates" x 3 "Frame duplication throughout the run.";
-    }
-}
 
 /// The share of link faults that strike between a hub and one of its spokes.
 const AT_HUB_PER_MILLE: u64 = 850;
@@ -60,7 +32,7 @@ impl Draft {
         }
         let mut dice = self.dice("chords", 0);
         // The counts of chords and hubs scale if `--set nodes` changes the scenario's number of nodes.
-        let chord_count = self.scale_to_nodes(&LINKS.chords, self.roll(&LINKS.chords, &mut dice));
+        let chord_count = self.scale_to_nodes(&keys::LINKS.chords, self.roll(&keys::LINKS.chords, &mut dice));
         for _ in 0..chord_count {
             let from = NodeId(dice.below(node_count.into()) as u16);
             let to = NodeId(dice.below(node_count.into()) as u16);
@@ -76,18 +48,18 @@ impl Draft {
         let mut dice = self.dice("hubs", 0);
         let mut nodes: Vec<NodeId> = (0..self.scenario.nodes as u16).map(NodeId).collect();
         dice.shuffle(&mut nodes);
-        let requested_hubs = self.scale_to_nodes(&LINKS.hubs, self.roll(&LINKS.hubs, &mut dice));
+        let requested_hubs = self.scale_to_nodes(&keys::LINKS.hubs, self.roll(&keys::LINKS.hubs, &mut dice));
         let hub_count =
-            self.limit_and_report(&LINKS.hubs, requested_hubs, nodes.len() as u64, MORE_NODES) as usize;
+            self.limit_and_report(&keys::LINKS.hubs, requested_hubs, nodes.len() as u64, MORE_NODES) as usize;
         let mut hubs = Vec::with_capacity(hub_count);
         for (index, &node) in nodes.iter().take(hub_count).enumerate() {
             let mut dice = self.dice("hub", index as u64);
-            let requested_spokes: usize = self.roll(&LINKS.spokes, &mut dice);
+            let requested_spokes: usize = self.roll(&keys::LINKS.spokes, &mut dice);
             let mut spokes: Vec<NodeId> = nodes.iter().copied().filter(|other| *other != node).collect();
             dice.shuffle(&mut spokes);
             spokes.truncate(requested_spokes);
             // Warn the user if there were too few nodes for the number of spokes that the scenario sets.
-            self.report_adjustment(&LINKS.spokes, requested_spokes, spokes.len(), MORE_NODES);
+            self.report_adjustment(&keys::LINKS.spokes, requested_spokes, spokes.len(), MORE_NODES);
             // The hub has no waves yet, which are the times at which many of its bursts start together.
             hubs.push(Hub { node, spokes, waves_us: Vec::new(), dice });
         }
@@ -105,22 +77,22 @@ impl Draft {
             b,
             // The number distinguishes links between the same two nodes, and this is their only one.
             number: 0,
-            latency_us: self.roll(&LINKS.latency_us, &mut dice),
-            jitter_us: self.roll(&LINKS.jitter_us, &mut dice),
-            bandwidth_bytes_per_s: self.roll(&LINKS.bandwidth_bytes_per_s, &mut dice),
-            channels: self.roll(&LINKS.channels, &mut dice),
+            latency_us: self.roll(&keys::LINKS.latency_us, &mut dice),
+            jitter_us: self.roll(&keys::LINKS.jitter_us, &mut dice),
+            bandwidth_bytes_per_s: self.roll(&keys::LINKS.bandwidth_bytes_per_s, &mut dice),
+            channels: self.roll(&keys::LINKS.channels, &mut dice),
             ordered: {
                 let per_mille = self.ordered_per_mille(&mut dice);
                 dice.per_mille(per_mille)
             },
-            loss_per_mille: self.thin_share(&LINKS.loss_per_mille, &mut dice),
-            duplicate_per_mille: self.thin_share(&LINKS.duplicate_per_mille, &mut dice),
+            loss_per_mille: self.thin_share(&keys::LINKS.loss_per_mille, &mut dice),
+            duplicate_per_mille: self.thin_share(&keys::LINKS.duplicate_per_mille, &mut dice),
         }
     }
 
     /// Samples the share of links whose channels deliver in order, per 1,000.
     pub fn ordered_per_mille(&self, dice: &mut Dice) -> u64 {
-        let key = &LINKS.ordered_per_mille;
+        let key = &keys::LINKS.ordered_per_mille;
         // The fault is an unordered channel, so this seed's swarm multiplier (`intensity`) applies to the
         // unordered share. The ordered share is the rest.
         let unordered_per_mille = 1_000 - self.roll::<u64>(key, dice);

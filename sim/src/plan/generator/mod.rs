@@ -14,11 +14,9 @@
 
 pub(crate) mod adjust;
 pub mod clocks;
-pub(crate) mod crash_replays;
 mod crash_times;
 pub mod crashes;
-pub(crate) mod dependencies;
-pub(crate) mod disk_model;
+mod disk_model;
 pub mod disks;
 mod draft;
 pub mod links;
@@ -27,30 +25,21 @@ mod network;
 
 pub use draft::{Draft, Hub, Span};
 
+pub use crate::compat::keys::time::*;
+
 use super::check::MAX_RUN_US;
 use super::crash_model::CrashModel;
 use super::swarm::{self, Levels};
 use super::{Action, Dice, Entry, Extensions, Fault, Plan, Scenario, When};
+use crate::plan::keys;
 use crate::units::ActionId;
 use std::sync::{Mutex, PoisonError};
-
-crate::section! {
-    /// The length of a run in simulated time.
-    TIME Time time {
-        /// Length of the period with faults, in milliseconds.
-        chaos_ms = 2_000, 1..=604_800_000;
-        /// Length of the fault-free period at the end of the run, in milliseconds.
-        settle_ms = 5_000, 100..=604_800_000;
-    }
-}
 
 impl Draft {
     /// Adds crashes, disk faults and link faults. They target existing links, traffic and hubs, so generate
     /// those first.
     pub fn draw_faults(&mut self) {
-        if self.hubs.is_empty() {
-            self.report_unused(dependencies::KEYS_THAT_NEED_A_HUB, dependencies::ADD_HUBS);
-        }
+        self.check_hubs(keys::SHARED);
         crashes::add_faults(self);
         disks::add_faults(self);
         network::add_faults(self);
@@ -96,11 +85,11 @@ pub(crate) fn generate_with_levels(
 /// A draft that has only its length and its swarm levels.
 fn empty_draft(scenario: Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> Levels) -> Draft {
     let mut dice = Dice::new(seed, "time", 0);
-    let chaos_us = scenario.roll::<u64>(&TIME.chaos_ms, &mut dice) * 1_000;
+    let chaos_us = scenario.roll::<u64>(&keys::TIME.chaos_ms, &mut dice) * 1_000;
     Draft {
         seed,
         chaos_us,
-        end_us: chaos_us + scenario.roll::<u64>(&TIME.settle_ms, &mut dice) * 1_000,
+        end_us: chaos_us + scenario.roll::<u64>(&keys::TIME.settle_ms, &mut dice) * 1_000,
         levels: levels(&scenario),
         scenario,
         config: Entry::default(),
@@ -174,7 +163,7 @@ fn finish(mut draft: Draft) -> Plan {
 fn report_unused_keys(draft: &Draft) {
     draft.check_kind_dependencies();
     draft.report_unused_series_keys();
-    draft.check_dependencies(dependencies::DEPENDENCIES);
+    draft.check_dependencies(keys::SHARED);
     crashes::report_unused_keys(draft);
 }
 

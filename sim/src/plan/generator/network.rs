@@ -1,39 +1,9 @@
 //! Generates the temporary faults of links: the `[network]` section of a scenario.
 
 use super::{Draft, Span};
-use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
+use crate::plan::keys::NETWORK;
 use crate::plan::{Dice, Key, LinkFault};
 use crate::units::NodeId;
-
-crate::section! {
-    /// Temporary network faults.
-    NETWORK Network network {
-        /// Periods in which a link is partitioned.
-        partitions = 0, COUNT => "partitions" x 3 "Temporary partitions of a link.";
-        /// Share of partitions, losses and delays that affect only one direction, per 1,000.
-        one_way_per_mille = 300, PER_MILLE;
-        /// Periods in which frames are lost.
-        losses = 0, COUNT => "losses" x 3 "Periods in which a link loses frames.";
-        /// Share of frames lost during a loss period, per 1,000.
-        loss_per_mille = 200, PER_MILLE;
-        /// Periods in which frames are delivered twice.
-        duplicates = 0, COUNT => "duplicates" x 3 "Periods in which a link delivers frames twice.";
-        /// Share of frames duplicated during a duplication period, per 1,000.
-        duplicate_per_mille = 300, PER_MILLE;
-        /// Periods in which a link has extra latency.
-        delays = 0, COUNT => "delays" x 3 "Periods in which a link has extra latency.";
-        /// Extra latency during a delay period, in microseconds.
-        delay_us = 20_000, TIME_US;
-        /// Periods in which bandwidth is low.
-        narrow = 0, COUNT => "narrow-links" x 3 "Periods in which a link has little bandwidth.";
-        /// Bandwidth during a low-bandwidth period, in bytes per second.
-        narrow_bytes_per_s = 100_000, 1..=1_000_000_000_000;
-        /// Periods in which one channel of a connection delivers nothing.
-        stalled_channels = 0, COUNT => "stalled-channels" x 3 "Channels that deliver nothing for a while.";
-        /// Duration of a network fault, in milliseconds.
-        lasts_ms = 200, TIME_MS;
-    }
-}
 
 /// A channel stalls less than this long after a wave of bursts has started.
 const MAX_STALL_DELAY_US: u64 = 3_000;

@@ -9,9 +9,9 @@
 //! scenario's choice of which ones.
 
 use super::keys::Target;
-use super::kinds::Subject;
 use super::timing::{Offset, Timing};
 use super::{Series, section_target};
+use crate::plan::keys::properties::Subject;
 use crate::plan::{Dice, Draft, Key};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
@@ -84,7 +84,7 @@ impl Steady {
         }
         let senders = self.targeted_senders(target, turn).iter().copied();
         let targets_receiver = matches!(target, Target::Auto | Target::Receiver);
-        match series.group.subject {
+        match series.subject {
             // The generators of these kinds choose their own nodes. An attack is aimed only in time.
             Subject::Attack | Subject::Unplaced => vec![Place::RANDOM],
             Subject::Burst => senders

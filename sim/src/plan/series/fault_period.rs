@@ -4,26 +4,16 @@
 
 use super::Series;
 use super::fit::MAX_FITTED_US;
-use super::kinds::{DOWNTIME_KEY, DurationPart};
-use crate::plan::generator::TIME;
-use crate::plan::{Draft, Draw, Scenario, Section, traffic};
-
-crate::section! {
-    /// Whether long faults lengthen the run.
-    FIT FitKeys time {
-        /// If 1, the run is lengthened for faults that would otherwise be cut short. A --set of a fault's duration implies it.
-        fit_faults = 0, 0..=1;
-    }
-}
-
-pub(crate) const FIT_SECTION: Section = FitKeys::SECTION;
+use crate::plan::keys::properties::DurationPart;
+use crate::plan::keys::{CRASHES, TIME};
+use crate::plan::{Draft, Draw, Scenario, traffic};
 
 impl Series<'_> {
     /// The keys that set how long its faults last. A burst has none.
     fn duration_keys(&self) -> impl Iterator<Item = &'static str> {
-        self.group.duration.iter().filter_map(|part| match *part {
-            DurationPart::Ms(path) | DurationPart::Us(path) => Some(path),
-            DurationPart::Messages { .. } => None,
+        self.duration.iter().filter_map(|part| match *part {
+            DurationPart::Ms(key) | DurationPart::Us(key) => Some(key.path),
+            DurationPart::Messages(..) => None,
         })
     }
 }
@@ -33,9 +23,9 @@ impl Series<'_> {
 /// key.
 pub fn fit_given_durations(scenario: &mut Scenario, is_given: impl Fn(&str) -> bool) {
     let has_duration = Series::all(scenario).iter().flat_map(Series::duration_keys).any(&is_given);
-    let supports_fitting = super::find_key(scenario, FIT.fit_faults.path).is_some();
+    let supports_fitting = super::find_key(scenario, TIME.fit_faults.path).is_some();
     if has_duration && supports_fitting && !is_given(TIME.chaos_ms.path) && !traffic::is_used(scenario) {
-        scenario.draws.entry(FIT.fit_faults.path).or_insert(Draw::Fixed(1));
+        scenario.draws.entry(TIME.fit_faults.path).or_insert(Draw::Fixed(1));
     }
 }
 
@@ -50,9 +40,10 @@ struct Downtime {
 impl Downtime {
     fn caused_by(faults: Vec<Series<'_>>) -> Self {
         let mut crashing_faults = faults;
-        crashing_faults.retain(|series| series.duration_keys().any(|path| path == DOWNTIME_KEY));
+        crashing_faults.retain(|series| series.lasts_by(&CRASHES.down_us));
         // They all take their downtime from the same key, so any of them gives the longest.
-        let longest_us = crashing_faults.first().map_or(0, |series| series.max_value_at(DOWNTIME_KEY));
+        let longest_us =
+            crashing_faults.first().map_or(0, |series| series.max_value_at(CRASHES.down_us.path));
         let crash_count: u64 = crashing_faults.iter().map(Series::max_count).sum();
         Self { longest_us, total_us: longest_us.saturating_mul(crash_count) }
     }
@@ -61,7 +52,7 @@ impl Downtime {
 impl Draft {
     /// Applies `time.fit_faults`. Call it before generating anything.
     pub(in crate::plan) fn apply_fit_faults_key(&mut self) {
-        let is_enabled = self.roll::<u8>(&FIT.fit_faults, &mut self.dice(FIT.fit_faults.path, 0)) != 0;
+        let is_enabled = self.roll::<u8>(&TIME.fit_faults, &mut self.dice(TIME.fit_faults.path, 0)) != 0;
         if !is_enabled {
             return;
         }
@@ -70,7 +61,7 @@ impl Draft {
         let longest_us = faults.iter().map(Series::length_us).max().unwrap_or(0);
         if longest_us == 0 || traffic::is_used(&self.scenario) {
             self.report_unused(
-                &[FIT.fit_faults.path],
+                &[TIME.fit_faults.path],
                 "it needs faults with a duration, and no steady traffic",
             );
             return;

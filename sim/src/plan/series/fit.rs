@@ -4,9 +4,9 @@
 
 use super::Series;
 use super::keys::Target;
-use super::kinds::Subject;
 use crate::plan::Scenario;
-use crate::plan::traffic::TRAFFIC;
+use crate::plan::keys::TRAFFIC;
+use crate::plan::keys::properties::Subject;
 
 /// The longest that faults may make a run, in microseconds: 30 days.
 pub(super) const MAX_FITTED_US: u64 = 30 * 86_400_000_000;
@@ -22,7 +22,7 @@ impl Series<'_> {
         // If each occurrence affects only one sender, different senders can have one at the same time. A
         // burst comes from one sender unless it targets `AllSenders`. A fault moves from sender to sender
         // only if it targets `Senders`.
-        let senders_take_turns = match self.group.subject {
+        let senders_take_turns = match self.subject {
             Subject::Burst => self.target() != Target::AllSenders,
             _ => self.target() == Target::Senders,
         };

@@ -4,11 +4,11 @@
 //! They apply to every series of the section. A macro declares them once per section, so that
 //! `crashes.period_ms` and `disks.period_ms` are separate keys.
 
-use crate::plan::scenario::TIME_MS;
+use crate::plan::keys::Properties;
 use crate::plan::{Key, Section};
 
 /// The values of a `target` key, in the order of [`Target::ALL`].
-pub(crate) const TARGETS: &[&str] = &["auto", "receiver", "senders", "all-senders", "any"];
+const TARGETS: &[&str] = &["auto", "receiver", "senders", "all-senders", "any"];
 
 /// Which nodes of the steady traffic a fault or burst is aimed at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +35,7 @@ impl Target {
 pub(crate) struct SeriesKeys {
     /// A section that lists only these keys, under the name of the section that they extend.
     pub section: Section,
+    pub properties: &'static [Properties],
     pub period_ms: &'static Key,
     pub target: Option<&'static Key>,
     pub arrivals: Option<&'static Key>,
@@ -46,24 +47,28 @@ pub(crate) struct SeriesKeys {
 macro_rules! series_keys {
     (aimed: $($aimed:ident)*; unaimed: $($unaimed:ident)*;) => {
         $(mod $aimed {
-            crate::section! {
+            use crate::plan::keys::properties::prelude::*;
+
+            declare! {
                 /// The rate, target and timing of a section's faults or bursts.
                 KEYS Keys $aimed {
                     /// If not 0, the counts of this section are rates: that many in each period of this many milliseconds.
-                    period_ms = 0, super::TIME_MS;
+                    period_ms = 0, TIME_MS;
                     /// With steady traffic, what this section's faults or bursts are aimed at.
-                    target = 0, 0..=4;
+                    target = 0, 0..=4, notation: Words(super::TARGETS);
                     /// With steady traffic, whether this section's faults or bursts are evenly spaced or independent.
-                    arrivals = 0, 0..=1;
+                    arrivals = 0, 0..=1, notation: Words(crate::plan::keys::ARRIVALS);
                 }
             }
         })*
         $(mod $unaimed {
-            crate::section! {
+            use crate::plan::keys::properties::prelude::*;
+
+            declare! {
                 /// The rate of a section's faults.
                 KEYS Keys $unaimed {
                     /// If not 0, the fault counts of this section are rates: that many in each period of this many milliseconds.
-                    period_ms = 0, super::TIME_MS;
+                    period_ms = 0, TIME_MS;
                 }
             }
         })*
@@ -71,12 +76,14 @@ macro_rules! series_keys {
         static ALL: &[SeriesKeys] = &[
             $(SeriesKeys {
                 section: $aimed::Keys::SECTION,
+                properties: $aimed::Keys::PROPERTIES,
                 period_ms: &$aimed::KEYS.period_ms,
                 target: Some(&$aimed::KEYS.target),
                 arrivals: Some(&$aimed::KEYS.arrivals),
             },)*
             $(SeriesKeys {
                 section: $unaimed::Keys::SECTION,
+                properties: $unaimed::Keys::PROPERTIES,
                 period_ms: &$unaimed::KEYS.period_ms,
                 target: None,
                 arrivals: None,

@@ -6,9 +6,9 @@
 use super::Series;
 use super::fit::{MAX_FITTED_US, needed_duration_us};
 use super::keys::{SeriesKeys, Target};
-use super::kinds::Subject;
-use crate::plan::generator::TIME;
-use crate::plan::traffic::{self, TRAFFIC};
+use crate::plan::keys::properties::Subject;
+use crate::plan::keys::{TIME, TRAFFIC};
+use crate::plan::traffic;
 use crate::plan::{Key, Scenario};
 use crate::words::{count as format_count, time as format_time};
 
@@ -58,8 +58,7 @@ pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
 /// Returns an explanation if a series can have more occurrences than a run may hold.
 fn excess_occurrences(series: &Series<'_>, faults_end_us: u64, sender_count: u64) -> Option<String> {
     let total = series.count_in(series.max_count(), faults_end_us);
-    let can_strike_every_sender =
-        series.target() == Target::AllSenders || series.group.subject == Subject::Link;
+    let can_strike_every_sender = series.target() == Target::AllSenders || series.subject == Subject::Link;
     let strikes_per_occurrence = if can_strike_every_sender { sender_count } else { 1 };
     let is_rate = series.period_ms().is_some();
     if !is_rate && strikes_per_occurrence == 1 {

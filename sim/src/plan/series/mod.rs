@@ -11,25 +11,28 @@ mod aim;
 mod fault_period;
 mod fit;
 pub(crate) mod keys;
-mod kinds;
 mod limits;
 mod rates;
 mod timing;
 mod unused_keys;
 
 pub(crate) use aim::{Aim, Steady};
-pub(crate) use fault_period::FIT_SECTION;
 pub use fault_period::fit_given_durations;
 pub use fit::fitted_duration_us;
 pub(crate) use fit::longest_us;
 pub(crate) use limits::conflict;
 
+use super::keys::Properties;
+use super::keys::properties::{DurationPart, Subject};
+use super::keys::streams::ADVERSARIES;
 use super::scenario::COUNT;
 use super::{Key, Scenario};
-use keys::{SeriesKeys, TARGETS, Target};
-use kinds::{
-    DurationPart, FLOOD_PARTIES_KEY, FLOOD_WAVES_KEY, KIND_GROUPS, KindGroup, Subject, UNLISTED_KINDS,
-};
+use keys::{SeriesKeys, Target};
+use std::sync::LazyLock;
+
+/// The keys whose faults or bursts can be aimed at steady traffic.
+static AIMED: LazyLock<Vec<&Properties>> =
+    LazyLock::new(|| super::keys::all().filter(|properties| properties.aim != Subject::Unplaced).collect());
 
 /// The stored value of an `arrivals` key that is set to `poisson`.
 const POISSON_ARRIVALS: u64 = 1;
@@ -41,8 +44,8 @@ pub struct Series<'a> {
     count_key: &'static Key,
     /// The `period_ms`, `target` and `arrivals` keys of its section.
     section_keys: &'static SeriesKeys,
-    /// The type of its target, and the keys that set its duration.
-    group: &'static KindGroup,
+    subject: Subject,
+    duration: &'static [DurationPart],
 }
 
 impl<'a> Series<'a> {
@@ -55,15 +58,15 @@ impl<'a> Series<'a> {
     /// The series that `key` counts, or `None` if it does not count faults or bursts.
     fn new(scenario: &'a Scenario, key: &'static Key) -> Option<Self> {
         let section_keys = SeriesKeys::for_path(key.path)?;
-        // `KIND_GROUPS` lists the known count keys. Any other key counts faults if swarm testing scales it
-        // (it has a `kind`) and it has the range of a count. The keys of `[load]` count the workload instead.
+        // A key that declares no `aim` counts faults if swarm testing scales it (it has a `kind`) and it has
+        // the range of a count. The keys of `[load]` count the workload instead.
         let counts_faults = key.kind.is_some() && key.range == COUNT && !key.path.starts_with("load.");
-        let group = match KIND_GROUPS.iter().find(|group| group.count_keys.contains(&key.path)) {
-            Some(listed) => listed,
-            None if counts_faults => &UNLISTED_KINDS,
+        let (subject, duration) = match AIMED.iter().find(|aimed| aimed.key.path == key.path) {
+            Some(aimed) => (aimed.aim, aimed.lasts),
+            None if counts_faults => (Subject::Unplaced, &[][..]),
             None => return None,
         };
-        Some(Self { scenario, count_key: key, section_keys, group })
+        Some(Self { scenario, count_key: key, section_keys, subject, duration })
     }
 
     /// Like [`Self::new`], for the key with this path.
@@ -85,7 +88,7 @@ impl<'a> Series<'a> {
     /// Whether, under steady traffic, the occurrences fall in the measured time and are aimed at the measured
     /// nodes.
     pub fn is_placed(&self) -> bool {
-        self.group.subject != Subject::Unplaced
+        self.subject != Subject::Unplaced
     }
 
     /// Whether the occurrences are independent instead of evenly spaced.
@@ -100,7 +103,7 @@ impl<'a> Series<'a> {
 
     /// Describes the affected nodes or links under steady traffic.
     pub fn describe_target(&self) -> &'static str {
-        match (self.group.subject, self.target()) {
+        match (self.subject, self.target()) {
             (Subject::Unplaced, _) => "at places of its own",
             (Subject::Attack, _) => "against the receiver",
             (_, Target::Any) => "anywhere",
@@ -135,9 +138,9 @@ impl<'a> Series<'a> {
     /// are scaled to the actual number. Flood waves are not scaled, and occur only if the scenario has
     /// attackers (*parties*) to send them.
     fn max_count(&self) -> u64 {
-        if self.count_key.path != FLOOD_WAVES_KEY {
+        if self.count_key.path != ADVERSARIES.flood_waves.path {
             self.scenario.for_nodes(self.max_value(self.count_key))
-        } else if self.max_value_at(FLOOD_PARTIES_KEY) > 0 {
+        } else if self.max_value_at(ADVERSARIES.parties.path) > 0 {
             self.max_value(self.count_key)
         } else {
             0
@@ -147,13 +150,18 @@ impl<'a> Series<'a> {
     /// The longest that one occurrence lasts.
     pub fn length_us(&self) -> u64 {
         let part_us = |part: &DurationPart| match *part {
-            DurationPart::Ms(path) => self.max_value_at(path) * 1_000,
-            DurationPart::Us(path) => self.max_value_at(path),
-            DurationPart::Messages { count, interval_us } => {
-                self.max_value_at(count).saturating_mul(self.max_value_at(interval_us))
+            DurationPart::Ms(key) => self.max_value_at(key.path) * 1_000,
+            DurationPart::Us(key) => self.max_value_at(key.path),
+            DurationPart::Messages(count, interval_us) => {
+                self.max_value_at(count.path).saturating_mul(self.max_value_at(interval_us.path))
             }
         };
-        self.group.duration.iter().map(part_us).fold(0, u64::saturating_add)
+        self.duration.iter().map(part_us).fold(0, u64::saturating_add)
+    }
+
+    /// Whether `key` sets a part of its duration.
+    pub(crate) fn lasts_by(&self, key: &Key) -> bool {
+        self.duration.iter().any(|part| part.uses(key))
     }
 
     /// The number of occurrences in `time_us`, given the sampled count. A rate is rounded up.
@@ -181,18 +189,4 @@ fn section_target(scenario: &Scenario, path: &str) -> Target {
 
 fn find_key(scenario: &Scenario, path: &str) -> Option<&'static Key> {
     scenario.protection.vocabulary().keys().find(|key| key.path == path)
-}
-
-/// The allowed values of a `target` or `arrivals` key, or `None` for any other key.
-pub(super) fn allowed_words(key: &Key) -> Option<&'static [&'static str]> {
-    let keys = SeriesKeys::for_path(key.path)?;
-    // Compare addresses, because a third-party key may have the same path.
-    let is_same_key = |other: Option<&Key>| other.is_some_and(|other| std::ptr::eq(other, key));
-    if is_same_key(keys.target) {
-        Some(TARGETS)
-    } else if is_same_key(keys.arrivals) {
-        Some(super::traffic::ARRIVALS)
-    } else {
-        None
-    }
 }

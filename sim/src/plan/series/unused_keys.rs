@@ -2,7 +2,7 @@
 
 use super::Series;
 use super::keys::SeriesKeys;
-use super::kinds::Subject;
+use crate::plan::keys::properties::Subject;
 use crate::plan::{Draft, Key};
 
 impl Draft {
@@ -47,5 +47,5 @@ impl Draft {
 
 /// An attack is always against the receiver, so it ignores the `target` key.
 fn uses_target(series: &Series<'_>) -> bool {
-    series.is_placed() && series.group.subject != Subject::Attack
+    series.is_placed() && series.subject != Subject::Attack
 }

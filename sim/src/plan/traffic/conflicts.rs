@@ -34,7 +34,7 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     // A closed loop has no rate, so it conflicts with the keys that shape one.
     let rate_key = [&TRAFFIC.arrivals, &TRAFFIC.jitter_us].into_iter().find(is_enabled)?;
     // The default of both keys is stored as 0. Format it as the user would write it.
-    let default = Notation::for_key(rate_key, &[]).format(0);
+    let default = rate_key.format(0);
     Some((rate_key.path, format!("applies to a rate, not to {amount_path}: set it to {default}")))
 }
 
@@ -57,7 +57,7 @@ fn excess_messages(scenario: &Scenario) -> Option<String> {
     let cause_of_length = if was_lengthened_for_faults {
         "the period or duration of the faults"
     } else {
-        "traffic.duration_ms"
+        TRAFFIC.duration_ms.path
     };
     Some(format!("{problem}: lower the rate or {cause_of_length}"))
 }

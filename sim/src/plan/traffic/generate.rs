@@ -5,7 +5,6 @@
 
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, TRAFFIC};
-use crate::plan::generator::adjust::Dependency;
 use crate::plan::series::{self, Steady};
 use crate::plan::{Draft, Entry, Key, Notation, Scenario};
 use crate::sorted::SortedMap;
@@ -59,7 +58,7 @@ impl Traffic {
             return None;
         }
         // The other traffic keys have no effect unless one of `AMOUNT_KEYS` is set.
-        draft.check_dependencies(&[Dependency { keys: &["traffic.*"], any_of: &AMOUNT_KEYS }]);
+        draft.check_section_dependency(super::SECTION.name, &AMOUNT_KEYS);
         if !is_used(&draft.scenario) {
             return None;
         }

@@ -4,14 +4,14 @@
 //! added if they apply to the program and do not clash with its own keys.
 
 use crate::invariants::About;
-use crate::plan::series::FIT_SECTION;
+use crate::plan::keys::program::{AttackKeys, LoadKeys, StoreKeys};
+use crate::plan::keys::{self, LINKS, MACHINES};
 use crate::plan::series::keys::with_series_keys;
-use crate::plan::{Section, generator, traffic};
-use crate::program::attacks::generate::Attacks;
-use crate::program::{Program, guarantee, workload};
+use crate::plan::{Section, traffic};
+use crate::program::{Program, guarantee};
 
 /// Simulator keys that do not apply: a program models its own handler time and uses a single channel.
-const WITHOUT_EFFECT: [&str; 2] = ["machines.handler_ns", "links.channels"];
+const WITHOUT_EFFECT: [&str; 2] = [MACHINES.handler_ns.path, LINKS.channels.path];
 
 pub(super) struct ScenarioSections {
     pub all: Vec<Section>,
@@ -34,9 +34,9 @@ impl ScenarioSections {
         }
         // The common `[attacks]` section tests a guarantee or an ability.
         let needs_attacks = has_guarantee || program.abilities().declares_anything();
-        let has_attacks = needs_attacks && !has_section(&all, Attacks::SECTION.name);
+        let has_attacks = needs_attacks && !has_section(&all, AttackKeys::SECTION.name);
         if has_attacks {
-            all.push(Attacks::SECTION);
+            all.push(AttackKeys::SECTION);
         }
         Self { all, guarantee_keys, has_attacks }
     }
@@ -48,16 +48,15 @@ fn has_section(sections: &[Section], name: &str) -> bool {
 
 fn simulator_sections() -> Vec<Section> {
     let sections = [
-        generator::Time::SECTION,
-        FIT_SECTION,
-        generator::machines::Machines::SECTION,
-        generator::links::Links::SECTION,
-        workload::Load::SECTION,
-        generator::crashes::Crashes::SECTION,
-        generator::disks::Disks::SECTION,
-        generator::links::Network::SECTION,
-        generator::clocks::Clocks::SECTION,
-        workload::Stores::SECTION,
+        keys::TimeKeys::SECTION,
+        keys::MachineKeys::SECTION,
+        keys::LinkKeys::SECTION,
+        LoadKeys::SECTION,
+        keys::CrashKeys::SECTION,
+        keys::DiskKeys::SECTION,
+        keys::NetworkKeys::SECTION,
+        keys::ClockKeys::SECTION,
+        StoreKeys::SECTION,
     ];
     // Add `period_ms`, `target` and `arrivals` to the sections of faults and bursts.
     with_series_keys(&sections)

@@ -1,32 +1,13 @@
-//! The `[attacks]` section of a scenario, and the actions that it generates.
+//! Generates the actions of the `[attacks]` section.
 
 use super::{Attack, ReplaySelection, gaps};
-use crate::plan::generator::machines::MACHINES;
-use crate::plan::scenario::COUNT;
+use crate::plan::keys::MACHINES;
+use crate::plan::keys::program::{ATTACKS, LOAD};
 use crate::plan::{Dice, Draft, Key};
-use crate::program::workload::{LOAD, ParsedAction, RouteBursts, add_action, sample_packet};
+use crate::program::workload::{ParsedAction, RouteBursts, add_action, sample_packet};
 use crate::program::{Abilities, Act, Burst};
 use crate::sorted::SortedSet;
-use crate::tested::MAX_LONG_RUN_MESSAGES;
 use crate::units::NodeId;
-
-crate::section! {
-    /// Attacks that wait for an event, or that need the program's cooperation.
-    ATTACKS Attacks attacks {
-        /// Number of each sender's latest accepted packets that are replayed when the faults have ended, together with some older ones.
-        final_replays = 0, 0..=4_000;
-        /// Every Nth seed has a long run of messages on one link, which extends the period with faults; 0 is never.
-        long_run_every = 0, COUNT;
-        /// Number of messages in a long run.
-        long_run_messages = 1_100, 1..=MAX_LONG_RUN_MESSAGES as i64;
-        /// Forged packets, if the program declares that it authenticates packets.
-        forgeries = 4, COUNT;
-        /// Accepted messages that their sender retries, if the program declares retries.
-        retries = 4, COUNT;
-        /// In every Nth seed, a sender that declares the width of its numbers skips to each power of two, which extends the period with faults; 0 is never.
-        number_gaps_every = 4, COUNT;
-    }
-}
 
 /// How far a forgery's number is ahead of the genuine one, as `(distance, weight)`. A forgery takes the
 /// genuine number, one of the next two, a number within a typical replay window, or one far beyond it.

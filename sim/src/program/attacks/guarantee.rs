@@ -5,9 +5,10 @@
 
 use super::Attack;
 use crate::plan::check::MAX_RUN_US;
+use crate::plan::keys::program::LOAD;
 use crate::plan::{Dice, Draft};
 use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
-use crate::program::workload::{ExpectedPacket, LOAD, RouteBursts, add_action, sample_packet};
+use crate::program::workload::{ExpectedPacket, RouteBursts, add_action, sample_packet};
 use crate::program::{Act, RecordedPacket, ReplayMode};
 use crate::units::NodeId;
 use serde::Serialize;

@@ -7,8 +7,9 @@
 use crate::figures::LimitUse;
 use crate::invariants::Explanation;
 use crate::plan::Notation;
+use crate::plan::keys::program::HUNDRED_PERCENT;
 use crate::program::event::{EventContext, RETRY_REQUESTED};
-use crate::program::guarantee::{Guarantee, HUNDRED_PERCENT};
+use crate::program::guarantee::Guarantee;
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
 use crate::words::{count, counted};

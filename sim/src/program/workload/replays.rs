@@ -3,8 +3,9 @@
 //! The attacker is a neighbour of the node that gets the replay.
 
 use super::sends::{TimedBurst, sent_before};
-use super::{Act, LOAD, RecordedPacket, ReplayMode, RouteBursts, add_action, sample_packet};
+use super::{Act, RecordedPacket, ReplayMode, RouteBursts, add_action, sample_packet};
 use crate::plan::generator::adjust::LONGER_CHAOS;
+use crate::plan::keys::program::LOAD;
 use crate::plan::{Dice, Draft};
 
 /// Whether any seed of the scenario can have replays.

@@ -2,7 +2,8 @@
 //!
 //! Attacks are planned before any packet exists, so they choose their packets from this prediction.
 
-use super::{Act, Burst, DEPENDENCIES, LOAD, add_action};
+use super::{Act, Burst, add_action};
+use crate::plan::keys::program::{LOAD, LoadKeys, StoreKeys};
 use crate::plan::traffic::Sender;
 use crate::plan::{Action, Dice, Draft, Entry};
 use crate::sorted::SortedMap;
@@ -39,7 +40,7 @@ enum Period {
 
 /// Generates the bursts of `[load]` and the steady traffic of `senders`.
 pub(in crate::program) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<RouteBursts> {
-    draft.check_dependencies(DEPENDENCIES);
+    draft.check_dependencies(&[LoadKeys::PROPERTIES, StoreKeys::PROPERTIES]);
     let mut by_route = BurstsByRoute::new();
     for sender in senders {
         add_steady_traffic(draft, sender, &mut by_route);

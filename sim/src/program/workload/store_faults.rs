@@ -1,7 +1,8 @@
 //! Generates the faults of `[stores]`: bit rot, flushes that do nothing, and disks restored from a snapshot.
 
-use super::{Act, DiskRollback, STORES, add_action};
+use super::{Act, DiskRollback, add_action};
 use crate::plan::generator::adjust::LONGER_CHAOS;
+use crate::plan::keys::program::STORES;
 use crate::plan::{Death, DiskFault, DiskOperation, Draft, FaultKind, When};
 
 /// How long a node is down while its disk is restored.

@@ -1,6 +1,6 @@
-//! The scenario keys for the guard's limits, and how their values are passed to the engine.
+//! The guard's limits, and how their values are passed to the engine.
 
-use super::probes::PROBES;
+use super::keys::GUARD;
 use crate::plan::{Key, Scenario};
 use groundhog_engine::guard::limits::Limits;
 use groundhog_engine::guard::{Guard, GuardConfig, OpenError};
@@ -9,27 +9,7 @@ use groundhog_engine::host::disk::DiskPath;
 use serde::Deserialize;
 use std::num::NonZeroU64;
 
-crate::section! {
-    /// The limits of each guard.
-    LIMITS LimitKeys guard {
-        /// Maximum number of peers that a guard tracks, excluding dormant ones. It refuses further ones.
-        max_peers = 4_096, 1..=1_000_000;
-        /// Maximum number of idle peers whose counter regime a guard keeps. It evicts further ones.
-        max_dormant_peers = 16_384, 0..=1_000_000;
-        /// Age of the oldest message that a guard accepts, in milliseconds.
-        max_age_ms = 300_000, 1..=86_400_000;
-        /// How far a message's timestamp may be ahead of the receiver's clock, in milliseconds.
-        max_skew_ms = 300_000, 0..=86_400_000;
-        /// How long a guard remembers a silent peer, in milliseconds. Must exceed max_age_ms + max_skew_ms.
-        max_peer_age_ms = 3_600_000, 600_001..=604_800_000;
-        /// Sequence numbers that a sender reserves with one write.
-        lease_length = 1_000, 1..=1_000_000;
-        /// 1 commits each received message separately. With 0, concurrent messages share a commit.
-        serial_flush = 0, 0..=1;
-    }
-}
-
-/// The values of [`LIMITS`] in a plan.
+/// The guard's limits in a plan.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(default)]
 pub(super) struct GuardLimits {
@@ -47,12 +27,12 @@ impl Default for GuardLimits {
     fn default() -> Self {
         let default_of = |key: &Key| key.default.unsigned_abs();
         Self {
-            max_peers: default_of(&LIMITS.max_peers) as usize,
-            max_dormant_peers: default_of(&LIMITS.max_dormant_peers) as usize,
-            max_age_ms: default_of(&LIMITS.max_age_ms),
-            max_skew_ms: default_of(&LIMITS.max_skew_ms),
-            max_peer_age_ms: default_of(&LIMITS.max_peer_age_ms),
-            lease_length: NonZeroU64::new(default_of(&LIMITS.lease_length)).expect("the range starts at 1"),
+            max_peers: default_of(&GUARD.max_peers) as usize,
+            max_dormant_peers: default_of(&GUARD.max_dormant_peers) as usize,
+            max_age_ms: default_of(&GUARD.max_age_ms),
+            max_skew_ms: default_of(&GUARD.max_skew_ms),
+            max_peer_age_ms: default_of(&GUARD.max_peer_age_ms),
+            lease_length: NonZeroU64::new(default_of(&GUARD.lease_length)).expect("the range starts at 1"),
             serial_flush: 0,
         }
     }
@@ -113,17 +93,17 @@ pub(super) fn find_conflict(scenario: &Scenario) -> Option<(&'static str, String
     // For a key that is 0 or 1: whether any seed can switch it on.
     let may_be_set = |key: &Key| scenario.distribution(key).bounds().1 == 1;
     // A flood of probes makes so many calls that the guard cannot finish them with one commit each.
-    if may_be_set(&LIMITS.serial_flush) && may_be_set(&PROBES.probe_floods) {
+    if may_be_set(&GUARD.serial_flush) && may_be_set(&GUARD.probe_floods) {
         let remedy = "a flood needs shared commits: set guard.probe_floods to 0";
-        return Some((LIMITS.serial_flush.path, remedy.to_owned()));
+        return Some((GUARD.serial_flush.path, remedy.to_owned()));
     }
     // The peer age must exceed the sum of the other two limits.
     let worst_case = Limits {
-        max_age_ms: highest(&LIMITS.max_age_ms),
-        max_skew_ms: highest(&LIMITS.max_skew_ms),
-        max_peer_age_ms: lowest(&LIMITS.max_peer_age_ms),
+        max_age_ms: highest(&GUARD.max_age_ms),
+        max_skew_ms: highest(&GUARD.max_skew_ms),
+        max_peer_age_ms: lowest(&GUARD.max_peer_age_ms),
         ..Limits::DEFAULT
     };
     let error = worst_case.check().err()?;
-    Some((LIMITS.max_peer_age_ms.path, error.to_string()))
+    Some((GUARD.max_peer_age_ms.path, error.to_string()))
 }

@@ -1,7 +1,8 @@
 //! Measures a guard run: the peak number of peers that a node remembers, and the use of leases. The input is
 //! the events that the engine reports. The configured limits are also listed for the run's output.
 
-use super::limits::{GuardLimits, LIMITS};
+use super::keys::GUARD;
+use super::limits::GuardLimits;
 use crate::figures::ByName;
 use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::{Gauge, Instrument, Metrics};
@@ -76,13 +77,13 @@ impl Instrument for GuardInstrument {
         metrics.declare(LEASE, self.limits.lease_length.get());
         // The store has one record for each peer.
         metrics.measure_store(MEMORY_PER_PEER_BYTES);
-        metrics.limit(&LIMITS.max_peers, engine.max_peers as u64);
-        metrics.limit(&LIMITS.max_dormant_peers, self.limits.max_dormant_peers as u64);
-        metrics.limit(&LIMITS.max_age_ms, engine.max_age_ms);
-        metrics.limit(&LIMITS.max_skew_ms, engine.max_skew_ms);
-        metrics.limit(&LIMITS.max_peer_age_ms, engine.max_peer_age_ms);
-        metrics.limit(&LIMITS.lease_length, self.limits.lease_length.get());
-        metrics.limit(&LIMITS.serial_flush, self.limits.serial_flush.into());
+        metrics.limit(&GUARD.max_peers, engine.max_peers as u64);
+        metrics.limit(&GUARD.max_dormant_peers, self.limits.max_dormant_peers as u64);
+        metrics.limit(&GUARD.max_age_ms, engine.max_age_ms);
+        metrics.limit(&GUARD.max_skew_ms, engine.max_skew_ms);
+        metrics.limit(&GUARD.max_peer_age_ms, engine.max_peer_age_ms);
+        metrics.limit(&GUARD.lease_length, self.limits.lease_length.get());
+        metrics.limit(&GUARD.serial_flush, self.limits.serial_flush.into());
     }
 
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {

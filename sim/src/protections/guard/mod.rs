@@ -1,7 +1,7 @@
 //! Simulates the guard. Nodes number and sign their messages, and refuse those that they have accepted
 //! before.
 //!
-//! This file declares the scenario keys and implements `Program`. `node` is the code that each node runs,
+//! This file implements `Program`. `node` is the code that each node runs,
 //! `probes` adds edge-case calls, and `invariants` checks the results. `docs/guard.md` describes the
 //! protection.
 
@@ -9,6 +9,7 @@ mod calls;
 mod format;
 mod inherited;
 mod invariants;
+pub(crate) mod keys;
 mod limits;
 mod metrics;
 mod node;
@@ -18,9 +19,11 @@ mod tampering;
 
 pub use observed::Observed;
 
+#[doc(hidden)]
+pub use crate::compat::keys::guard::*;
+
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
-use crate::plan::generator::clocks::TOLERANCE_MS;
 use crate::program::has_replays;
 use crate::program::prelude::*;
 use crate::program::settle_time;
@@ -29,34 +32,6 @@ use bytes::Bytes;
 use format::{CURRENT_VERSION, LEGACY_VERSION};
 use serde::Deserialize;
 use tampering::Tampering;
-
-crate::section! {
-    /// The behaviour of guard nodes.
-    GUARD Keys guard {
-        /// Number of times that a node sends each message.
-        copies = 1, 1..=1_000;
-        /// Delay before a node resends a message, in milliseconds.
-        again_ms = 2_000, 1..=604_800_000;
-        /// Maximum difference between any two clocks, in milliseconds.
-        clock_tolerance_ms = 1_000, TOLERANCE_MS;
-        /// Maximum number of boots in which a node runs a legacy release, whose counter restarts at each boot.
-        earlier_lives = 0, 0..=10;
-        /// If 1, connections advertise whether the sender's counter is durable, and guards check it.
-        asks_for_counter = 0, 0..=1;
-    }
-}
-
-crate::section! {
-    /// Invalid and unusual input for each guard.
-    INPUTS InputKeys guard {
-        /// Attackers tamper with their replays of every Nth message of a burst; 0 disables this. They change a signed field or the sender, or use a loopback connection.
-        tampered_every = 0, 0..=1_000;
-        /// Each store starts with random records of the first N nodes, in several spellings and versions.
-        inherited_peers = 0, 0..=16;
-        /// If 1, each node first boots with too short a max_peer_age_ms, which its guard must reject.
-        misconfigured_boot = 0, 0..=1;
-    }
-}
 
 /// The values of the `[guard]` keys in a plan. Fields with a default belong to the optional sections.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
@@ -138,9 +113,9 @@ pub struct Guard;
 
 impl Program for Guard {
     const ID: &'static str = "guard";
-    const SECTIONS: &'static [Section] = &[Keys::SECTION];
+    const SECTIONS: &'static [Section] = &[keys::GuardKeys::SECTION.before(&keys::GUARD.max_peers)];
     const OPTIONAL_SECTIONS: &'static [Section] =
-        &[limits::LimitKeys::SECTION, InputKeys::SECTION, probes::ProbeKeys::SECTION];
+        &[keys::GuardKeys::SECTION.starting_at(&keys::GUARD.max_peers)];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const RELEASES_RESOURCES: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
@@ -169,11 +144,11 @@ impl Program for Guard {
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         let mut unused = Vec::new();
-        if scenario.distribution(&GUARD.copies).bounds() == (1, 1) {
-            unused.push((GUARD.again_ms.path, "raise guard.copies"));
+        if scenario.distribution(&keys::GUARD.copies).bounds() == (1, 1) {
+            unused.push((keys::GUARD.again_ms.path, "raise guard.copies"));
         }
         if !has_replays(scenario) {
-            unused.push((INPUTS.tampered_every.path, "set load.replays"));
+            unused.push((keys::GUARD.tampered_every.path, "set load.replays"));
         }
         unused
     }

@@ -1,9 +1,7 @@
 //! Faults of a device's application and connections, which the simulated network cannot cause.
 //!
-//! This file declares their scenario keys. A device asks its [`FaultInjector`] at each send, write and
-//! receipt whether one occurs.
+//! A device asks its [`FaultInjector`] at each send, write and receipt whether one occurs.
 
-use crate::plan::scenario::PER_MILLE;
 use crate::program::Peer;
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -13,25 +11,7 @@ use serde::Deserialize;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-crate::section! {
-    /// Faults of a device's application and connections.
-    FAULTS FaultKeys receipts {
-        /// Share of sends that the application cancels unless they complete by a random deadline, per 1,000.
-        cancelled_per_mille = 0, PER_MILLE;
-        /// Share of sends that the application repeats while they wait for a receipt, per 1,000.
-        repeated_per_mille = 0, PER_MILLE;
-        /// Share of writes to a connection that fail, per 1,000. Half return an error and half never complete.
-        failed_writes_per_mille = 0, PER_MILLE;
-        /// Share of receipts that are preceded by a truncated or padded copy, per 1,000.
-        malformed_per_mille = 0, PER_MILLE;
-        /// Edge-case frames and sends that node 1 passes to an extra engine after each boot.
-        probes = 0, 0..=10_000;
-        /// If 1, node 1 then pushes that engine past each of the default limits.
-        probe_floods = 0, 0..=1;
-    }
-}
-
-/// The values of [`FAULTS`] in a plan.
+/// The values of the fault keys in a plan.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Faults {

@@ -3,9 +3,9 @@
 //! The engine does not report the size of most of its tables, so the instrument derives them from the
 //! engine's events.
 
+use super::Config;
 use super::invariants::note;
-use super::timing::TIMING;
-use super::{Config, RECEIPTS};
+use super::keys::RECEIPTS;
 use crate::figures::ByName;
 use crate::metrics::token_bucket::TokenBucket;
 use crate::metrics::{Gauge, Instrument, Metrics};
@@ -105,7 +105,7 @@ impl Instrument for ReceiptsInstrument {
             (WAITS, &RECEIPTS.waits, waits as u64),
             (SEEN_TABLE, &RECEIPTS.seen_capacity, seen_capacity.get() as u64),
             (DEFERRED, &RECEIPTS.deferred_capacity, deferred_capacity as u64),
-            (INTRODUCTIONS, &TIMING.introduction_burst, timing.introduction_burst.get().into()),
+            (INTRODUCTIONS, &RECEIPTS.introduction_burst, timing.introduction_burst.get().into()),
         ] {
             metrics.declare(gauge, limit);
             metrics.limit(key, limit);
@@ -116,11 +116,11 @@ impl Instrument for ReceiptsInstrument {
         }
         metrics.limit(&RECEIPTS.handlers, handlers.into());
         metrics.limit(&RECEIPTS.introductions_per_s, introductions_per_s.get().into());
-        metrics.limit(&TIMING.attempts, timing.attempts.get().into());
-        metrics.limit(&TIMING.introduction_window_ms, timing.introduction_window_ms);
-        metrics.limit(&TIMING.ordinary_window_ms, timing.ordinary_window_ms);
-        metrics.limit(&TIMING.deferred_ceiling_ms, timing.deferred_ceiling_ms);
-        metrics.limit(&TIMING.receipt_after_handler, timing.is_receipt_after_handler().into());
+        metrics.limit(&RECEIPTS.attempts, timing.attempts.get().into());
+        metrics.limit(&RECEIPTS.introduction_window_ms, timing.introduction_window_ms);
+        metrics.limit(&RECEIPTS.ordinary_window_ms, timing.ordinary_window_ms);
+        metrics.limit(&RECEIPTS.deferred_ceiling_ms, timing.deferred_ceiling_ms);
+        metrics.limit(&RECEIPTS.receipt_after_handler, timing.is_receipt_after_handler().into());
     }
 
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {

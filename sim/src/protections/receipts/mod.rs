@@ -1,56 +1,30 @@
 //! Simulates receipts, in which a device acknowledges each message and then handles it. See
 //! `docs/receipts.md`.
 //!
-//! This file declares the main scenario keys, turns them into the engine's configuration, and implements
+//! This file turns the scenario keys into the engine's configuration, and implements
 //! [`Program`]. The `node` module runs a device, `invariants` checks it, and `probes` tests an extra engine
 //! with edge cases.
 
 mod calls;
 mod faults;
 mod invariants;
+pub(crate) mod keys;
 mod metrics;
 mod node;
 mod probes;
 mod timing;
 mod wire;
 
+#[doc(hidden)]
+pub use crate::compat::keys::receipts::*;
+
 use crate::metrics::Instrument;
-use crate::plan::scenario::{PER_MILLE, TIME_MS};
 use crate::plan::{Key, Scenario};
 use crate::program::WITHHELD;
 use crate::program::prelude::*;
 use groundhog_engine::receipts::ReceiptsConfig;
 use serde::Deserialize;
 use std::num::{NonZeroU32, NonZeroUsize};
-use timing::TIMING;
-
-crate::section! {
-    /// The behaviour and limits of devices that exchange receipts.
-    RECEIPTS Keys receipts {
-        /// Running time of a message's handler, in milliseconds.
-        handler_ms = 0, TIME_MS;
-        /// Maximum number of concurrent handlers per node; 0 is unlimited.
-        handlers = 0, 0..=1_000_000;
-        /// Share of handlers that fail, per 1,000. The same share of audit writes fails.
-        failing_per_mille = 0, PER_MILLE;
-        /// Share of handlers that never finish, per 1,000. Applies only if receipts.handlers is 0.
-        hanging_per_mille = 0, PER_MILLE;
-        /// Share of messages that open an introduction, per 1,000.
-        openings_per_mille = 0, PER_MILLE;
-        /// Share of ordinary messages, per 1,000. Messages that are neither openings nor ordinary are introduction replies.
-        ordinary_per_mille = 0, PER_MILLE;
-        /// Number of nodes, starting at node 0, that cannot read receipts.
-        mobile_nodes = 0, 0..=65_536;
-        /// Maximum number of sends per node that are waiting for a receipt.
-        waits = 256, 1..=1_000_000;
-        /// Maximum number of attempts in a node's seen table.
-        seen_capacity = 1_024, 1..=1_000_000;
-        /// Maximum number of messages that a node defers until their senders are introduced.
-        deferred_capacity = 64, 0..=1_000_000;
-        /// Introductions that a node accepts per second, from all senders together.
-        introductions_per_s = 8, 1..=1_000_000;
-    }
-}
 
 /// The values of the `[receipts]` keys in a plan, including those that `timing` and `faults` declare.
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -91,28 +65,28 @@ impl Config {
         let mut engine_config = ReceiptsConfig { bugs, ..ReceiptsConfig::default() };
         let differs_from_default = |key: &Key, value: u64| value != key.default.unsigned_abs();
         let timing = self.timing;
-        if differs_from_default(&RECEIPTS.waits, self.waits as u64) {
+        if differs_from_default(&keys::RECEIPTS.waits, self.waits as u64) {
             engine_config.waits = self.waits;
         }
-        if differs_from_default(&RECEIPTS.seen_capacity, self.seen_capacity.get() as u64) {
+        if differs_from_default(&keys::RECEIPTS.seen_capacity, self.seen_capacity.get() as u64) {
             engine_config.seen_capacity = self.seen_capacity;
         }
-        if differs_from_default(&RECEIPTS.deferred_capacity, self.deferred_capacity as u64) {
+        if differs_from_default(&keys::RECEIPTS.deferred_capacity, self.deferred_capacity as u64) {
             engine_config.deferred_capacity = self.deferred_capacity;
         }
-        if differs_from_default(&RECEIPTS.introductions_per_s, self.introductions_per_s.get().into()) {
+        if differs_from_default(&keys::RECEIPTS.introductions_per_s, self.introductions_per_s.get().into()) {
             engine_config.introductions_per_s = self.introductions_per_s;
         }
-        if differs_from_default(&TIMING.introduction_window_ms, timing.introduction_window_ms) {
+        if differs_from_default(&keys::RECEIPTS.introduction_window_ms, timing.introduction_window_ms) {
             engine_config.introduction_window_ms = timing.introduction_window_ms;
         }
-        if differs_from_default(&TIMING.ordinary_window_ms, timing.ordinary_window_ms) {
+        if differs_from_default(&keys::RECEIPTS.ordinary_window_ms, timing.ordinary_window_ms) {
             engine_config.ordinary_window_ms = timing.ordinary_window_ms;
         }
-        if differs_from_default(&TIMING.introduction_burst, timing.introduction_burst.get().into()) {
+        if differs_from_default(&keys::RECEIPTS.introduction_burst, timing.introduction_burst.get().into()) {
             engine_config.introduction_burst = timing.introduction_burst;
         }
-        if differs_from_default(&TIMING.deferred_ceiling_ms, timing.deferred_ceiling_ms) {
+        if differs_from_default(&keys::RECEIPTS.deferred_ceiling_ms, timing.deferred_ceiling_ms) {
             engine_config.deferred_ceiling_ms = timing.deferred_ceiling_ms;
         }
         // 0 means unlimited, which keeps the engine's default.
@@ -131,8 +105,10 @@ pub struct Receipts;
 
 impl Program for Receipts {
     const ID: &'static str = "receipts";
-    const SECTIONS: &'static [Section] = &[Keys::SECTION];
-    const OPTIONAL_SECTIONS: &'static [Section] = &[timing::TimingKeys::SECTION, faults::FaultKeys::SECTION];
+    const SECTIONS: &'static [Section] =
+        &[keys::ReceiptKeys::SECTION.before(&keys::RECEIPTS.introduction_window_ms)];
+    const OPTIONAL_SECTIONS: &'static [Section] =
+        &[keys::ReceiptKeys::SECTION.starting_at(&keys::RECEIPTS.introduction_window_ms)];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const RELEASES_RESOURCES: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
@@ -158,11 +134,11 @@ impl Program for Receipts {
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         // Handlers hang only in runs that do not limit them.
-        let (fewest_handlers, _) = scenario.distribution(&RECEIPTS.handlers).bounds();
+        let (fewest_handlers, _) = scenario.distribution(&keys::RECEIPTS.handlers).bounds();
         if fewest_handlers == 0 {
             return Vec::new();
         }
-        vec![(RECEIPTS.hanging_per_mille.path, "set receipts.handlers to 0")]
+        vec![(keys::RECEIPTS.hanging_per_mille.path, "set receipts.handlers to 0")]
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

@@ -1,32 +1,13 @@
-//! The scenario keys for when receipts are sent and how long devices wait, and their values in a plan.
+//! When receipts are sent, and how long devices wait.
 
+use super::keys::RECEIPTS;
 use crate::plan::Key;
 use groundhog_engine::receipts::Kind;
 use serde::Deserialize;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-crate::section! {
-    /// When receipts are sent, and how long devices wait.
-    TIMING TimingKeys receipts {
-        /// How long the sender of an introduction waits for the receipt of one attempt, in milliseconds.
-        introduction_window_ms = 10_000, 1_000..=600_000;
-        /// How long the sender of an ordinary message waits for the receipt of one attempt, in milliseconds.
-        ordinary_window_ms = 5_000, 1_000..=600_000;
-        /// Attempts per send. The second follows 2 s after the first window closes, and each later one after 5 s.
-        attempts = 3, 1..=16;
-        /// Introductions that a node accepts at once after a pause.
-        introduction_burst = 32, 1..=1_000_000;
-        /// How long a node holds a message whose sender is not introduced yet, in milliseconds.
-        deferred_ceiling_ms = 60_000, 0..=600_000;
-        /// 1 sends the receipt when the handler has finished. With 0, it is sent before the handler starts.
-        receipt_after_handler = 0, 0..=1;
-        /// 1 if all nodes were introduced to each other before the run, so that no ordinary message is deferred.
-        introduced = 0, 0..=1;
-    }
-}
-
-/// The values of [`TIMING`] in a plan.
+/// The values of the timing keys in a plan.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(default)]
 pub(super) struct Timing {
@@ -44,14 +25,14 @@ pub(super) struct Timing {
 impl Default for Timing {
     fn default() -> Self {
         let default_of = |key: &Key| key.default.unsigned_abs();
-        let attempts = NonZeroU32::new(default_of(&TIMING.attempts) as u32);
-        let burst = NonZeroU32::new(default_of(&TIMING.introduction_burst) as u32);
+        let attempts = NonZeroU32::new(default_of(&RECEIPTS.attempts) as u32);
+        let burst = NonZeroU32::new(default_of(&RECEIPTS.introduction_burst) as u32);
         Self {
-            introduction_window_ms: default_of(&TIMING.introduction_window_ms),
-            ordinary_window_ms: default_of(&TIMING.ordinary_window_ms),
+            introduction_window_ms: default_of(&RECEIPTS.introduction_window_ms),
+            ordinary_window_ms: default_of(&RECEIPTS.ordinary_window_ms),
             attempts: attempts.expect("the range starts at 1"),
             introduction_burst: burst.expect("the range starts at 1"),
-            deferred_ceiling_ms: default_of(&TIMING.deferred_ceiling_ms),
+            deferred_ceiling_ms: default_of(&RECEIPTS.deferred_ceiling_ms),
             receipt_after_handler: 0,
             introduced: 0,
         }

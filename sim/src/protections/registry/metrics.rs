@@ -1,7 +1,8 @@
 //! Measures the peak number of ids in each node's registry from the engine's reports, and lists the
 //! configured limits beside their production defaults for the report.
 
-use super::{Config, REGISTRY};
+use super::Config;
+use super::keys::REGISTRY;
 use crate::ledger::event::Event;
 use crate::metrics::{Gauge, Instrument, Metrics};
 use groundhog_engine::registry::events::RegistryEvent;

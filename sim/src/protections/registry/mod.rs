@@ -1,21 +1,24 @@
 //! Simulates the registry. Each node is a server with one registry, and a client of the nodes that it is
 //! linked to.
 //!
-//! This file declares the scenario keys and implements `Program`. `node` is the code that each node runs,
+//! This file implements `Program`. `node` is the code that each node runs,
 //! `probes` adds edge-case calls, and `invariants` checks the results. `docs/registry.md` describes the
 //! protection.
 
 mod calls;
 mod invariants;
+pub(crate) mod keys;
 mod metrics;
 mod node;
 mod probes;
 
 pub use node::observed::Observed;
 
+#[doc(hidden)]
+pub use crate::compat::keys::registry::*;
+
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
-use crate::plan::generator::clocks::TOLERANCE_MS;
 use crate::program::prelude::*;
 use crate::protections::probes::PROBER;
 use calls::ProbedRegistry;
@@ -23,50 +26,6 @@ use node::client::Client;
 use node::server::Server;
 use serde::Deserialize;
 use std::sync::Arc;
-
-crate::section! {
-    /// Each node's registry and its clients.
-    REGISTRY Keys registry {
-        /// Maximum number of ids in a registry. 0 means 10,000; a negative value refuses every message.
-        max_entries = 0, -1..=100_000_000;
-        /// Maximum remaining lifetime of an accepted message, in seconds. 0 means 1,800.
-        max_lifetime_s = 0, 0..=1_000_000;
-        /// Policy for the ids of rejected messages: 0 keeps them, 1 releases them, 2 runs both policies side by side.
-        when_rejected = 0, 0..=2;
-        /// How long messages are valid, in seconds.
-        valid_for_s = 60, 0..=1_000_000;
-        /// Connections over which a client submits each message at the same time.
-        connections = 1, 1..=64;
-        /// Maximum number of submissions per message. A client retries after a timeout or a temporary refusal.
-        tries = 3, 1..=1_000;
-        /// How long a client waits before it submits a message again, in milliseconds.
-        again_ms = 200, 1..=604_800_000;
-        /// Number of duplicates that a client submits 500 ms apart, starting in a message's last valid second.
-        late_copies = 0, 0..=1_000;
-        /// Share of messages that are overtaken by a forged copy, per 1,000.
-        forged_per_mille = 0, 0..=1_000;
-        /// Messages that a client signs before it changes to its next certificate; 0 never changes it.
-        certificate_messages = 1_000, 0..=1_000_000;
-        /// Maximum time to authenticate a message, in milliseconds.
-        authentication_ms = 0, 0..=604_800_000;
-        /// Maximum running time of a message's handler, in milliseconds.
-        handler_ms = 10, 0..=604_800_000;
-        /// Share of messages that the handler rejects once or twice before accepting them, per 1,000.
-        rejected_per_mille = 0, 0..=1_000;
-        /// Share of rejecting handlers that panic instead, per 1,000.
-        panics_per_mille = 0, 0..=1_000;
-        /// Maximum difference between any two clocks, in milliseconds.
-        clock_tolerance_ms = 1_000, TOLERANCE_MS;
-    }
-}
-
-crate::section! {
-    /// Faults of the registry's caller.
-    FAULTS FaultKeys registry {
-        /// Share of submissions that the server cancels while their handler runs, per 1,000.
-        cancelled_per_mille = 0, 0..=1_000;
-    }
-}
 
 /// The specified defaults. They are repeated here so that the invariants notice a change in the engine.
 const SPECIFIED_ENTRIES: usize = 10_000;
@@ -138,8 +97,10 @@ pub struct Registry;
 
 impl Program for Registry {
     const ID: &'static str = "registry";
-    const SECTIONS: &'static [Section] = &[Keys::SECTION];
-    const OPTIONAL_SECTIONS: &'static [Section] = &[FaultKeys::SECTION, probes::ProbeKeys::SECTION];
+    const SECTIONS: &'static [Section] =
+        &[keys::RegistryKeys::SECTION.before(&keys::REGISTRY.cancelled_per_mille)];
+    const OPTIONAL_SECTIONS: &'static [Section] =
+        &[keys::RegistryKeys::SECTION.starting_at(&keys::REGISTRY.cancelled_per_mille)];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const RELEASES_RESOURCES: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
@@ -166,11 +127,11 @@ impl Program for Registry {
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         let mut unused = Vec::new();
-        if scenario.distribution(&REGISTRY.tries).bounds() == (1, 1) {
-            unused.push((REGISTRY.again_ms.path, "raise registry.tries"));
+        if scenario.distribution(&keys::REGISTRY.tries).bounds() == (1, 1) {
+            unused.push((keys::REGISTRY.again_ms.path, "raise registry.tries"));
         }
-        if scenario.distribution(&REGISTRY.rejected_per_mille).bounds() == (0, 0) {
-            unused.push((REGISTRY.panics_per_mille.path, "set registry.rejected_per_mille"));
+        if scenario.distribution(&keys::REGISTRY.rejected_per_mille).bounds() == (0, 0) {
+            unused.push((keys::REGISTRY.panics_per_mille.path, "set registry.rejected_per_mille"));
         }
         unused
     }

@@ -15,16 +15,6 @@ use prober::Prober;
 use std::time::Duration;
 use target::Target;
 
-crate::section! {
-    /// Direct calls to extra registries.
-    PROBES ProbeKeys registry {
-        /// Edge-case submissions that node 1 makes to extra registries after each boot.
-        probes = 0, 0..=10_000;
-        /// If 1, node 1 then fills an extra registry of the default size.
-        probe_floods = 0, 0..=1;
-    }
-}
-
 const PROBES_PER_REGISTRY: u32 = 60;
 
 /// One registry in this many has the engine's default configuration.

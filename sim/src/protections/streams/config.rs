@@ -1,5 +1,5 @@
-//! The limits of the streams engines in a run: the `[config]` scenario keys, and the plan's `config` that is
-//! sampled from them.
+//! The limits of the streams engines in a run: the plan's `config`, which is sampled from the `[config]`
+//! scenario keys.
 //!
 //! [`Config`] is part of a released API and cannot gain fields, so settings that were added later are in the
 //! `options` module.
@@ -11,11 +11,8 @@ pub(super) use options::{nodes_without_store, read_tuning, to_plan_entry};
 use super::model::specified;
 use super::workload::{link_features, mail};
 use super::{LinksPlan, MailPlan};
-use crate::plan::generator::clocks::TOLERANCE_MS;
-use crate::plan::scenario::COUNT;
+use crate::plan::keys::streams::CONFIG;
 use crate::plan::{Draft, is_default};
-use crate::section;
-use groundhog_engine::streams::lanes::MAX_LANE_WINDOW;
 use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig, ZeroLimit};
 use groundhog_engine::streams::slots::SlotLimits;
 use serde::{Deserialize, Serialize};
@@ -105,60 +102,6 @@ impl Quota {
         let quota_per_class = LaneQuota { messages_per_s, message_burst, bytes_per_s, byte_burst, records };
         const CLASS_COUNT: usize = 4;
         QuotaConfig::new([quota_per_class; CLASS_COUNT])
-    }
-}
-
-section! {
-    /// The limits of the streams engine.
-    CONFIG ConfigKeys config {
-        /// Id of the network.
-        network_id = 1, 0..=4_294_967_295;
-        /// Maximum number of streams in each of the sender and receiver tables.
-        stream_capacity = 16_384, 1..=16_384;
-        /// Maximum size of the record store, in bytes.
-        store_budget_bytes = 41_943_040, 1_024..=1_099_511_627_776;
-        /// Lifetime of a delegation in milliseconds.
-        delegation_lifetime_ms = 2_592_000_000, 1..=31_536_000_000;
-        /// Lifetime of a transaction in milliseconds.
-        transaction_lifetime_ms = 600_000, 1..=6_000_000;
-        /// Maximum difference between any two clocks, in milliseconds.
-        clock_tolerance_ms = 3_000, TOLERANCE_MS;
-        /// Messages of each class that an origin may send per second; 0 for no quota at all.
-        quota_messages_per_s = 0, COUNT;
-        /// Messages that an origin may send at once after a pause.
-        quota_message_burst = 32, 1..=1_000_000;
-        /// Bytes of data that an origin may send per second.
-        quota_bytes_per_s = 4_194_304, 1..=1_099_511_627_776;
-        /// Bytes of data that an origin may send at once after a pause.
-        quota_byte_burst = 67_108_864, 1..=1_099_511_627_776;
-        /// Maximum number of origins per class whose quotas are tracked.
-        quota_records = 1_024, 1..=1_000_000;
-        /// Connection slots of a node; 0 to compute them from its successors.
-        slots = 0, 0..=10_000;
-        /// Successor list length from which the default number of slots is computed.
-        successors = 3, 0..=255;
-        /// The floor: the number of streams guaranteed to each slot.
-        slot_floor = 32, 0..=16_384;
-        /// The pool: the number of streams that all slots together may have above their floors.
-        slot_pool = 3_328, 0..=16_384;
-        /// Maximum number of streams introduced by mail from the node's relay inbox.
-        inbox_share = 768, 0..=16_384;
-        /// Maximum number of streams introduced by out-of-band signalling.
-        self_share = 1_024, 0..=16_384;
-        /// Sequence numbers that a sender reserves with one write, and that one crash may skip.
-        lease_length = 64, 1..=1_000_000;
-        /// Mails that a node keeps in custody until its application takes them. One stream has at most 64 of them.
-        custody_entries = 64, 1..=4_096;
-        /// Nodes that run without a store, and therefore refuse to send or admit anything.
-        nodes_without_store = 0, COUNT;
-    }
-}
-
-section! {
-    /// The limits of lanes.
-    LANES LaneKeys config {
-        /// Transfers in flight per lane. A lane's receive credit is twice as many frames.
-        lane_window = 8, 1..=MAX_LANE_WINDOW as i64;
     }
 }
 

@@ -42,9 +42,8 @@ use self::workload::fault::ParsedFault;
 use self::workload::hostile::HostileBurst;
 use crate::plan::fault::check_fault_kind;
 use crate::plan::scenario::merge_sections;
-use crate::plan::series::FIT_SECTION;
 use crate::plan::series::keys::with_series_keys;
-use crate::plan::{Entry, Fault, FaultKind, PlanError, generator};
+use crate::plan::{Entry, Fault, FaultKind, PlanError, keys};
 use crate::protection::Vocabulary;
 use crate::recovery::{READY, RESOURCES};
 use crate::sorted::SortedMap;
@@ -65,29 +64,24 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     // The sections of a scenario file. Those with faults or bursts also get the common series keys:
     // `period_ms`, `target` and `arrivals`.
     sections: merge_sections(with_series_keys(&[
-        generator::Time::SECTION,
-        FIT_SECTION,
-        generator::machines::Machines::SECTION,
-        config::ConfigKeys::SECTION,
-        config::LaneKeys::SECTION,
-        generator::links::Links::SECTION,
-        workload::load::Load::SECTION,
-        generator::crashes::Crashes::SECTION,
-        generator::disks::Disks::SECTION,
-        generator::links::Network::SECTION,
-        workload::overtaking::Scenes::SECTION,
-        workload::fault::Handlers::SECTION,
-        generator::clocks::Clocks::SECTION,
-        workload::link_features::Peers::SECTION,
-        workload::hostile::HostileKeys::SECTION,
-        workload::adversaries::Adversaries::SECTION,
-        workload::flood_episodes::EpisodeKeys::SECTION,
-        workload::ring::Ring::SECTION,
-        workload::mail::Mail::SECTION,
-        workload::lost_mail::LostMailKeys::SECTION,
-        workload::store_acts::Store::SECTION,
-        crate::plan::traffic::SECTION,
-        workload::steady::RelayKeys::SECTION,
+        keys::TimeKeys::SECTION,
+        keys::MachineKeys::SECTION,
+        keys::streams::ConfigKeys::SECTION,
+        keys::LinkKeys::SECTION,
+        keys::streams::LoadKeys::SECTION,
+        keys::CrashKeys::SECTION,
+        keys::DiskKeys::SECTION,
+        keys::NetworkKeys::SECTION,
+        keys::streams::SceneKeys::SECTION,
+        keys::streams::HandlerKeys::SECTION,
+        keys::ClockKeys::SECTION,
+        keys::streams::PeerKeys::SECTION,
+        keys::streams::AdversaryKeys::SECTION,
+        keys::streams::RingKeys::SECTION,
+        keys::streams::MailKeys::SECTION,
+        keys::streams::StoreKeys::SECTION,
+        keys::TrafficKeys::SECTION,
+        keys::streams::RelayKeys::SECTION,
     ])),
     // For the shrinker: the JSON fields that hold a node, and those that hold a point in time.
     nodes: &["node", "to", "via", "origin", "destination", "peer", "of", "outside"],

@@ -17,12 +17,13 @@ use crate::support::sizing::axis::Axis;
 use crate::support::sizing::requirement::Requirement;
 use crate::support::sizing::search::{Options, PRECISION_PERCENT, Phase};
 use crate::support::target::Target;
+use groundhog_sim::plan::keys::program::GUARANTEE;
 use groundhog_sim::plan::{Draw, Scenario};
 use groundhog_sim::program::REFUSED_NEW;
 use question::combined_question;
 
 /// The key that bounds the share of new messages that a protection may refuse.
-const REFUSAL_BOUND: &str = "guarantee.max_refused_percent";
+const REFUSAL_BOUND: &str = GUARANTEE.max_refused_percent.path;
 
 /// The values to try. A scenario stores each value as an integer, without the unit that it was written with.
 pub enum Values {

@@ -3,8 +3,8 @@
 //!
 //! Each fault takes its error from the node's `Allowance`, and is reduced if too little is left.
 
-use super::CLOCKS;
 use super::allowance::Allowance;
+use crate::plan::keys::CLOCKS;
 use crate::plan::{ClockFault, Death, Dice, Draft, FaultKind, Key, Span, When};
 use crate::units::NodeId;
 

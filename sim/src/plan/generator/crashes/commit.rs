@@ -2,8 +2,9 @@
 //!
 //! These crashes strike the hubs.
 
-use super::{Awaited, CRASHES, sample_operation};
+use super::{Awaited, sample_operation};
 use crate::plan::crash_model::Point;
+use crate::plan::keys::CRASHES;
 use crate::plan::{Death, Dice, Draft, Table};
 use crate::units::NodeId;
 use groundhog_engine::host::observe::Step;

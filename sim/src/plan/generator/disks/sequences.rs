@@ -3,8 +3,8 @@
 //!
 //! Both strike a hub, and start at a wave.
 
-use super::DISKS;
 use crate::plan::generator::{Draft, Hub, Span};
+use crate::plan::keys::DISKS;
 use crate::plan::{Death, Dice, DiskFault, DiskOperation, FaultKind, When};
 use crate::units::NodeId;
 

@@ -32,16 +32,6 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
-crate::section! {
-    /// Direct calls to the guard.
-    PROBES ProbeKeys guard {
-        /// Calls with edge-case input that node 1 makes to its guard after each boot.
-        probes = 0, 0..=10_000;
-        /// If 1, node 1 fills a filter, a peer table and a reputation table of the default sizes after each boot.
-        probe_floods = 0, 0..=1;
-    }
-}
-
 /// The most messages that one probe delivers at once.
 pub(super) const MAX_CONCURRENT: u64 = 4;
 

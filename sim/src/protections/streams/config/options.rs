@@ -1,7 +1,7 @@
 //! The settings of streams that were added after `Config` was released. A plan stores them under
 //! `config.options`.
 
-use super::{CONFIG, Config, LANES};
+use super::{CONFIG, Config};
 use crate::plan::check::ensure_in_range;
 use crate::plan::generator::adjust::MORE_NODES;
 use crate::plan::{Draft, Entry, Key, Plan, PlanError};
@@ -52,7 +52,7 @@ pub fn to_plan_entry(draft: &Draft, config: &Config) -> Entry {
             .expect("its range excludes 0"),
         custody_entries: NonZero::new(draft.roll(&CONFIG.custody_entries, &mut dice))
             .expect("its range excludes 0"),
-        lane_window: NonZero::new(draft.roll(&LANES.lane_window, &mut dice)).expect("its range excludes 0"),
+        lane_window: NonZero::new(draft.roll(&CONFIG.lane_window, &mut dice)).expect("its range excludes 0"),
         nodes_without_store: pick_nodes_without_store(draft),
     };
     let entry = Entry::of(config);
@@ -80,7 +80,7 @@ pub fn read_tuning(plan: &Plan) -> Result<Tuning, PlanError> {
     let check_range = |key: &Key, value| ensure_in_range(key.path, value, 1, key.range.end().unsigned_abs());
     check_range(&CONFIG.lease_length, lease_length.get())?;
     check_range(&CONFIG.custody_entries, custody_entries.get() as u64)?;
-    check_range(&LANES.lane_window, lane_window.get())?;
+    check_range(&CONFIG.lane_window, lane_window.get())?;
     let mut tuning = Tuning::default();
     tuning.lane_window = lane_window;
     tuning.lease_length = lease_length;

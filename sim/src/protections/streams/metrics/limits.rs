@@ -4,10 +4,8 @@
 //! `Metrics::limit_against`, whose last argument is the production value.
 
 use crate::metrics::Metrics;
+use crate::plan::keys::streams::{CONFIG, MAIL, PEERS};
 use crate::protections::streams::Config;
-use crate::protections::streams::config::{CONFIG, LANES};
-use crate::protections::streams::workload::link_features::PEERS;
-use crate::protections::streams::workload::mail::MAIL;
 use groundhog_engine::streams::quota::LaneQuota;
 use groundhog_engine::streams::{RELAY_INBOX_MAX_MS, Tuning};
 
@@ -23,7 +21,7 @@ pub(super) fn declare(config: &Config, tuning: &Tuning, metrics: &mut Metrics) {
     metrics.limit(&CONFIG.slot_pool, slots.pool.into());
     metrics.limit(&CONFIG.inbox_share, slots.inbox.into());
     metrics.limit(&CONFIG.self_share, slots.self_share.into());
-    metrics.limit(&LANES.lane_window, tuning.lane_window.get());
+    metrics.limit(&CONFIG.lane_window, tuning.lane_window.get());
     metrics.limit(&CONFIG.lease_length, tuning.lease_length.get());
     metrics.limit(&CONFIG.custody_entries, tuning.custody_entries.get() as u64);
     let rate = config.quota.map_or(0, |quota| quota.messages_per_s);

@@ -1,65 +1,13 @@
-//! Declares the `[adversaries]` keys, and generates replays, reconnections and restored backups. `flooders`
+//! Generates the replays, reconnections and restored backups of the `[adversaries]` section. `flooders`
 //! and `second_runtimes` generate the other attacks of this section.
 //!
 //! All attacks strike in the fault period: at a random time, or at `dice.aim` if the scenario has steady
 //! traffic.
 
 use super::draft::prelude::*;
-use crate::plan::generator::crashes::CRASHES;
+use crate::plan::keys::CRASHES;
+use crate::plan::keys::streams::ADVERSARIES;
 use crate::sorted::SortedMap;
-
-section! {
-    /// Attackers, who record every frame.
-    ADVERSARIES Adversaries adversaries {
-        /// Number of recorded frames that an attacker replays.
-        replays = 0, COUNT => "replays" x 3 "Recorded frames that an attacker sends again.";
-        /// Share of replays that use another lane, per 1,000.
-        other_lane_per_mille = 200, PER_MILLE;
-        /// Share of replays that are readdressed to another node in the unsigned header, per 1,000.
-        readdressed_per_mille = 0, PER_MILLE;
-        /// Attackers that each flood one node with transactions from new accounts.
-        parties = 0, 0..=64;
-        /// Nodes of the first attacker, each with a connection to its victim.
-        party_slots = 1, 1..=1_000;
-        /// Factor by which each further attacker has more nodes than the previous one.
-        party_factor = 8, 1..=64;
-        /// New accounts per attacker node.
-        flood_keys = 100, 0..=100_000
-            => "origin-floods" x 3 "New accounts with which an attacker floods a node." with parties;
-        /// Interval between the transactions of one attacker node, in microseconds.
-        flood_every_us = 1_000, TIME_US;
-        /// Number of waves in a flood.
-        flood_waves = 1, 1..=100;
-        /// Interval between flood waves, in milliseconds.
-        flood_wave_ms = 5_000, TIME_MS;
-        /// Share of attacker nodes that send through an honest neighbour of their victim, per 1,000.
-        flood_relayed_per_mille = 0, PER_MILLE;
-        /// Share of flood accounts that send a second transaction through an honest neighbour of their victim, per 1,000.
-        flood_again_per_mille = 0, PER_MILLE;
-        /// Share of floods in the application class, whose streams expire only after seven days, per 1,000.
-        flood_application_per_mille = 0, PER_MILLE;
-        /// How far ahead of its clock an attacker dates its transactions, in milliseconds.
-        flood_stamp_ms = 0, -86_400_000..=86_400_000;
-        /// Share of floods with a forged signature or delegation, per 1,000.
-        forged_per_mille = 0, PER_MILLE
-            => "forged-floods" x 3 "Floods with a forged signature or delegation." with flood_keys;
-        /// Number of times that an attacker's connections, and some others of its victim, are closed and reopened.
-        rotations = 0, COUNT
-            => "rotations" x 3 "Times at which an attacker closes its connections and opens them again." with parties;
-        /// Connections between honest nodes that are closed and opened again.
-        reconnects = 0, COUNT => "reconnects" x 3;
-        /// How long a connection stays closed, in microseconds.
-        away_us = 20_000, TIME_US;
-        /// Out-of-band signals to each attacker's victim.
-        signals = 0, COUNT
-            => "signals" x 3 "Out-of-band signals that an attacker sends to its victim." with parties;
-        /// Sending nodes whose disk is restored from an earlier backup.
-        put_backs = 0, COUNT => "put-backs" x 2 "Nodes whose disk is restored from an earlier backup.";
-        /// Sending nodes of which a second copy is started, with a copy of its disk and the same account.
-        second_runtimes = 0, COUNT
-            => "second-runtimes" x 2 "Nodes of which a second copy runs under the same account.";
-    }
-}
 
 pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
     let recorded_bursts = recorded_bursts(draft);

@@ -13,8 +13,9 @@ use super::{
     adversaries, fault, flooders, hostile, link_features, load, mail_episodes, overtaking, ring,
     second_runtimes, steady, store_faults,
 };
-use crate::plan::Entry;
+use crate::plan::keys::properties::Topology;
 use crate::plan::traffic::Traffic;
+use crate::plan::{Entry, keys};
 use crate::protections::streams::{Config, Own, RingPlan, config};
 use crate::units::ActionId;
 use std::ops::{Deref, DerefMut};
@@ -23,11 +24,9 @@ use std::ops::{Deref, DerefMut};
 pub(crate) mod prelude {
     pub(crate) use super::{Draft, NO_DURATION, PlannedBurst, PlannedStream, any_class};
     pub(crate) use crate::plan::generator::adjust::{LONGER_CHAOS, MORE_NODES};
-    pub(crate) use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
     pub(crate) use crate::plan::{self, Death, Dice, FaultKind, Key, LinkFault, When};
     pub(crate) use crate::protections::streams::workload::acts::{Act, Burst, FrameName, Replay, Route};
     pub(crate) use crate::protections::streams::{Action, OwnFault, StoreAct};
-    pub(crate) use crate::section;
     pub(crate) use crate::units::NodeId;
     pub(crate) use groundhog_engine::streams::key::Class;
 }
@@ -179,7 +178,7 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     store_faults::generate(draft);
     link_features::generate_dropped_connections(draft);
     let hostile_actions = hostile::generate(draft);
-    super::dependencies::report_unused_keys(draft);
+    report_unused_keys(draft);
 
     let ring = draft.ring.take();
     draft.own = Entry::of(&Own { ring });
@@ -188,4 +187,17 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     // The send times of steady traffic are an option of the serialized action, so they are added now.
     steady::attach_schedules(&mut draft.actions, &senders);
     draft.actions.extend(hostile_actions);
+}
+
+/// Reports the keys that this plan does not use.
+fn report_unused_keys(draft: &Draft<'_>) {
+    use keys::streams::{PROPERTIES, RING, RingKeys};
+    draft.check_dependencies(PROPERTIES);
+    draft.check_section_dependency(RingKeys::SECTION.name, &[RING.successors.path]);
+    draft.check_hubs(PROPERTIES);
+    if draft.ring.is_some() {
+        for sections in [keys::SHARED, PROPERTIES] {
+            draft.report_unused_for(Topology::NoRing, sections, "set ring.successors to 0");
+        }
+    }
 }

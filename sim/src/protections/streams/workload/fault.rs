@@ -5,6 +5,7 @@
 
 use super::draft::prelude::*;
 use super::rewrites::Rewrite;
+use crate::plan::keys::streams::HANDLERS;
 use crate::plan::{Entry, FaultDescription, Span};
 use crate::protections::streams::RecordOf;
 use crate::words::time;
@@ -111,20 +112,6 @@ impl From<OwnFault> for FaultKind {
 
 // A key is declared as `name = default, range`. The suffix `=> "kind" x 3` names its kind of fault in swarm
 // testing, which may switch that kind off or multiply it by 3.
-section! {
-    /// Faults of handlers and processors.
-    HANDLERS Handlers handlers {
-        /// Periods in which a node's handler for one class is stalled.
-        stalls = 0, COUNT => "stalled-handlers" x 3;
-        /// Periods in which the processors of a node are slow.
-        slow_processors = 0, COUNT => "slow-processors" x 3;
-        /// Time multiplier of a slow processor.
-        slow_factor = 8, 2..=100_000;
-        /// Duration of a handler or processor fault, in milliseconds.
-        lasts_ms = 200, TIME_MS;
-    }
-}
-
 /// Generates stalled handlers and slow processors. Each fault samples from its own random stream, `dice`.
 pub(crate) fn generate(draft: &mut Draft<'_>) {
     for mut dice in draft.each_fault(&HANDLERS.stalls, "stalled-handler") {

@@ -5,17 +5,9 @@
 //! length. In an episode, honest neighbours send to the victim, one of its handlers or channels stalls, and
 //! it crashes.
 
-use super::adversaries::ADVERSARIES;
 use super::draft::prelude::*;
 use crate::plan::Span;
-
-section! {
-    /// Traffic and faults during a flood.
-    EPISODES EpisodeKeys adversaries {
-        /// Episodes at the victim of each flood wave, one after another. Each has honest traffic in all classes, a stalled handler or channel, and a crash.
-        flood_episodes = 0, 0..=64;
-    }
-}
+use crate::plan::keys::streams::ADVERSARIES;
 
 const SENDERS_PER_EPISODE: usize = 4;
 
@@ -34,7 +26,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId],
     // Each pair of victim and wave has its own random stream.
     let dice_index = u64::from(victim.0) << 32 | u64::from(wave);
     let mut dice = draft.dice("flood-episodes", dice_index);
-    let requested: u64 = draft.roll(&EPISODES.flood_episodes, &mut dice);
+    let requested: u64 = draft.roll(&ADVERSARIES.flood_episodes, &mut dice);
     if requested == 0 || spokes.is_empty() {
         return;
     }
@@ -50,7 +42,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId],
     let length_us = (flood_us / requested).max(MIN_EPISODE_US);
     // All episodes must end within the fault period. If some do not fit, the user is advised to lengthen it.
     let max_episodes = (draft.chaos_us - 1 - start_us) / length_us;
-    let episodes = draft.limit_and_report(&EPISODES.flood_episodes, requested, max_episodes, LONGER_CHAOS);
+    let episodes = draft.limit_and_report(&ADVERSARIES.flood_episodes, requested, max_episodes, LONGER_CHAOS);
     if episodes > 0 {
         // Make mail arrive during the first episode, before its crash.
         align_mail_fetch(draft, victim, spokes[0], start_us + length_us / 4);

@@ -10,10 +10,11 @@
 //! An account is a signing key, so `flood_keys` and `first_key` count accounts. Accounts come in numbered
 //! *series*, and the field `keys` of an action selects one.
 
-use super::adversaries::{ADVERSARIES, add_reconnect, generate_backup_restores, generate_reconnects};
+use super::adversaries::{add_reconnect, generate_backup_restores, generate_reconnects};
 use super::draft::prelude::*;
 use super::flood_episodes;
-use crate::plan::traffic::TRAFFIC;
+use crate::plan::keys::TRAFFIC;
+use crate::plan::keys::streams::ADVERSARIES;
 use crate::protections::streams::{Flood, Forgery};
 use crate::sorted::SortedSet;
 

@@ -2,40 +2,11 @@
 //! when the action runs.
 
 use super::draft::prelude::*;
+use crate::plan::keys::streams::PEERS;
 use crate::protections::streams::Config;
 use crate::units::ActionId;
 use crate::words::{apart, counted};
 use serde::{Deserialize, Serialize};
-
-section! {
-    /// Peers that violate the link protocol.
-    HOSTILE HostileKeys peers {
-        /// Bursts of truncated, padded and non-canonical frames, mixed with valid ones.
-        hostile_frames = 0, COUNT;
-        /// Bursts of malformed and valid frames that are queued in all four lanes at once, so that the lanes compete.
-        hostile_batches = 0, COUNT;
-        /// Bursts of reordered, repeated, incomplete and malformed chunks.
-        hostile_chunks = 0, COUNT;
-        /// Bursts of namespace payloads with repeated and outdated numbers, incarnations and epochs.
-        hostile_payloads = 0, COUNT;
-        /// Bursts of malformed, misaddressed, forged and postdated mail from a carrier.
-        hostile_mail = 0, COUNT;
-        /// Bursts of false acknowledgements, excess credit, empty transfers and false answers about delegations.
-        hostile_signals = 0, COUNT;
-        /// Bursts of frames with a field that was altered after signing, a wrong marker, or a time at the edge of validity.
-        hostile_fields = 0, COUNT;
-        /// Bursts of mail with the same defects, in the payload or in the holder's proof.
-        hostile_mail_fields = 0, COUNT;
-        /// Bursts of valid transactions, replays and forks at the edges of the window and of integer widths.
-        hostile_sequences = 0, COUNT;
-        /// Bursts of chunked messages whose ids nearly collide, or whose envelopes differ from the message in one field.
-        hostile_envelopes = 0, COUNT;
-        /// Messages per hostile burst.
-        hostile_messages = 50, 1..=1_000_000;
-        /// Interval between the messages of a hostile burst, in microseconds.
-        hostile_every_us = 2_000, TIME_US;
-    }
-}
 
 /// What a hostile peer sends. [`HostileKeys`] describes each kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,16 +49,16 @@ const VARIED_BYTES: u32 = 200;
 
 /// Each kind of burst, with the scenario key that gives its number.
 const KEYS_AND_KINDS: [(&Key, Hostility); 10] = [
-    (&HOSTILE.hostile_frames, Hostility::Frames),
-    (&HOSTILE.hostile_batches, Hostility::Batches),
-    (&HOSTILE.hostile_chunks, Hostility::Chunks),
-    (&HOSTILE.hostile_payloads, Hostility::Payloads),
-    (&HOSTILE.hostile_mail, Hostility::Mail),
-    (&HOSTILE.hostile_signals, Hostility::Signals),
-    (&HOSTILE.hostile_fields, Hostility::Fields),
-    (&HOSTILE.hostile_mail_fields, Hostility::MailFields),
-    (&HOSTILE.hostile_sequences, Hostility::Sequences),
-    (&HOSTILE.hostile_envelopes, Hostility::Envelopes),
+    (&PEERS.hostile_frames, Hostility::Frames),
+    (&PEERS.hostile_batches, Hostility::Batches),
+    (&PEERS.hostile_chunks, Hostility::Chunks),
+    (&PEERS.hostile_payloads, Hostility::Payloads),
+    (&PEERS.hostile_mail, Hostility::Mail),
+    (&PEERS.hostile_signals, Hostility::Signals),
+    (&PEERS.hostile_fields, Hostility::Fields),
+    (&PEERS.hostile_mail_fields, Hostility::MailFields),
+    (&PEERS.hostile_sequences, Hostility::Sequences),
+    (&PEERS.hostile_envelopes, Hostility::Envelopes),
 ];
 
 /// Generates the hostile bursts, which start in the first half of the fault period. `busy_link` prefers links
@@ -107,8 +78,8 @@ pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
                 hostility,
                 to,
                 party: actions.len() as u32,
-                count: draft.roll(&HOSTILE.hostile_messages, &mut dice),
-                every_us: draft.roll(&HOSTILE.hostile_every_us, &mut dice),
+                count: draft.roll(&PEERS.hostile_messages, &mut dice),
+                every_us: draft.roll(&PEERS.hostile_every_us, &mut dice),
                 bytes: hostility.message_bytes(),
             };
             actions.push(plan::Action {

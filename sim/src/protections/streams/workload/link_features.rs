@@ -5,6 +5,7 @@
 
 use super::draft::prelude::*;
 use crate::plan::is_default;
+use crate::plan::keys::streams::PEERS;
 use serde::{Deserialize, Serialize};
 
 /// The optional features of connections. An omitted feature has no effect, so plans that predate it run
@@ -64,60 +65,6 @@ pub struct ChunksPlan {
 
 // A key is declared as `name = default, range`. The suffix `=> "kind" x 3` names its kind of fault in swarm
 // testing, which may switch that kind off or multiply it by 3.
-section! {
-    /// Link-local namespaces, delegation references, chunking and dropped connections.
-    PEERS Peers peers {
-        /// Bursts of a namespace with its own replay protection; with 0 there is no such namespace.
-        namespace_bursts = 0, COUNT;
-        /// Messages per namespace burst.
-        namespace_messages = 6, 1..=1_000_000;
-        /// Interval between the messages of a namespace burst, in microseconds.
-        namespace_every_us = 500, TIME_US;
-        /// Share of namespace bursts that go through a relay, if one exists, per 1,000.
-        namespace_relayed_per_mille = 0, PER_MILLE;
-        /// Number of times that each namespace message is sent.
-        namespace_copies = 1, 1..=100;
-        /// Interval between the copies of a namespace message, in microseconds.
-        namespace_copy_every_us = 300_000, TIME_US;
-        /// How many messages carry the same payload of the namespace.
-        envelopes = 1, 1..=1_000;
-        /// Share of seeds in which the namespace enforces its own message rate limit, per 1,000.
-        message_limit_per_mille = 0, PER_MILLE;
-        /// Connections that are dropped and opened again while both nodes are up.
-        dropped_connections = 0, COUNT => "dropped-connections" x 3;
-        /// Time until a dropped connection reopens, in milliseconds.
-        dropped_ms = 50, TIME_MS;
-        /// Delegations that a sender can refer to on one connection; with 0 every frame carries its own.
-        references_sent = 0, 0..=65_536;
-        /// Delegations that a receiver keeps for one connection.
-        references_received = 128, 1..=65_536;
-        /// Chunk size for long messages, in bytes: at least 1,024, or 0 to disable chunking.
-        chunk_bytes = 0, 0..=62_464;
-        /// Messages of one peer that may wait for missing chunks.
-        pending_messages = 512, 1..=65_536;
-        /// Maximum memory for all incomplete chunked messages, in bytes.
-        reassembly_bytes = 240_000_000, 1..=1_000_000_000;
-        /// Maximum memory for one peer's incomplete chunked messages, in bytes.
-        peer_reassembly_bytes = 67_500_032, 1..=1_000_000_000;
-        /// Messages of one peer that are remembered as complete.
-        tombstones = 1_024, 0..=65_536;
-        /// Bursts of messages that are sent in chunks.
-        long_bursts = 0, COUNT;
-        /// Messages per chunked burst.
-        long_messages = 2, 1..=1_000_000;
-        /// Interval between the messages of a chunked burst, in microseconds.
-        long_every_us = 5_000, TIME_US;
-        /// Payload size of each chunked message, in bytes.
-        long_bytes = 100_000, 0..=59_000_000;
-        /// Number of times that each chunked message is sent.
-        long_copies = 1, 1..=100;
-        /// Interval between the copies of a chunked message, in microseconds.
-        long_copy_every_us = 300_000, TIME_US;
-        /// Messages of a class that may wait for the application; 0 for no limit.
-        mailbox_messages = 0, COUNT;
-    }
-}
-
 /// Samples the link features for the plan's configuration.
 pub(crate) fn sample_settings(draft: &plan::Draft) -> LinksPlan {
     let mut dice = draft.dice("peers", 0);

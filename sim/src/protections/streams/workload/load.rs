@@ -8,48 +8,8 @@
 //! in advance. `dice.aim` holds them.
 
 use super::draft::prelude::*;
-use super::ring::RING;
+use crate::plan::keys::streams::{LOAD, RING};
 use crate::sorted::SortedSet;
-
-section! {
-    /// Bursts of messages.
-    LOAD Load load {
-        /// Total number of bursts.
-        bursts = 60, COUNT;
-        /// Share of bursts between a hub and its spokes, per 1,000. The rest are between other linked nodes.
-        hub_per_mille = 800, PER_MILLE;
-        /// Share of bursts that go through a relay, per 1,000.
-        relayed_per_mille = 0, PER_MILLE;
-        /// Streams of a hub. Its bursts use the same few streams, and new ones are opened over time.
-        streams = 16, 1..=10_000;
-        /// Number of waves per hub. The bursts of a wave start together.
-        waves = 6, 1..=10_000;
-        /// Maximum offset of a burst from the start of its wave, in microseconds.
-        wave_spread_us = 2_000, TIME_US;
-        /// Messages per burst.
-        messages = 4, 1..=1_000_000;
-        /// Interval between the messages of a burst, in microseconds.
-        every_us = 500, TIME_US;
-        /// Payload size of each message, in bytes.
-        bytes = 128, 0..=60_000_000;
-        /// Number of times that each message is sent.
-        copies = 1, 1..=100 => "copies" x 2 "Messages that their sender sends more than once.";
-        /// Interval between the copies of a message, in microseconds.
-        copy_every_us = 300_000, TIME_US;
-        /// Cancel the sequence reservation of every Nth message; 0 cancels none.
-        cancel_reserve_every = 0, COUNT
-            => "cancelled-reservations" x 2 "Callers that stop waiting for a reservation of sequence numbers.";
-        /// Cancel the admission of every Nth message; 0 cancels none.
-        cancel_admit_every = 0, COUNT
-            => "cancelled-admissions" x 2 "Callers that stop waiting for an admission.";
-        /// Delay before a reservation or admission is cancelled, in microseconds.
-        cancel_after_us = 300, TIME_US;
-        /// Bursts after all faults have ended. Each has at most 4 messages, sent once and at most 1 ms apart.
-        after_quiesce_bursts = 8, COUNT;
-        /// Time after which each sender changes its delegated key, in milliseconds; 0 for never.
-        rotate_every_ms = 0, TIME_MS;
-    }
-}
 
 /// The maximum number of messages in a burst after the fault period.
 const FINAL_BURST_MAX_MESSAGES: u32 = 4;
@@ -139,8 +99,12 @@ fn pick_path(draft: &Draft<'_>, dice: &mut Dice, burst_index: u64) -> BurstPath 
     if let Some(sender) = dice.aim.and_then(|aim| aim.node)
         && let Some(steady) = &draft.steady
     {
-        let path_keys = ["load.hub_per_mille", "load.relayed_per_mille", "load.streams", "load.wave*"];
-        draft.report_unused(&path_keys, "bursts take the way of the steady traffic; set load.target to any");
+        let path_keys =
+            [&LOAD.hub_per_mille, &LOAD.relayed_per_mille, &LOAD.streams, &LOAD.waves, &LOAD.wave_spread_us];
+        draft.report_unused(
+            &path_keys.map(|key| key.path),
+            "bursts take the way of the steady traffic; set load.target to any",
+        );
         let via = steady.relays.get(&sender).copied();
         let template = Burst { via, ..Burst::one(steady.receiver, super::steady::CLASS) };
         return BurstPath { sender, template, wave_us: None };

@@ -5,22 +5,9 @@
 //! custody. Every carrier then loses the mail, so its custody entry stays occupied until the mail is spent.
 
 use super::draft::prelude::*;
-use super::mail::MAIL;
-use crate::plan::{Notation, Notations, Scenario};
+use crate::plan::keys::streams::MAIL;
+use crate::plan::{Notation, Scenario};
 use crate::protections::streams::MailAct;
-
-section! {
-    /// Mail that is lost at a steady rate.
-    LOST_MAIL LostMailKeys mail {
-        /// Mails per day that enter the first hub's custody and are then lost by every carrier. Fractions are allowed.
-        lost_per_day = 0, 0..=1_000_000_000;
-        /// For how many days mail is lost at that rate. The run is extended to cover them.
-        lost_for_days = 10, 1..=28;
-    }
-}
-
-/// The rate is written as a decimal, and stored in millionths.
-pub(crate) static NOTATIONS: Notations = &[(&LOST_MAIL.lost_per_day, Notation::Decimal)];
 
 const DAY_US: u64 = 86_400_000_000;
 
@@ -45,8 +32,8 @@ impl LostMail {
     /// is lost.
     pub fn sample(draft: &mut plan::Draft) -> Option<Self> {
         let mut dice = draft.dice("lost-mail", 0);
-        let interval_us = interval_us(draft.roll(&LOST_MAIL.lost_per_day, &mut dice))?;
-        let until_us = draft.roll::<u64>(&LOST_MAIL.lost_for_days, &mut dice) * DAY_US;
+        let interval_us = interval_us(draft.roll(&MAIL.lost_per_day, &mut dice))?;
+        let until_us = draft.roll::<u64>(&MAIL.lost_for_days, &mut dice) * DAY_US;
         // Leave time for the last downtime, and for the application to resume afterwards.
         draft.extend_chaos(until_us + 3 * DOWN_US);
         Some(Self { interval_us, until_us })
@@ -83,7 +70,7 @@ impl LostMail {
 /// Rejects settings with which the lost mail would never reach custody. Returns the key at fault and
 /// the reason.
 pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
-    let (_, highest_rate) = scenario.distribution(&LOST_MAIL.lost_per_day).bounds();
+    let (_, highest_rate) = scenario.distribution(&MAIL.lost_per_day).bounds();
     let interval_us = interval_us(highest_rate)?;
     // The hub must fetch the mail between its restart and its next crash, with a margin of one downtime. The
     // key allows at most 1,000 mails a day, which are 86.4 s apart, so this cannot underflow.
@@ -100,5 +87,5 @@ pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     } else {
         return None;
     };
-    Some((LOST_MAIL.lost_per_day.path, reason))
+    Some((MAIL.lost_per_day.path, reason))
 }

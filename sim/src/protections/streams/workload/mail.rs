@@ -1,11 +1,10 @@
-//! The mail settings and mail actions of a plan, and the scenario keys of the `[mail]` section.
-//! `mail_episodes` generates the traffic and faults that those keys ask for.
+//! The mail settings and mail actions of a plan. `mail_episodes` generates the traffic and faults that the
+//! `[mail]` section asks for.
 
 use super::acts::ActionContext;
 use crate::plan::check::ensure;
-use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
+use crate::plan::keys::streams::MAIL;
 use crate::plan::{self, PlanError};
-use crate::section;
 use crate::units::NodeId;
 use crate::words::{counted, time};
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
@@ -95,58 +94,6 @@ impl MailAct {
                 format!("an attacker sends {mails} to {node} from new accounts, {apart} apart")
             }
         }
-    }
-}
-
-section! {
-    /// Mail that carriers hold for offline nodes.
-    MAIL Mail mail {
-        /// How long a carrier keeps mail, in milliseconds; with 0 no mail is held.
-        lifetime_ms = 0, TIME_MS;
-        /// Maximum total size of the mail at one carrier, in bytes.
-        carrier_bytes = 1_048_576, 1..=1_099_511_627_776;
-        /// How often a node fetches its mail, in milliseconds.
-        drain_every_ms = 60_000, 1..=604_800_000;
-        /// How long an application waits before it takes mail, in microseconds.
-        take_after_us = 20_000, TIME_US;
-        /// Periods in which a hub is offline while mail is sent to it. It fetches the mail when it returns.
-        absences = 0, COUNT
-            => "mail-absences" x 2 "Periods in which a node is away while mail for it arrives." with lifetime_ms;
-        /// Number of origins that send mail during an absence.
-        origins = 3, 1..=64;
-        /// Mails per origin during an absence.
-        mails = 8, 1..=64;
-        /// Duration of an absence, in milliseconds.
-        away_ms = 400, 1..=604_800_000;
-        /// Share of absences followed by a crash after the mail is admitted and before it is taken, per 1,000.
-        dies_per_mille = 0, PER_MILLE
-            => "mail-deaths" x 3 "Nodes that crash again after mail was admitted and before it is taken." with absences;
-        /// Later messages of the same streams that arrive before the mail is delivered again.
-        overtaking = 0, 0..=1_000;
-        /// Share of absences in which one carrier loses the mail, per 1,000.
-        carrier_lost_per_mille = 0, PER_MILLE
-            => "lost-carriers" x 3 "Absences in which one carrier loses the mail." with absences;
-        /// Share of absences after which the hub temporarily cannot reach any carrier, per 1,000.
-        unreachable_per_mille = 0, PER_MILLE
-            => "unreachable-carriers" x 3 "Absences after which no carrier can be reached for a while." with absences;
-        /// Share of absences after which the application takes no mail until the hub has crashed, per 1,000.
-        refusing_per_mille = 0, PER_MILLE
-            => "refusing-applications" x 3 "Absences after which the application takes no mail for a while." with absences;
-        /// Share of absences in which every carrier loses the mail, per 1,000.
-        lost_per_mille = 0, PER_MILLE
-            => "lost-mail" x 3 "Absences in which every carrier loses the mail." with absences resets;
-        /// Periods in which 64 mails fill custody and are lost at every carrier, and more mail arrives.
-        stalls = 0, COUNT
-            => "custody-stalls" x 2 "Periods in which custody fills up, its mail is lost at every carrier, and more mail arrives."
-            with lifetime_ms;
-        /// Periods in which 64 mails fill custody and an operator removes the hub's store.
-        resets = 0, COUNT
-            => "custody-resets" x 2 "Periods in which custody fills up and an operator removes the store." with lifetime_ms;
-        /// Periods in which an attacker sends mail to a hub from new accounts.
-        floods = 0, COUNT
-            => "mail-floods" x 3 "Periods in which an attacker sends mail to a node from new accounts." with lifetime_ms;
-        /// Mails per flood.
-        flood_mails = 64, 1..=10_000;
     }
 }
 

@@ -1,13 +1,12 @@
-//! The actions and faults in a streams plan, and the scenario keys that generate them.
+//! The actions and faults in a streams plan, and their generators.
 //!
 //! `acts`, `fault` and `store_acts` define what a plan can contain, and `check` validates it. `draft`
-//! generates a plan by calling the other modules in turn. Most of those declare one section of scenario keys.
+//! generates a plan by calling the other modules in turn.
 
 pub mod acts;
 pub(super) mod adversaries;
 pub mod benchmark_plans;
 pub(super) mod check;
-pub(super) mod dependencies;
 pub(super) mod draft;
 pub(crate) mod fault;
 pub(super) mod flood_episodes;
@@ -15,7 +14,7 @@ pub(super) mod flooders;
 pub(crate) mod hostile;
 pub(super) mod link_features;
 pub(super) mod load;
-pub(crate) mod lost_mail;
+pub(super) mod lost_mail;
 pub(super) mod mail;
 mod mail_episodes;
 pub(super) mod overtaking;

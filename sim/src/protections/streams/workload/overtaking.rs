@@ -6,41 +6,9 @@
 //! others.
 
 use super::draft::prelude::*;
-use super::load::LOAD;
-use crate::plan::generator::TIME;
-use crate::plan::generator::links::LINKS;
+use crate::plan::keys::streams::{LOAD, SCENES};
+use crate::plan::keys::{LINKS, TIME};
 use crate::plan::{Draw, Scenario};
-
-section! {
-    /// Stalls of one class or channel, each with traffic that tests its isolation.
-    SCENES Scenes scenes {
-        /// Share of quiet seeds, whose only faults are these stalls, each lasting to the end of the run, per 1,000.
-        quiet_per_mille = 0, PER_MILLE;
-        /// Length of the period with faults in a quiet seed, in milliseconds.
-        quiet_chaos_ms = 4_000, 1..=604_800_000;
-        /// Stalls of one class's handler until its frames queue up, while the other classes keep sending.
-        stalled_classes = 0, COUNT
-            => "scenes-stalled-class" x 2 "Stalls of one class's handler while the other classes keep sending.";
-        /// Stalls of one channel while all classes keep sending.
-        stalled_channels = 0, COUNT
-            => "scenes-stalled-channel" x 2 "Stalls of one channel while all classes keep sending.";
-        /// Stalls of one channel's receiver during a long burst.
-        stalled_receivers = 0, COUNT
-            => "scenes-stalled-receiver" x 2 "Stalls of one channel's receiver during a long burst.";
-        /// Messages sent in the stalled class.
-        behind = 26, 1..=10_000;
-        /// Messages sent in each other class during a stall.
-        beside = 20, 1..=10_000;
-        /// Long bursts of one class, close together.
-        floods = 0, COUNT => "floods" x 2 "Long bursts of messages of one class, close together.";
-        /// Messages per long burst.
-        flood = 160, 1..=100_000;
-        /// Interval between messages during a stall or long burst, in microseconds.
-        every_us = 100, TIME_US;
-        /// Duration of a stall, in milliseconds.
-        lasts_ms = 400, TIME_MS;
-    }
-}
 
 /// Returns the scenario to use for this seed. A quiet seed keeps only the load and the stalls of `[scenes]`:
 /// bandwidth is unlimited, and each stall lasts until the end of the fault period.

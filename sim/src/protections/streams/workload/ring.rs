@@ -6,7 +6,8 @@
 use super::draft::prelude::*;
 use crate::accounts::account;
 use crate::plan::LinkPlan;
-use crate::plan::generator::links::LINKS;
+use crate::plan::keys::LINKS;
+use crate::plan::keys::streams::RING;
 use crate::protections::streams::ring::{Order, View};
 use serde::{Deserialize, Serialize};
 
@@ -77,31 +78,6 @@ impl LinkTemplate {
             loss_per_mille: self.loss_per_mille,
             duplicate_per_mille: self.duplicate_per_mille,
         }
-    }
-}
-
-section! {
-    /// The ring of nodes. Any two members can be linked, with links sampled uniformly between the bounds in `links`.
-    RING Ring ring {
-        /// Length of a successor list; 0 for no ring.
-        successors = 0, 0..=15;
-        /// Time between two maintenance passes of a member, in milliseconds.
-        maintenance_ms = 60_000, 1..=86_400_000;
-        /// Maximum number of hops per message.
-        hop_budget = 64, 1..=64;
-        /// Share of control and storage bursts that are lookups, whose final node is found by routing, per 1,000.
-        searches_per_mille = 0, PER_MILLE;
-        /// Nodes that join the ring only after the run has begun.
-        outside = 0, COUNT
-            => "late-joins" x 2 "Nodes that join the ring after the run has begun." with successors;
-        /// Number of times that a member leaves the ring.
-        leaves = 0, COUNT => "leaves" x 3 "Nodes that leave the ring." with successors;
-        /// Share of leaving members that notify the others and hand off their mail, per 1,000.
-        hand_off_per_mille = 500, PER_MILLE;
-        /// Duration of a hand-off, in milliseconds.
-        hand_off_ms = 20, 0..=86_400_000;
-        /// How long a node that left stays away, in milliseconds. It does not return after the faults have ended.
-        away_ms = 600_000, TIME_MS;
     }
 }
 

@@ -2,8 +2,8 @@
 //! runtime*, and a copy of its disk. The two compete on one stream, so they can sign different messages with
 //! the same sequence, which the receiver must refuse as forks. They also share some other traffic.
 
-use super::adversaries::ADVERSARIES;
 use super::draft::{Draft, PlannedBurst};
+use crate::plan::keys::streams::ADVERSARIES;
 use crate::plan::{Dice, MAX_NODES};
 use crate::protections::streams::{Act, Action, Burst, Route};
 use crate::units::NodeId;

@@ -6,17 +6,8 @@
 
 use super::adversaries::add_reconnect;
 use super::draft::prelude::*;
+use crate::plan::keys::streams::RELAYS;
 use crate::plan::traffic::{Sender, Traffic};
-
-section! {
-    /// How steady traffic reaches its receiver.
-    RELAYS RelayKeys traffic {
-        /// Relays that the senders share, each with one connection to the receiver. 0 uses relays only if slots run out.
-        relays = 0, 0..=10_000;
-        /// 1 if the connections to the receiver open only just before the traffic starts, and get the slots that are left.
-        newcomers = 0, 0..=1;
-    }
-}
 
 /// The class of all steady traffic.
 pub(crate) const CLASS: Class = Class::Application;

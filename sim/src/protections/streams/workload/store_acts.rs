@@ -3,8 +3,6 @@
 //!
 //! This file also declares the scenario keys of the `[store]` section, whose faults `store_faults` generates.
 
-use crate::plan::scenario::COUNT;
-use crate::section;
 use crate::units::NodeId;
 use crate::words::count;
 use groundhog_engine::streams::key::{Class, Table};
@@ -180,49 +178,5 @@ impl StoreAct {
     /// Whether it erases replay state, so that the affected streams start afresh.
     pub const fn forgets(&self) -> bool {
         matches!(self, Self::Clear { .. } | Self::RemoveStore)
-    }
-}
-
-section! {
-    /// Operator actions and damage to stored records. Each affects a different node.
-    STORE Store store {
-        /// Records that are removed while their markers stay.
-        records_removed = 0, COUNT => "records-removed" x 2;
-        /// Markers that are removed while their records stay.
-        markers_removed = 0, COUNT => "markers-removed" x 2;
-        /// Records that take the file name of another.
-        records_renamed = 0, COUNT => "records-renamed" x 2;
-        /// Records whose file names are changed to upper case.
-        upper_case = 0, COUNT => "upper-case" x 2;
-        /// Pairs of records that swap their file names.
-        records_swapped = 0, COUNT => "records-swapped" x 2;
-        /// Records that are truncated.
-        records_truncated = 0, COUNT => "records-truncated" x 2;
-        /// Records with a flipped bit.
-        bits_flipped = 0, COUNT => "bits-flipped" x 2;
-        /// Records with a sector that cannot be read.
-        unreadable = 0, COUNT => "unreadable-records" x 2;
-        /// Stores whose directory cannot be listed when they are next opened.
-        unlisted = 0, COUNT => "unlisted-stores" x 2 "Stores whose directory cannot be listed.";
-        /// Stores that are removed while their node runs, some time before it restarts.
-        roots_removed = 0, COUNT => "roots-removed" x 2 "Stores that are removed while their node runs.";
-        /// Stores that are opened with a budget smaller than what they hold.
-        budgets_lowered = 0, COUNT => "budgets-lowered" x 2;
-        /// Stores that are removed while their node is stopped.
-        stores_removed = 0, COUNT => "stores-removed" x 2;
-        /// Receivers' records that an operator clears.
-        cleared_receivers = 0, COUNT => "cleared-receivers" x 2;
-        /// Senders' records that an operator clears.
-        cleared_senders = 0, COUNT => "cleared-senders" x 2;
-        /// Receiver records in a legacy format without a slot charge.
-        without_charge = 0, COUNT => "records-without-charge" x 2;
-        /// Snapshots of all streams, written by an older build.
-        shared_snapshots = 0, COUNT => "shared-snapshots" x 2;
-        /// Records that are rewritten with a valid checksum and an invalid value, if the store's budget has room for it.
-        records_malformed = 0, COUNT => "records-malformed" x 2 "Records with a valid checksum and an invalid value.";
-        /// Sender records whose lease is moved to the last sequence number.
-        leases_exhausted = 0, COUNT => "leases-exhausted" x 2;
-        /// Downtime of a node while its store is modified, in microseconds.
-        stopped_us = 20_000, 1..=3_600_000_000;
     }
 }

@@ -7,8 +7,8 @@
 use super::draft::{Draft, PlannedBurst, PlannedStream};
 use super::fault::{ParsedFault, StoreEdit};
 use super::rewrites::Rewrite;
-use super::store_acts::STORE;
 use crate::plan::generator::adjust::LONGER_CHAOS;
+use crate::plan::keys::streams::STORE;
 use crate::plan::{Death, Dice, DiskFault, DiskOperation, FaultKind, Key, Span, When};
 use crate::protections::streams::{Act, Burst, FrameName, OwnFault, RecordOf, Replay, StoreAct};
 use crate::units::NodeId;

@@ -3,8 +3,8 @@
 
 use super::{CUSTODY_ENTRIES, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
 use crate::plan::Dice;
+use crate::plan::keys::streams::MAIL;
 use crate::protections::streams::workload::draft::Draft;
-use crate::protections::streams::workload::mail::MAIL;
 use crate::protections::streams::{MailAct, MailPlan};
 use crate::units::NodeId;
 

@@ -4,7 +4,7 @@
 
 use super::{CUSTODY_ENTRIES, MESSAGE_INTERVAL_US, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
 use crate::plan::When;
-use crate::protections::streams::workload::mail::MAIL;
+use crate::plan::keys::streams::MAIL;
 use crate::protections::streams::{MailAct, OwnFault, StoreAct};
 use crate::units::NodeId;
 

@@ -8,8 +8,8 @@ mod absence;
 mod full_custody;
 
 use super::draft::Draft;
-use super::mail::MAIL;
 use crate::plan::generator::adjust::LONGER_CHAOS;
+use crate::plan::keys::streams::MAIL;
 use crate::plan::{Death, Dice, FaultKind, Key, When};
 use crate::protections::streams::{Act, Burst, MailAct, MailPlan};
 use crate::units::NodeId;

@@ -1,0 +1,143 @@
+//! The keys for the length of a run, its machines and links, and its steady traffic.
+
+use super::properties::{NO_CASE_FOLDING, NO_DISK_ERRORS, prelude::*};
+use crate::plan::disk_model::Eviction;
+
+/// The values of an `arrivals` key.
+pub(in crate::plan) const ARRIVALS: &[&str] = &["constant", "poisson"];
+
+declare! {
+    /// The length of a run in simulated time.
+    TIME TimeKeys time {
+        /// Length of the period with faults, in milliseconds.
+        chaos_ms = 2_000, 1..=604_800_000;
+        /// Length of the fault-free period at the end of the run, in milliseconds.
+        settle_ms = 5_000, 100..=604_800_000;
+        /// If 1, the run is lengthened for faults that would otherwise be cut short. A --set of a fault's duration implies it.
+        fit_faults = 0, 0..=1;
+    }
+}
+
+declare! {
+    /// CPU and disk performance of each node.
+    MACHINES MachineKeys machines {
+        /// Processor cores of a node.
+        cores = 2, 1..=64;
+        /// Time to create, open, rename, remove, list or lock, in microseconds.
+        metadata_us = 15, 1..=1_000_000;
+        /// Time to read or write each 4 KiB block, in microseconds.
+        transfer_us = 8, 1..=1_000_000;
+        /// Time to flush a file, in microseconds.
+        flush_us = 300, 1..=10_000_000;
+        /// Time to flush a directory, in microseconds.
+        flush_directory_us = 350, 1..=10_000_000;
+        /// Maximum random extra latency of a disk operation, in thousandths of its base latency.
+        disk_jitter_per_mille = 500, 0..=100_000;
+        /// Space on each disk in bytes; 0 is unlimited.
+        disk_capacity_bytes = 0, SIZE, exec: Never(NO_DISK_ERRORS);
+        /// Share of seeds with case-insensitive file systems, per 1,000.
+        disk_ignores_case_per_mille = 0, PER_MILLE, exec: Never(NO_CASE_FOLDING);
+        /// Time to make a signature, in nanoseconds.
+        signature_ns = 20_000, COUNT;
+        /// Time to verify a signature, in nanoseconds.
+        verification_ns = 53_000, COUNT;
+        /// Time to hash 1,024 bytes, in nanoseconds.
+        hash_kib_ns = 2_500, COUNT;
+        /// Time to encode or decode 1,024 bytes, in nanoseconds.
+        code_kib_ns = 600, COUNT;
+        /// Time that the application takes to handle a message, in nanoseconds.
+        handler_ns = 20_000, 0..=1_000_000_000;
+        /// Number of disk operations other than flushes that a node serves at once; 0 is unlimited.
+        queue_depth = 0, 0..=1_024;
+        /// Number of record files that a store writes or reads at once. A larger batch takes several rounds of flushes.
+        concurrent_files = 32, 1..=1_024;
+        /// Number of flushes that a node serves at once; 0 is unlimited, or one if flushes are merged.
+        flush_depth = 0, 0..=1_024;
+        /// If 1, all waiting file flushes are served as one flush, and so are all waiting directory flushes.
+        merge_flushes = 0, 0..=1;
+        /// Time that each further flush adds to a merged flush, in microseconds.
+        merged_flush_us = 0, 0..=1_000_000;
+        /// Time to create a file, in microseconds; 0 uses machines.metadata_us.
+        create_us = 0, 0..=1_000_000;
+        /// Time to rename a file, in microseconds; 0 uses machines.metadata_us.
+        rename_us = 0, 0..=1_000_000;
+        /// Time to rename a file over an existing one, in microseconds; 0 uses the time of any other rename.
+        replace_us = 0, 0..=1_000_000;
+        /// Time that each file created, renamed or removed on a node adds to its next directory flush, in microseconds.
+        flush_name_us = 0, 0..=1_000_000;
+        /// Median time to flush a file, in microseconds; 0 is unset. Percentiles replace jitter, and machines.flush_us is their minimum.
+        flush_p50_us = 0, 0..=10_000_000;
+        /// 95th percentile of the time to flush a file, in microseconds; 0 is unset.
+        flush_p95_us = 0, 0..=10_000_000;
+        /// 99th percentile of the time to flush a file, in microseconds; 0 is unset.
+        flush_p99_us = 0, 0..=10_000_000;
+        /// Longest time to flush a file, in microseconds; 0 is unset.
+        flush_max_us = 0, 0..=10_000_000;
+        /// Median time to flush a directory, in microseconds; 0 is unset. Percentiles replace jitter, and machines.flush_directory_us is their minimum.
+        flush_directory_p50_us = 0, 0..=10_000_000;
+        /// 95th percentile of the time to flush a directory, in microseconds; 0 is unset.
+        flush_directory_p95_us = 0, 0..=10_000_000;
+        /// 99th percentile of the time to flush a directory, in microseconds; 0 is unset.
+        flush_directory_p99_us = 0, 0..=10_000_000;
+        /// Longest time to flush a directory, in microseconds; 0 is unset.
+        flush_directory_max_us = 0, 0..=10_000_000;
+        /// If 1, a power failure can leave random bytes in an unflushed append, on either disk profile.
+        garbage_appends = 0, 0..=1, exec: IfTraced;
+        /// When the pages of a failed flush leave the cache, so that reads return the old data: never, at-restart or immediately.
+        evict_failed_pages = 0, 0..=2, notation: Words(Eviction::NAMES), exec: Never(NO_DISK_ERRORS);
+    }
+}
+
+declare! {
+    /// Network topology and link properties. Neighbours on a ring are always linked.
+    LINKS LinkKeys links {
+        /// Number of hubs, the nodes that get most of the traffic and faults.
+        hubs = 4, COUNT, topology: NoRing;
+        /// Nodes linked to each hub.
+        spokes = 5, 1..=64, needs: &[hubs], topology: NoRing;
+        /// Random pairs of nodes to link. A pair that is already linked adds nothing.
+        chords = 8, COUNT, topology: NoRing;
+        /// Minimum one-way latency of a link, in microseconds.
+        latency_us = 1_000, WAIT_US;
+        /// Maximum random extra latency of a frame, in microseconds.
+        jitter_us = 500, WAIT_US;
+        /// Bandwidth of each direction in bytes a second; 0 is unlimited.
+        bandwidth_bytes_per_s = 0, SIZE;
+        /// Number of channels per connection.
+        channels = 2, 1..=4;
+        /// Share of links whose channels deliver in order, per 1,000.
+        ordered_per_mille = 500, PER_MILLE
+            => "unordered-channels" x 3 "Channels that deliver in any order.";
+        /// Share of frames lost throughout the run, per 1,000.
+        loss_per_mille = 0, PER_MILLE => "steady-loss" x 3 "Frame loss throughout the run.";
+        /// Share of frames duplicated throughout the run, per 1,000.
+        duplicate_per_mille = 0, PER_MILLE
+            => "steady-duplicates" x 3 "Frame duplication throughout the run.";
+    }
+}
+
+declare! {
+    /// A steady load from additional sender nodes to the first hub.
+    TRAFFIC TrafficKeys traffic {
+        /// Messages per second from all senders together. Fractions are allowed.
+        rate_per_s = 0, 0..=1_000_000_000_000, notation: Decimal, sends: true;
+        /// Messages per second from each sender, instead of a total rate. Fractions are allowed.
+        sender_rate_per_s = 0, 0..=1_000_000_000_000, notation: Decimal, sends: true;
+        /// Messages kept in flight by all senders together (a closed loop), instead of a rate.
+        in_flight = 0, 0..=100_000, sends: true;
+        /// Number of senders. They are added to the scenario's nodes.
+        senders = 1, 1..=10_000;
+        /// Whether messages are evenly spaced or form a Poisson process.
+        arrivals = 0, 0..=1, notation: Words(ARRIVALS);
+        /// Maximum random delay of each send, in microseconds.
+        jitter_us = 0, WAIT_US;
+        /// When the traffic starts, in milliseconds. Nodes need some time to boot.
+        start_ms = 1_000, TIME_MS;
+        /// How long the traffic runs before it is measured, in milliseconds.
+        warmup_ms = 0, TIME_MS;
+        /// How long the traffic is measured after the warm-up, in milliseconds.
+        duration_ms = 10_000, 1..=604_800_000;
+        /// Bytes of data in each message.
+        bytes = 128, 1..=60_000;
+    }
+}

@@ -1,0 +1,128 @@
+//! The keys that the simulator adds to a program's own, and those of an external program.
+
+use super::CRASHES;
+use super::properties::prelude::*;
+use crate::plan::Notation;
+use crate::plan::generator::clocks::TOLERANCE_MS;
+
+/// 100 % in millionths of a percent, which is how a decimal key stores it.
+pub(crate) const HUNDRED_PERCENT: i64 = 100 * Notation::ONE;
+
+/// The highest value of `attacks.long_run_messages`.
+pub(crate) const MAX_LONG_RUN_MESSAGES: u32 = 50_000;
+
+declare! {
+    /// Messages and replays.
+    LOAD LoadKeys load {
+        /// Total number of bursts. Each goes from one node to a linked node.
+        bursts = 20, COUNT, aim: Burst, lasts: &[Messages(messages, every_us)], sends: true;
+        /// Number of messages in a burst.
+        messages = 50, 1..=1_000_000, needs: &[bursts, after_quiesce_bursts];
+        /// Interval between the messages of a burst, in microseconds.
+        every_us = 1_000, TIME_US, needs: &[bursts, after_quiesce_bursts];
+        /// Payload size of a message, in bytes.
+        bytes = 128, 1..=60_000, needs: &[bursts, after_quiesce_bursts];
+        /// Number of bursts after all faults have ended.
+        after_quiesce_bursts = 4, COUNT, sends: true;
+        /// Recorded packets that an attacker replays.
+        replays = 20, COUNT => "replays" x 3,
+            aim: Attack;
+        /// Delay between a packet and its replay, in milliseconds; 0 picks any time.
+        replay_after_ms = 0, TIME_MS, needs: &[replays];
+        /// Replays per 1,000 in which the attacker alters unsigned parts of the packet.
+        altered_per_mille = 0, PER_MILLE, needs: &[replays];
+        /// Replays per 1,000 that are reflected to the packet's sender.
+        returned_per_mille = 0, PER_MILLE, needs: &[replays];
+    }
+}
+
+declare! {
+    /// Faults that corrupt or roll back stored data.
+    STORES StoreKeys stores {
+        /// Periods in which every write has one bit flipped. Each ends with a crash.
+        bit_rot = 0, COUNT => "bit-rot" x 3,
+            aim: Node, lasts: &[Ms(lasts_ms), Us(&CRASHES.down_us)], exec: IfTraced;
+        /// Periods in which flushes (fsync) report success but do nothing. Each ends with a power failure.
+        lying_flushes = 0, COUNT => "lying-flushes" x 3,
+            aim: Node, lasts: &[Ms(lasts_ms), Us(&CRASHES.down_us)], exec: IfTraced;
+        /// Length of a period of bit rot or lying flushes, in milliseconds.
+        lasts_ms = 200, TIME_MS, needs: &[bit_rot];
+        /// Disks that are restored from an earlier snapshot.
+        put_backs = 0, COUNT => "restored-snapshots" x 3,
+            aim: Node, exec: IfTraced;
+        /// Age of a restored snapshot, in milliseconds.
+        put_back_ms = 1_000, TIME_MS, needs: &[put_backs];
+    }
+}
+
+declare! {
+    /// What the protection guarantees. By default, no node ever acts on a message twice or refuses a new one that is in order.
+    GUARANTEE GuaranteeKeys guarantee {
+        /// Whether each node acts on a message at most once, or all nodes together. With group, packets are also replayed to other nodes.
+        scope = 0, 0..=1, notation: Words(&["node", "group"]), needs: &[&LOAD.replays];
+        /// How long replays must be refused, in milliseconds; 0 is forever. Packets are also replayed shortly before this time is up.
+        horizon_ms = 0, TIME_MS, needs: &[&LOAD.replays];
+        /// Whether the horizon starts when a message is accepted, or restarts with each refused duplicate.
+        horizon_from = 0, 0..=1, notation: Words(&["accept", "last-seen"]), needs: &[horizon_ms];
+        /// Whether a new packet that arrives in order must be accepted, may be challenged after a boot, may be refused, or may always be challenged.
+        new_packets = 0, 0..=3, notation: Words(&["accept", "challenge", "may-refuse", "always-challenge"]);
+        /// Maximum percentage of new messages that may be refused in one run, including reordered ones. Fractions are allowed.
+        max_refused_percent = 100_000_000, 0..=HUNDRED_PERCENT, notation: Decimal;
+    }
+}
+
+declare! {
+    /// Attacks that wait for an event, or that need the program's cooperation.
+    ATTACKS AttackKeys attacks {
+        /// Number of each sender's latest accepted packets that are replayed when the faults have ended, together with some older ones.
+        final_replays = 0, 0..=4_000;
+        /// Every Nth seed has a long run of messages on one link, which extends the period with faults; 0 is never.
+        long_run_every = 0, COUNT;
+        /// Number of messages in a long run.
+        long_run_messages = 1_100, 1..=MAX_LONG_RUN_MESSAGES as i64;
+        /// Forged packets, if the program declares that it authenticates packets.
+        forgeries = 4, COUNT;
+        /// Accepted messages that their sender retries, if the program declares retries.
+        retries = 4, COUNT;
+        /// In every Nth seed, a sender that declares the width of its numbers skips to each power of two, which extends the period with faults; 0 is never.
+        number_gaps_every = 4, COUNT;
+    }
+}
+
+declare! {
+    /// The external program.
+    EXEC ExecKeys exec {
+        /// Number of each sender's latest accepted packets that are replayed to a node after it restarts from a timed crash, and again when the faults end.
+        recent_replays = 4, 0..=1_000;
+        /// Largest difference between two clocks that the program must tolerate, in milliseconds.
+        clock_tolerance_ms = 5_000, TOLERANCE_MS;
+        /// A number that the program receives in its `open` request, such as a window size for `groundhog size` to vary.
+        parameter = 0, 0..=(1 << 53) - 1;
+
+        // A plan omits the keys from here on if they have their defaults.
+        /// The program's own CPU time for each send and packet request, in microseconds. Its real CPU time is not measured.
+        cpu_us = 0, WAIT_US;
+        /// With 1, the file operations of a boot take simulated time. With 0, the load and the faults wait until the node is ready.
+        timed_boots = 0, 0..=1;
+    }
+}
+
+declare! {
+    /// The server that the replicas of an external program share, if `--server` is given.
+    SERVER ServerKeys server {
+        /// Longest time that a call or a reply takes between a replica and the server, in microseconds. The shortest is a fifth of it.
+        latency_us = 500, WAIT_US;
+        /// Packets of which a second replica gets a copy at the same time.
+        races = 0, COUNT;
+        /// Periods in which one replica or all of them lose their connections to the server and cannot make new ones.
+        outages = 0, COUNT;
+        /// Replies that are lost together with their connection, after the server has run the call.
+        lost_replies = 0, COUNT;
+        /// Periods in which the calls of one replica are delayed.
+        slow_calls = 0, COUNT;
+        /// Delay of a slow call, in microseconds.
+        delay_us = 3_000, TIME_US;
+        /// Length of an outage or of a period with slow calls, in milliseconds.
+        lasts_ms = 20, TIME_MS;
+    }
+}
