@@ -251,6 +251,20 @@ fn receipts_survive_a_partition_that_ends_before_their_last_attempt() {
 }
 
 #[test]
+fn every_send_during_a_partition_holds_a_wait() {
+    assert_eq!(
+        run_size("receipts-waits --vary receipts.waits=400,401 --seeds 1")[0]["last_good"],
+        50 * 8 + 1
+    );
+}
+
+#[test]
+fn every_mail_that_a_stalled_application_has_not_taken_holds_an_entry() {
+    let search = &run_size("custody-backlog --vary config.custody_entries=119,120 --seeds 1")[0];
+    assert_eq!(search["last_good"], 4 * 30);
+}
+
+#[test]
 fn a_disk_stall_delays_the_messages_that_arrive_during_it() {
     // With one stall per 20 s, a p99 below 100 ms allows a stall of 100 ms + 1 % of 20 s = 300 ms.
     assert_eq!(run_size("disk-stall --vary disks.lasts_ms=270,320 --seeds 4")[0]["last_good"], 270);

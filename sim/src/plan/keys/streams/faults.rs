@@ -135,7 +135,7 @@ declare! {
         /// Periods in which a hub is offline while mail is sent to it. It fetches the mail when it returns.
         absences = 0, COUNT
             => "mail-absences" x 2 "Periods in which a node is away while mail for it arrives." with lifetime_ms,
-            topology: Hubs;
+            topology: Hubs, sends: true;
         /// Number of origins that send mail during an absence.
         origins = 3, 1..=64, needs: &[absences, stalls, resets], no_swarm: DETAIL;
         /// Mails per origin during an absence.

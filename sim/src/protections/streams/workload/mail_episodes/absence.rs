@@ -3,10 +3,11 @@
 
 use super::{CUSTODY_ENTRIES, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
 use crate::plan::Dice;
-use crate::plan::keys::streams::MAIL;
+use crate::plan::keys::streams::{CONFIG, MAIL};
 use crate::protections::streams::workload::draft::Draft;
 use crate::protections::streams::{MailAct, MailPlan};
 use crate::units::NodeId;
+use groundhog_engine::streams::inbox::RELAY_INBOX_MAX_ELEMENTS;
 
 /// The time allowed for one drain pass.
 const DRAIN_PASS_US: u64 = 20_000;
@@ -36,10 +37,7 @@ impl Absence {
     fn sample(draft: &Draft<'_>, dice: &mut Dice) -> Self {
         let away_us = draft.roll::<u64>(&MAIL.away_ms, dice) * 1_000;
         let origin_count: u32 = draft.roll(&MAIL.origins, dice);
-        let requested_mails: u32 = draft.roll(&MAIL.mails, dice);
-        let mails_per_origin = requested_mails.min(CUSTODY_ENTRIES / origin_count.max(1)).max(1);
-        let remedy = "an absence must fit into custody; lower mail.origins";
-        draft.report_adjustment(&MAIL.mails, requested_mails, mails_per_origin, remedy);
+        let mails_per_origin = sample_mails_per_origin(draft, origin_count, dice);
         Self {
             away_us,
             origin_count,
@@ -54,6 +52,19 @@ impl Absence {
     }
 }
 
+/// The mail of an absence fits into the default custody. A scenario that sets the size of custody is testing
+/// that limit, so it gets all the mail that it asks for.
+fn sample_mails_per_origin(draft: &Draft<'_>, origin_count: u32, dice: &mut Dice) -> u32 {
+    let requested: u32 = draft.roll(&MAIL.mails, dice);
+    if draft.scenario.draws.contains_key(CONFIG.custody_entries.path) {
+        return requested;
+    }
+    let fitting = requested.min(CUSTODY_ENTRIES / origin_count.max(1)).max(1);
+    let remedy = "an absence fits into custody unless you set config.custody_entries";
+    draft.report_adjustment(&MAIL.mails, requested, fitting, remedy);
+    fitting
+}
+
 impl MailEpisode<'_, '_> {
     /// Adds one absence. `total_absences` is the number of absences of all hubs together.
     pub(super) fn add_absence(mut self, total_absences: u64) {
@@ -66,13 +77,37 @@ impl MailEpisode<'_, '_> {
         if absence.application_refuses {
             self.add_mail_act(start_us, STOP_TAKING);
         }
-        self.send_while_offline(start_us, absence.away_us, &origins, |_| absence.mails_per_origin);
+        let start_us = self.send_in_rounds(&absence, start_us, &origins, total_absences);
         if absence.one_carrier_loses_mail {
             // The loss comes after the last mail is sent, and before the hub returns.
             self.add_mail_act(start_us + absence.away_us * 7 / 8, MailAct::LoseOne {});
         }
         let first_drain_us = start_us + absence.away_us + OPEN_US + self.mail.drain_every_us;
         self.disturb_delivery(&absence, first_drain_us, origins[0]);
+    }
+
+    /// Sends the mail of an absence. Carriers would evict what exceeds one inbox before the hub fetches it, so
+    /// more mail is divided among several rounds of being offline. Returns the start of the last.
+    fn send_in_rounds(
+        &mut self,
+        absence: &Absence,
+        start_us: u64,
+        origins: &[NodeId],
+        total_absences: u64,
+    ) -> u64 {
+        let max_per_origin = (RELAY_INBOX_MAX_ELEMENTS / origins.len()).max(1) as u32;
+        let rounds = absence.mails_per_origin.div_ceil(max_per_origin);
+        let explanation = "an inbox holds 64 mails, so the hub fetches them in several absences";
+        let total_rounds = total_absences * u64::from(rounds);
+        self.draft.report_change(MAIL.absences.path, total_absences, total_rounds, explanation);
+        // Between two rounds, the hub has one drain interval to fetch the mail and another to take it.
+        let round_us = absence.away_us + OPEN_US + 2 * self.mail.drain_every_us;
+        let round_start_us = |round: u32| start_us + u64::from(round) * round_us;
+        for round in 0..rounds {
+            let mails = (absence.mails_per_origin + round) / rounds;
+            self.send_while_offline(round_start_us(round), absence.away_us, origins, |_| mails);
+        }
+        round_start_us(rounds - 1)
     }
 
     /// Each absence of a hub gets its own part of the fault period, and starts in the first eighth of that
