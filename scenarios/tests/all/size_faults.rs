@@ -261,6 +261,30 @@ fn a_growing_backlog_fails_and_the_disk_is_named() {
 }
 
 #[test]
+fn of_two_busy_resources_the_one_whose_relief_helps_is_the_bottleneck() {
+    let load = "traffic.senders=4 traffic.duration_ms=2s machines.cores=1 machines.handler_ns=15ms config.quota_messages_per_s=0";
+    for (flush, rates, latency, bottleneck) in
+        [("10ms", "40,70", "100ms", "CPU"), ("50ms", "10,35", "160ms", "disk")]
+    {
+        let command =
+            format!("steady-streams --vary traffic.rate_per_s={rates} --require max<{latency} --seeds 1");
+        let result = run_search(&command, &format!("{load} machines.flush_us={flush}"), exit::SUCCESS);
+        let limit = result["binding_limit"].as_str().expect("a text");
+        assert!(
+            limit.contains(&format!("Bottleneck: the {bottleneck}")) && limit.contains("helps most"),
+            "{limit}"
+        );
+    }
+}
+
+#[test]
+fn the_starter_registry_accepts_all_of_a_large_burst() {
+    // Authentication reorders the messages, so a change of certificate would invalidate some.
+    let burst = "load.bursts=1 load.messages=1500 load.every_us=100 registry.authentication_ms=5 traffic.duration_ms=1s";
+    run_with_load("run steady-registry --require refused==0", burst, exit::SUCCESS);
+}
+
+#[test]
 fn cpu_utilisation_is_the_work_per_core() {
     let command = "steady-streams --vary machines.cores=1,2 --show cpu-utilisation";
     let result = run_search(command, "traffic.duration_ms=1s machines.handler_ns=39ms", exit::SUCCESS);

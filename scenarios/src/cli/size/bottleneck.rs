@@ -2,6 +2,7 @@
 //!
 //! This is the `binding limit` line of `size`.
 
+use super::relief::{busy_resources, utilisations};
 use super::trials::Trial;
 use crate::support::sizing::column::Unit;
 use crate::support::sizing::metrics::{Metric, Metrics};
@@ -15,12 +16,6 @@ const MIN_GOODPUT_SHARE: f64 = 0.995;
 
 /// Gauges that fill up in healthy runs and refuse nothing when they do.
 const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
-
-/// The resource that each gauge in [`UTILISATION`] measures, in the same order. These gauges are percentages.
-const RESOURCES: [&str; 3] = ["the disk", "the CPU", "a link"];
-
-/// At this utilisation, a message waits for a resource about as long as it then uses it.
-const BUSY_PERCENT: u64 = 50;
 
 /// Whether a gauge is a table or quota whose exhaustion can explain a failure. One that is full by design can
 /// do so only if a requirement names it.
@@ -47,7 +42,7 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
         text += &format!(" Most losses: {cause}.");
     }
     let is_unexplained = full.is_empty();
-    text.extend(describe_busiest_resource(metrics, is_unexplained));
+    text.extend(describe_resources(trial, is_unexplained));
     let rates = (metrics.get("offered"), metrics.get("goodput"));
     if let (Some(Metric::Rate(offered)), Some(Metric::Rate(goodput))) = rates
         && is_unexplained
@@ -84,21 +79,26 @@ fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> {
     counts.max_by(|(_, left), (_, right)| left.total_cmp(right)).map(|(name, _)| name)
 }
 
-/// Names the busiest resource. An idle one is mentioned only if no limit explains the failure either.
-fn describe_busiest_resource(metrics: &Metrics, is_unexplained: bool) -> Option<String> {
-    let utilisations =
-        UTILISATION.into_iter().zip(RESOURCES).filter_map(|(gauge, resource)| match metrics.get(gauge)? {
-            Metric::Gauge(used) => Some((used.most, resource)),
-            _ => None,
-        });
-    let (percent, resource) = utilisations.max()?;
-    if percent >= BUSY_PERCENT {
-        Some(format!(" Bottleneck: {resource}, busy {percent}% of the time."))
-    } else if is_unexplained {
-        Some(format!(" The busiest resource is {resource}, at {percent}%."))
-    } else {
-        None
+/// Names the bottleneck among the busy resources. If all are idle, the busiest is mentioned only if no limit
+/// explains the failure either.
+fn describe_resources(trial: &Trial, is_unexplained: bool) -> Option<String> {
+    let busy = busy_resources(trial);
+    let bottleneck = match busy[..] {
+        [only] => Some(only),
+        _ => busy.iter().copied().find(|(resource, _)| trial.bottleneck == Some(resource.name())),
+    };
+    if let Some((resource, percent)) = bottleneck {
+        let evidence = if busy.len() > 1 { " Doubling its speed helps most." } else { "" };
+        return Some(format!(" Bottleneck: {}, busy {percent}% of the time.{evidence}", resource.name()));
     }
+    if !busy.is_empty() {
+        let list = Vec::from_iter(
+            busy.iter().map(|(resource, percent)| format!("{} ({percent}%)", resource.name())),
+        );
+        return Some(format!(" Busy: {}.", list.join(", ")));
+    }
+    let (resource, percent) = utilisations(&trial.metrics).max_by_key(|(_, percent)| *percent)?;
+    is_unexplained.then(|| format!(" The busiest resource is {}, at {percent}%.", resource.name()))
 }
 
 /// The limits that a failed trial reaches. A limit that is also full whenever a trial passes is an unlikely

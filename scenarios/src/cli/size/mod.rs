@@ -17,6 +17,7 @@ mod html_report;
 mod metric_list;
 mod objections;
 mod output;
+mod relief;
 mod runs;
 mod sampling;
 mod summary;
@@ -93,7 +94,10 @@ fn answer_question(name: &str, arguments: &Arguments) -> Result<Exit> {
     let monitor = Monitor::listen(arguments.limits)?;
     let on_forced_exit = || print_failures(&[stopped_failure(&monitor, name)], is_machine_readable);
     let measurements = monitor.enforce_limits(&on_forced_exit, || {
-        trials::run_experiment(&Runner::new(arguments, &monitor), &experiment)
+        let runner = Runner::new(arguments, &monitor);
+        let mut measurements = trials::run_experiment(&runner, &experiment)?;
+        relief::find_bottlenecks(&runner, &experiment, &mut measurements);
+        Result::<_>::Ok(measurements)
     })?;
 
     let mut results = Results::new(&experiment, measurements);

@@ -44,6 +44,8 @@ pub struct Trial {
     pub violating_seeds: u64,
     /// Whether it fails because its backlog kept growing.
     pub is_overloaded: bool,
+    /// The name of the resource whose relief helps most, if that was tested.
+    pub bottleneck: Option<&'static str>,
     /// The `run` command that repeats the trial.
     pub repeat: String,
 }

@@ -130,6 +130,7 @@ impl Simulation<'_> {
             violated: None,
             violating_seeds: 0,
             is_overloaded: false,
+            bottleneck: None,
             repeat: String::new(),
         };
         Ok(OpenTrial {

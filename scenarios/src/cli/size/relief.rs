@@ -1,0 +1,159 @@
+//! Finds which of several busy resources limits the answer of `size`, by relieving each in turn.
+//!
+//! Utilisation cannot decide this. Under group commit, a disk that is always busy can still take larger batches.
+
+use super::experiment::{Experiment, VariedKey, max_value};
+use super::runs::Runner;
+use super::trials::{Measurements, SearchTrials, Trial};
+use crate::support::sizing::metrics::{Metric, Metrics};
+use crate::support::sizing::requirement::{Check, Side};
+use crate::support::sizing::search::Boundary;
+use crate::support::target::{Source, Target};
+use groundhog_sim::metrics::UTILISATION;
+use groundhog_sim::plan::{Draw, Scenario};
+
+/// At this utilisation, a message waits for a resource about as long as it then uses it.
+const BUSY_PERCENT: u64 = 50;
+
+/// One task can use only one core, so a CPU also counts as busy if its work would fill this much of a core.
+const BUSY_CORE_PERCENT: u64 = 90;
+
+/// Any relief helps a value that only just fails. So the test uses a value that is harder by this fraction.
+const HARDER_DIVISOR: i64 = 4;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Resource {
+    Disk,
+    Cpu,
+    Link,
+}
+
+impl Resource {
+    /// In the order of [`UTILISATION`].
+    const ALL: [Self; 3] = [Self::Disk, Self::Cpu, Self::Link];
+
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Disk => "the disk",
+            Self::Cpu => "the CPU",
+            Self::Link => "a link",
+        }
+    }
+
+    /// The value of a key if this resource were twice as fast, or `None` if the key does not set its speed.
+    fn relieved_value(self, path: &str, value: i64) -> Option<i64> {
+        // `[machines]` gives the times of the disk in microseconds, and those of the CPU in nanoseconds.
+        let is_time_in = |unit: &str| path.starts_with("machines.") && path.ends_with(unit);
+        let half = value - value / 2;
+        match self {
+            Self::Disk if is_time_in("_us") => Some(half),
+            Self::Cpu if is_time_in("_ns") || path == "exec.cpu_us" => Some(half),
+            Self::Link if path == "links.bandwidth_bytes_per_s" => Some(value.saturating_mul(2)),
+            _ => None,
+        }
+    }
+
+    fn double_speed(self, scenario: &mut Scenario) {
+        for key in scenario.protection.vocabulary().keys() {
+            let (_, highest) = scenario.distribution(key).bounds();
+            if let Some(value) = self.relieved_value(key.path, highest) {
+                scenario.draws.insert(key.path, Draw::Fixed(value));
+            }
+        }
+    }
+}
+
+/// The utilisation of each resource that was measured, in percent.
+pub fn utilisations(metrics: &Metrics) -> impl Iterator<Item = (Resource, u64)> {
+    Resource::ALL.into_iter().zip(UTILISATION).filter_map(|(resource, gauge)| match metrics.get(gauge)? {
+        Metric::Gauge(used) => Some((resource, used.most)),
+        _ => None,
+    })
+}
+
+/// The resources that may limit a trial, with their utilisations.
+pub fn busy_resources(trial: &Trial) -> Vec<(Resource, u64)> {
+    let cores = max_value(&trial.scenario, "machines.cores").unsigned_abs();
+    let is_busy = |&(resource, percent): &(Resource, u64)| {
+        percent >= BUSY_PERCENT || (resource == Resource::Cpu && percent * cores >= BUSY_CORE_PERCENT)
+    };
+    utilisations(&trial.metrics).filter(is_busy).collect()
+}
+
+/// Sets `Trial::bottleneck` at the failing value next to each answer, if several resources are busy there. That
+/// takes one run for each of them.
+pub fn find_bottlenecks(runner: &Runner<'_>, experiment: &Experiment<'_>, measurements: &mut Measurements) {
+    for search in &mut measurements.searches {
+        let Some(boundary) = search.finding.as_ref().and_then(|finding| finding.decisive().boundary()) else {
+            continue;
+        };
+        let bottleneck = most_helpful_relief(runner, experiment, &measurements.checks, search, boundary);
+        for trial in search.trials.iter_mut().filter(|trial| trial.value == boundary.bad) {
+            trial.bottleneck = bottleneck.map(Resource::name);
+        }
+    }
+}
+
+/// Returns `None` if fewer than two resources are busy, or if no relief helps more than the others.
+fn most_helpful_relief(
+    runner: &Runner<'_>,
+    experiment: &Experiment<'_>,
+    checks: &[Check],
+    search: &SearchTrials,
+    boundary: Boundary,
+) -> Option<Resource> {
+    let failing = search.failing_trial(boundary.bad);
+    let busy = busy_resources(failing);
+    if busy.len() < 2 {
+        return None;
+    }
+    let mut settings = search.by_settings.clone();
+    settings.push(experiment.varied.setting(harder_value(experiment.varied, boundary)));
+    let harder = experiment.target(&settings).ok()?;
+    let first_seed_with_relief = |(resource, _): &(Resource, u64)| -> (Target, u64) {
+        let mut target = harder.clone();
+        if let Source::Scenario(scenario) = &mut target.source {
+            resource.double_speed(scenario);
+        }
+        (target, 0)
+    };
+    let results = runner.run(busy.iter().map(first_seed_with_relief).collect());
+    let mut ranking = Vec::new();
+    for ((resource, _), result) in busy.into_iter().zip(results) {
+        if result.totals.seeds != 1 || !result.totals.cuts.is_empty() {
+            return None;
+        }
+        ranking.push((badness(checks, failing, &Metrics::of(&result.totals)), resource));
+    }
+    ranking.sort_by(|(left, _), (right, _)| left.partial_cmp(right).unwrap_or(std::cmp::Ordering::Equal));
+    let [(best, resource), (second, _), ..] = &ranking[..] else { return None };
+    (best < second).then_some(*resource)
+}
+
+fn harder_value(varied: VariedKey, Boundary { good, bad }: Boundary) -> i64 {
+    let step = (bad / HARDER_DIVISOR).abs();
+    let harder = if good < bad { bad.saturating_add(step) } else { bad - step };
+    match varied {
+        VariedKey::Section(key) => harder.clamp(*key.range.start(), *key.range.end()),
+        VariedKey::Nodes => harder,
+    }
+}
+
+/// Numbers that order runs from best to worst, the most significant first: whether the run is overloaded, the
+/// number of requirements that it misses, and its value for each requirement that `failing` missed.
+fn badness(checks: &[Check], failing: &Trial, metrics: &Metrics) -> Vec<f64> {
+    let missed = checks.iter().filter(|check| !check.holds(metrics)).count();
+    let mut badness = vec![f64::from(u8::from(metrics.is_overloaded)), missed as f64];
+    for (check, verdict) in checks.iter().zip(&failing.assessments) {
+        if verdict.holds && !failing.is_overloaded {
+            continue;
+        }
+        badness.push(match (check.column.value(metrics), check.requirement.side()) {
+            (None, _) => f64::INFINITY,
+            (Some(value), Some(Side::Upper)) => value,
+            (Some(value), Some(Side::Lower)) => -value,
+            (Some(value), None) => (value - check.requirement.threshold).abs(),
+        });
+    }
+    badness
+}
