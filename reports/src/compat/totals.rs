@@ -21,7 +21,7 @@ impl Totals {
     }
 
     /// The settings that any of these runs changed or left unused.
-    pub fn adjustments(&self) -> Vec<Adjustment> {
+    pub(crate) fn recorded_adjustments(&self) -> Vec<Adjustment> {
         let Some(Shape::Spans(spans)) = self.figures.get(ADJUSTMENTS_ID).map(|entry| &entry.figure.shape)
         else {
             return Vec::new();
@@ -40,7 +40,7 @@ impl Totals {
         if added.is_empty() {
             return;
         }
-        let mut adjustments = self.adjustments();
+        let mut adjustments = self.recorded_adjustments();
         for adjustment in added {
             adjustment.merge_into(&mut adjustments);
         }

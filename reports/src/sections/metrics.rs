@@ -9,7 +9,9 @@ use crate::overview;
 use crate::totals::{DeviationUse, FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Cell, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
-use groundhog_sim::metrics::{BACKLOG_TROUGHS, FOOTPRINT, MET_TRAFFIC, RECOVERY, STEADY_LATENCY};
+use groundhog_sim::metrics::{
+    BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, MET_TRAFFIC, RECOVERY, STEADY_LATENCY,
+};
 use hdrhistogram::Histogram;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -97,7 +99,7 @@ fn limit_row(total: &FigureTotal, seeds: u64) -> Option<Vec<StyledCell>> {
 }
 
 /// Metrics that only carry data for other parts of Groundhog, and are never shown as tables.
-const INTERNAL_METRICS: [&str; 2] = [MET_TRAFFIC, BACKLOG_TROUGHS];
+const INTERNAL_METRICS: [&str; 3] = [MET_TRAFFIC, BACKLOG_TROUGHS, FAULT_SIZES];
 
 /// The table of one metric, or `None` if the metric is internal or is shown elsewhere.
 fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {

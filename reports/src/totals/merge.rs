@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 impl Totals {
     /// Adds other seeds of the same scenario.
     pub fn add(&mut self, mut other: Self) {
-        self.add_adjustments(other.adjustments());
+        self.add_adjustments(other.recorded_adjustments());
         other.clear_adjustments();
         self.seeds += other.seeds;
         self.passed += other.passed;

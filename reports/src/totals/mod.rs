@@ -3,6 +3,7 @@
 //! [`Totals::of_run`] converts the outcome of one seed, and [`Totals::add`] merges totals. Of several
 //! violations of an invariant, or several stopped runs, the example that is kept comes from the lowest seed.
 
+mod fault_sizes;
 mod merge;
 mod single_run;
 

@@ -41,6 +41,7 @@ mod self_test;
 mod shrink;
 mod sim_test;
 mod size;
+mod size_fault_keys;
 mod size_faults;
 mod size_questions;
 mod size_search;

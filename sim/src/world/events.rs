@@ -27,8 +27,8 @@ impl World {
     #[inline]
     fn update_metrics(&mut self, event: &Event<'_>) {
         let wall_now = |node: NodeId| self.nodes[node.index()].clock.wall_now(self.timeline.now());
-        let clocks_differ = |node, peer| wall_now(node) != wall_now(peer);
-        self.capacity.event(self.timeline.now(), event, clocks_differ);
+        let clock_difference_ms = |node, peer| wall_now(node).0.abs_diff(wall_now(peer).0);
+        self.capacity.event(self.timeline.now(), event, clock_difference_ms);
         if let Some(meter) = &mut self.meter {
             // A message is settled once it has been delivered or lost. A closed-loop sender then sends
             // another in its place.

@@ -46,12 +46,7 @@ impl World {
                 footprint::metric(&self.disks, &self.store_root, memory_per_record)
             });
         }
-        self.capacity.finish(
-            &self.plan,
-            self.timeline.now(),
-            &self.faults.without_effect,
-            &mut outcome.figures,
-        );
+        self.capacity.finish(&self.plan, self.timeline.now(), &self.faults.without_effect, outcome);
     }
 
     /// Explains each violation of the run's outcome.

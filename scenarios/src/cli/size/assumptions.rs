@@ -3,12 +3,12 @@
 use super::confirmation::has_traffic;
 use super::experiment::{exact_time, key_of, keyword_value, max_value};
 use super::trials::Trial;
+use groundhog_sim::metrics::FaultSize;
 use groundhog_sim::plan::keys::streams::HANDLERS;
 use groundhog_sim::plan::keys::{CLOCKS, TRAFFIC};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
 
-const NS_PER_US: u128 = 1_000;
 const NS_PER_MS: u128 = 1_000_000;
 
 /// Latency ends when the handler starts, so a stall delays only the messages behind the one that enters it.
@@ -34,10 +34,14 @@ pub fn describe(trial: &Trial) -> Option<String> {
         }
     }
     sentences.extend(describe_clock_skew(scenario));
+    let sizes: Vec<String> = trial.metrics.fault_sizes.iter().map(FaultSize::describe).collect();
+    if !sizes.is_empty() {
+        sentences.push(format!("Largest measured: {}.", sizes.join(", ")));
+    }
     Some(sentences.join(" "))
 }
 
-/// One sentence with the count, spacing, target and duration of a kind of fault or burst.
+/// One sentence with the count, spacing and target of a kind of fault or burst.
 fn describe_series(scenario: &Scenario, series: &Series<'_>, measured_time: &str) -> String {
     let count = match scenario.distribution(series.key()) {
         Draw::Fixed(count) => count.to_string(),
@@ -59,11 +63,7 @@ fn describe_series(scenario: &Scenario, series: &Series<'_>, measured_time: &str
     } else {
         " evenly spaced,"
     };
-    let length = match series.length_us() {
-        0 => String::new(),
-        us => format!(", for up to {}", exact_time(u128::from(us) * NS_PER_US)),
-    };
-    format!("{}: {count} {period},{spacing} {}{length}.", series.key().path, series.describe_target())
+    format!("{}: {count} {period},{spacing} {}.", series.key().path, series.describe_target())
 }
 
 fn describe_arrivals(scenario: &Scenario) -> &'static str {
@@ -95,6 +95,9 @@ fn describe_clock_skew(scenario: &Scenario) -> Option<String> {
         _ => format!("{percent}% of the senders"),
     };
     let (low_ms, high_ms) = scenario.distribution(key_of(scenario, CLOCKS.offset_ms.path)?).bounds();
+    if low_ms == 0 && high_ms == 0 {
+        return Some(format!("Clock drift at {clocks}."));
+    }
     let offset = if low_ms == high_ms { low_ms.to_string() } else { format!("{low_ms} to {high_ms}") };
     Some(format!("Clock skew of {offset} ms at {clocks}."))
 }

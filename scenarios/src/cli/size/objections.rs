@@ -27,9 +27,10 @@ pub fn find(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Findin
     };
     let trials: Vec<&Trial> =
         search.trials.iter().filter(|trial| trial.passed() && answer_values.contains(&trial.value)).collect();
-    trials
+    // In a few seeds, a fault can fall short of its size by chance. So only the most thorough trial counts.
+    answer_values
         .iter()
-        .find_map(|trial| unapplied_settings(experiment, search, trial))
+        .find_map(|value| unapplied_settings(experiment, search, search.passing_trial(*value)))
         .or_else(|| rare_violation(experiment, search, finding))
         .or_else(|| missed_traffic(experiment, &trials))
         .or_else(|| unsteady(experiment, search, finding))
@@ -139,8 +140,10 @@ fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<Stri
         .flat_map(|trial| trial.metrics.met_traffic.keys().map(|kind| (*kind, trial.value)));
     let (kind, value) = planned_faults.find(|(kind, _)| !touched_traffic(kind))?;
     let remedy = match kind {
-        "clock-skew" | "clock-wrong-at-boot" => {
-            "the sender and the receiver always had the same time; check clocks.target"
+        "clock-skew" => "the sender and the receiver always had the same time; check clocks.target",
+        "clock-wrong-at-boot" => {
+            "the sender and the receiver always had the same time; add a power failure, raise \
+             clocks.corrected_after_us, or check clocks.target"
         }
         _ => {
             "it struck between messages, an idle node, or a resource that this protection does not use; check its target, or \

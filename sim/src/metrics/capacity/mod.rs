@@ -1,5 +1,5 @@
 //! Metrics for capacity planning: recovery time, utilisation, overload, and whether faults overlapped with
-//! the traffic.
+//! the traffic and how large they were.
 //!
 //! The world passes its events and the use of its disks and cores to one [`CapacityMeter`]. Recovery time is
 //! measured in every run. The other metrics need steady traffic, and cover the measured time after its
@@ -7,17 +7,22 @@
 
 mod exposure;
 mod fault_exposure;
+mod fault_size;
 mod restarts;
+mod size_meter;
 mod troughs;
 mod utilisation;
 
-use crate::figures::{ByName, Figure};
+pub use fault_size::{FAULT_SIZES, FaultSize};
+
 use crate::ledger::event::Event;
+use crate::outcome::Outcome;
 use crate::plan::Plan;
 use crate::sorted::SortedSet;
 use crate::units::{FaultId, NodeId, SimTime};
 use exposure::Exposure;
 use restarts::Restarts;
+use size_meter::SizeMeter;
 use std::ops::Range;
 use troughs::Troughs;
 use utilisation::Utilisation;
@@ -52,6 +57,7 @@ pub(crate) struct CapacityMeter {
 struct SteadyMeters {
     /// Counts the faults and bursts that affected the traffic.
     exposure: Exposure,
+    sizes: SizeMeter,
     /// Finds the lowest backlogs, which show overload.
     troughs: Troughs,
     utilisation: Utilisation,
@@ -62,18 +68,25 @@ impl CapacityMeter {
     pub fn new(plan: &Plan, window: Option<Range<SimTime>>) -> Self {
         let steady = window.map(|window| SteadyMeters {
             exposure: Exposure::new(plan, window.clone()),
+            sizes: SizeMeter::new(plan, window.clone()),
             troughs: Troughs::new(window.clone()),
             utilisation: Utilisation::new(plan, window),
         });
         Self { restarts: Restarts::default(), steady: steady.map(Box::new) }
     }
 
-    /// `clocks_differ` returns whether the wall clocks of two nodes show different times now.
+    /// `clock_difference_ms` returns how far apart the wall clocks of two nodes are now.
     #[inline]
-    pub fn event(&mut self, now: SimTime, event: &Event<'_>, clocks_differ: impl Fn(NodeId, NodeId) -> bool) {
+    pub fn event(
+        &mut self,
+        now: SimTime,
+        event: &Event<'_>,
+        clock_difference_ms: impl Fn(NodeId, NodeId) -> u64,
+    ) {
         self.restarts.event(now, event);
         let Some(steady) = &mut self.steady else { return };
-        steady.exposure.event(now, event, &clocks_differ);
+        steady.exposure.event(now, event, &|node, peer| clock_difference_ms(node, peer) > 0);
+        steady.sizes.event(now, event, &clock_difference_ms);
         if let Event::FrameSent { from, to, bytes, .. } = *event {
             steady.utilisation.use_link(now, from, to, bytes);
         }
@@ -101,13 +114,13 @@ impl CapacityMeter {
         }
     }
 
-    /// Adds the metrics to `figures`. `idle_faults` holds the disk faults that hit no operation.
+    /// Adds the metrics to `outcome`. `idle_faults` holds the disk faults that hit no operation.
     pub fn finish(
         &mut self,
         plan: &Plan,
         end: SimTime,
         idle_faults: &SortedSet<FaultId>,
-        figures: &mut ByName<Figure>,
+        outcome: &mut Outcome,
     ) {
         let mut new_figures = Vec::new();
         if let Some(figure) = self.restarts.figure(end) {
@@ -117,10 +130,11 @@ impl CapacityMeter {
             new_figures.extend(steady.utilisation.figures(plan));
             new_figures.push((BACKLOG_TROUGHS, steady.troughs.figure()));
             new_figures.push((MET_TRAFFIC, steady.exposure.figure(idle_faults)));
+            new_figures.extend(steady.sizes.figure(&outcome.fault_spans).map(|figure| (FAULT_SIZES, figure)));
         }
         for (id, figure) in new_figures {
             // Do not overwrite a third-party protection's metric with the same id.
-            figures.entry(id).or_insert(figure);
+            outcome.figures.entry(id).or_insert(figure);
         }
     }
 }

@@ -13,6 +13,12 @@ use std::sync::PoisonError;
 /// The remedy for anything that does not fit into the period with faults.
 pub(crate) const LONGER_CHAOS: &str = "raise time.chaos_ms";
 
+/// The remedy for a fault of the measured time that needs an earlier state of the run.
+pub(crate) const LONGER_WARMUP: &str = "raise traffic.warmup_ms";
+
+/// The remedy for a delay that is longer than its period.
+pub(crate) const DELAY_ENDS_WITH_PERIOD: &str = "a delay ends with its period; raise network.lasts_ms";
+
 /// The remedy for anything that needs more nodes than the scenario has.
 pub(crate) const MORE_NODES: &str = "raise nodes";
 
@@ -50,6 +56,11 @@ impl Draft {
     /// Adds an adjustment, or merges it with an earlier one that has the same key and remedy.
     pub(super) fn record(&self, adjustment: Adjustment) {
         adjustment.merge_into(&mut self.adjustments.lock().unwrap_or_else(PoisonError::into_inner));
+    }
+
+    /// The remedy for a fault that outlasts the period with faults, or the steady traffic in it.
+    pub(crate) const fn longer_run_remedy(&self) -> &'static str {
+        if self.steady.is_some() { "raise traffic.duration_ms" } else { LONGER_CHAOS }
     }
 
     /// Returns `requested` or `limit`, whichever is lower, and reports if the value was lowered.

@@ -70,7 +70,11 @@ fn sample_node(draft: &Draft, node: NodeId, allowance: &mut Allowance) -> NodePl
         clock.wrong_at_boot_ms = allowance.take(draft, &keys::CLOCKS.wrong_at_boot_ms, node, wanted_ms);
         if clock.wrong_at_boot_ms != 0 {
             // At least 1, because 0 means that the clock is correct at boot.
-            clock.corrected_after_us = draft.roll::<u64>(&keys::CLOCKS.corrected_after_us, &mut dice).max(1);
+            let key = &keys::CLOCKS.corrected_after_us;
+            clock.corrected_after_us = draft.roll::<u64>(key, &mut dice).max(1);
+            // Every clock is corrected when the faults end.
+            let wrong_us = clock.corrected_after_us.min(draft.chaos_us);
+            draft.report_adjustment(key, clock.corrected_after_us, wrong_us, draft.longer_run_remedy());
         }
     }
     NodePlan { id: node, cores, clock }

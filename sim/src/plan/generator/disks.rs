@@ -148,7 +148,17 @@ pub(super) fn add_faults(draft: &mut Draft) {
     for DiskFaultKind { count_key, purpose, build } in DISK_FAULT_KINDS {
         for mut dice in draft.each_fault(count_key, purpose) {
             let (node, span) = draft.pick_disk_target(&mut dice);
-            draft.fault_within(span, build(&mut dice, node));
+            let mut fault = build(&mut dice, node);
+            // A capacity question that gives a duration means an outage of that length, not a few failures.
+            if dice.aim.is_some()
+                && draft.scenario.draws.contains_key(keys::DISKS.lasts_ms.path)
+                && let FaultKind::Disk { fault: kind, skip, count, .. } = &mut fault
+                && *kind != DiskFault::WriteBack
+            {
+                *skip = 0;
+                *count = ALL_OPERATIONS;
+            }
+            draft.fault_within(span, fault);
         }
     }
     for mut dice in draft.each_fault(&keys::DISKS.slow, "slow-disk") {

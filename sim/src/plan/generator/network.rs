@@ -1,7 +1,9 @@
 //! Generates the temporary faults of links: the `[network]` section of a scenario.
 
+use super::adjust::DELAY_ENDS_WITH_PERIOD;
 use super::{Draft, Span};
 use crate::plan::keys::NETWORK;
+use crate::plan::series::delay;
 use crate::plan::{Dice, Key, LinkFault};
 use crate::units::NodeId;
 
@@ -52,9 +54,16 @@ pub(super) fn add_faults(draft: &mut Draft) {
     for LinkFaultKind { count_key, purpose, build } in LINK_FAULT_KINDS {
         for mut dice in draft.each_fault(count_key, purpose) {
             let ends = draft.busy_link(&mut dice);
-            let span = draft.sample_span(&NETWORK.lasts_ms, &mut dice);
+            let span = sample_period(draft, count_key, &mut dice);
             let one_way = sample_one_way(draft, &mut dice);
             let fault = build(draft, &mut dice);
+            // With steady traffic, the run reports the delay that frames really got.
+            if let LinkFault::Delay { us } = fault
+                && draft.steady.is_none()
+            {
+                let applied_us = us.min(span.until_us - span.from_us);
+                draft.report_adjustment(&NETWORK.delay_us, us, applied_us, DELAY_ENDS_WITH_PERIOD);
+            }
             draft.link_fault(ends, one_way, span, fault);
         }
     }
@@ -66,6 +75,18 @@ pub(super) fn add_faults(draft: &mut Draft) {
         let Some(Stall { ends, channel, span }) = stall else { return };
         draft.link_fault(ends, true, span, LinkFault::StallChannel { channel });
     }
+}
+
+/// Samples the period of one of the faults that `count_key` counts.
+fn sample_period(draft: &Draft, count_key: &Key, dice: &mut Dice) -> Span {
+    let requested_ms: u64 = draft.roll(&NETWORK.lasts_ms, dice);
+    let mut lasts_ms = requested_ms;
+    if count_key.path == NETWORK.delays.path {
+        lasts_ms += delay::added_period_ms(&draft.scenario);
+        let explanation = "periods of delay were lengthened, so that frames get the whole delay";
+        draft.report_change(NETWORK.lasts_ms.path, requested_ms, lasts_ms, explanation);
+    }
+    draft.report_if_shortened(&NETWORK.lasts_ms, lasts_ms, draft.span(dice, lasts_ms))
 }
 
 /// Decides whether a fault affects only one direction. Steady traffic measures the worse case, a fault in

@@ -121,7 +121,7 @@ declare! {
         /// Periods in which one channel of a connection delivers nothing.
         stalled_channels = 0, COUNT => "stalled-channels" x 3 "Channels that deliver nothing for a while.",
             aim: Link, lasts: &[Ms(lasts_ms)], topology: Hubs;
-        /// Duration of a network fault, in milliseconds.
+        /// Duration of a network fault, in milliseconds. A delay ends with it.
         lasts_ms = 200, TIME_MS, needs: &[partitions], no_swarm: DETAIL;
     }
 }

@@ -5,7 +5,7 @@
 use super::Series;
 use super::fit::MAX_FITTED_US;
 use crate::plan::keys::properties::DurationPart;
-use crate::plan::keys::{CRASHES, TIME};
+use crate::plan::keys::{CRASHES, NETWORK, TIME};
 use crate::plan::{Draft, Draw, Scenario, traffic};
 
 impl Series<'_> {
@@ -22,7 +22,9 @@ impl Series<'_> {
 /// the fault period. `is_given` takes the path of a key, and returns whether the user has overridden that
 /// key.
 pub fn fit_given_durations(scenario: &mut Scenario, is_given: impl Fn(&str) -> bool) {
-    let has_duration = Series::all(scenario).iter().flat_map(Series::duration_keys).any(&is_given);
+    let has_duration = Series::all(scenario).iter().any(|series| {
+        series.duration_keys().any(&is_given) || (series.is_delay() && is_given(NETWORK.delay_us.path))
+    });
     let supports_fitting = super::find_key(scenario, TIME.fit_faults.path).is_some();
     if has_duration && supports_fitting && !is_given(TIME.chaos_ms.path) && !traffic::is_used(scenario) {
         scenario.draws.entry(TIME.fit_faults.path).or_insert(Draw::Fixed(1));

@@ -8,6 +8,7 @@
 //! the measured nodes.
 
 mod aim;
+pub(crate) mod delay;
 mod fault_period;
 mod fit;
 pub(crate) mod keys;
@@ -22,9 +23,9 @@ pub use fit::fitted_duration_us;
 pub(crate) use fit::longest_us;
 pub(crate) use limits::conflict;
 
-use super::keys::Properties;
 use super::keys::properties::{DurationPart, Subject};
 use super::keys::streams::ADVERSARIES;
+use super::keys::{NETWORK, Properties};
 use super::scenario::COUNT;
 use super::{Key, Scenario};
 use keys::{SeriesKeys, Target};
@@ -156,7 +157,12 @@ impl<'a> Series<'a> {
                 self.max_value_at(count.path).saturating_mul(self.max_value_at(interval_us.path))
             }
         };
-        self.duration.iter().map(part_us).fold(0, u64::saturating_add)
+        let added_us = if self.is_delay() { delay::added_period_ms(self.scenario) * 1_000 } else { 0 };
+        self.duration.iter().map(part_us).fold(added_us, u64::saturating_add)
+    }
+
+    fn is_delay(&self) -> bool {
+        self.count_key.path == NETWORK.delays.path
     }
 
     /// Whether `key` sets a part of its duration.

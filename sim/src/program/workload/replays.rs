@@ -4,7 +4,7 @@
 
 use super::sends::{TimedBurst, sent_before};
 use super::{Act, RecordedPacket, ReplayMode, RouteBursts, add_action, sample_packet};
-use crate::plan::generator::adjust::LONGER_CHAOS;
+use crate::plan::generator::adjust::{LONGER_CHAOS, LONGER_WARMUP};
 use crate::plan::keys::program::LOAD;
 use crate::plan::{Dice, Draft};
 
@@ -59,7 +59,13 @@ fn choose_packet_and_time(draft: &Draft, bursts: &[TimedBurst], dice: &mut Dice)
     }
     // If the scenario sets a delay, the packet and the time are chosen again to match it.
     let after_us = draft.roll::<u64>(&LOAD.replay_after_ms, dice) * 1_000;
-    if after_us > 0 {
+    if after_us > 0 && dice.aim.is_some() {
+        // The time is given, so the delay selects the packet.
+        let sent_us = at_us.saturating_sub(after_us).max(first_us);
+        number = sent_before(bursts, sent_us).saturating_sub(1);
+        let applied_ms = at_us.saturating_sub(sent_us) / 1_000;
+        draft.report_adjustment(&LOAD.replay_after_ms, after_us / 1_000, applied_ms, LONGER_WARMUP);
+    } else if after_us > 0 {
         let packet = sample_packet(bursts, dice);
         number = packet.number;
         at_us = (packet.sent_us + after_us).min(draft.chaos_us - 1);

@@ -1,7 +1,7 @@
 //! Generates the faults of `[stores]`: bit rot, flushes that do nothing, and disks restored from a snapshot.
 
 use super::{Act, DiskRollback, add_action};
-use crate::plan::generator::adjust::LONGER_CHAOS;
+use crate::plan::generator::adjust::{LONGER_CHAOS, LONGER_WARMUP};
 use crate::plan::keys::program::STORES;
 use crate::plan::{Death, DiskFault, DiskOperation, Draft, FaultKind, When};
 
@@ -46,7 +46,8 @@ fn add_restores(draft: &mut Draft) {
         let age_ms: u64 = draft.roll(&STORES.put_back_ms, &mut dice);
         let taken_us = at_us.saturating_sub(age_ms * 1_000);
         // Report it if the snapshot is younger than requested, because it cannot precede the run.
-        draft.report_adjustment(&STORES.put_back_ms, age_ms, (at_us - taken_us) / 1_000, LONGER_CHAOS);
+        let remedy = if dice.aim.is_some() { LONGER_WARMUP } else { LONGER_CHAOS };
+        draft.report_adjustment(&STORES.put_back_ms, age_ms, (at_us - taken_us) / 1_000, remedy);
         add_action(draft, at_us, node, &Act::PutBack(DiskRollback { taken_us, down_us: RESTORE_DOWN_US }));
     }
 }

@@ -89,6 +89,7 @@ impl Metrics {
             messages: totals.intended as f64 / seeds,
             measured_s: traffic.period.seconds / seeds,
             is_overloaded: keeps_rising(lowest_backlog_by_quarter),
+            fault_sizes: totals.fault_sizes(),
             seeds,
             ..Self::default()
         };

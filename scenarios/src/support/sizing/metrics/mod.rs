@@ -9,6 +9,7 @@ mod overload;
 mod percentiles;
 
 use groundhog_sim::figures::LimitUse;
+use groundhog_sim::metrics::FaultSize;
 use percentiles::PercentileSamples;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,6 +44,8 @@ pub struct Metrics {
     pub is_overloaded: bool,
     /// The kinds of fault and burst that the runs had, and whether each touched the measured traffic.
     pub met_traffic: BTreeMap<&'static str, bool>,
+    /// How large the faults and bursts really were.
+    pub fault_sizes: Vec<FaultSize>,
     /// The samples of each percentile, by metric name.
     percentiles: BTreeMap<String, PercentileSamples>,
     /// The heading of each figure.

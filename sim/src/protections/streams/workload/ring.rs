@@ -171,6 +171,9 @@ pub(crate) fn generate_membership_changes(draft: &mut Draft<'_>) {
         draft.add_action(at_us, node, Act::Leave { hand_off });
         if return_us < draft.chaos_us {
             add_join(draft, node, return_us, &mut dice);
+        } else {
+            let applied_ms = (draft.chaos_us - at_us) / 1_000;
+            draft.report_adjustment(&RING.away_ms, away_us / 1_000, applied_ms, draft.longer_run_remedy());
         }
     }
 }

@@ -1,0 +1,241 @@
+//! Measures the faults and bursts of the measured time from the events of a run.
+
+use super::fault_size::{Quantity, Sizes};
+use crate::figures::Figure;
+use crate::ledger::event::Event;
+use crate::outcome::FaultSpan;
+use crate::plan::traffic::schedule_of;
+use crate::plan::{Action, ClockFault, DiskFault, FaultKind, LinkFault, Plan};
+use crate::sorted::SortedMap;
+use crate::units::{ActionId, FaultId, FrameNumber, NodeId, REPLAYED, SimTime};
+use serde_json::Value;
+use std::ops::Range;
+
+const US_PER_MS: u64 = 1_000;
+
+/// A sending node and a receiving node.
+type Direction = (NodeId, NodeId);
+
+/// The messages that a burst has offered in the measured time.
+#[derive(Default)]
+struct OfferedBurst {
+    first_at: Option<SimTime>,
+    messages: u64,
+}
+
+/// A frame that was sent into a delay.
+struct DelayedFrame {
+    /// When it would arrive without the delay.
+    due: SimTime,
+    delay_us: u64,
+}
+
+pub(super) struct SizeMeter {
+    /// The measured time.
+    window: Range<SimTime>,
+    faults: SortedMap<FaultId, FaultKind>,
+    bursts: SortedMap<ActionId, OfferedBurst>,
+    /// Whether any clock can be wrong.
+    has_clock_errors: bool,
+    /// The minimum latency of each link. Empty if the plan has no delay.
+    latencies_us: SortedMap<Direction, u64>,
+    /// The active delays, in microseconds.
+    delays: SortedMap<Direction, Vec<(FaultId, u64)>>,
+    delayed_frames: SortedMap<FrameNumber, DelayedFrame>,
+    /// When each node that is down crashed, and its planned downtime in microseconds.
+    down_since: SortedMap<NodeId, (SimTime, u64)>,
+    sizes: Sizes,
+}
+
+impl SizeMeter {
+    pub fn new(plan: &Plan, window: Range<SimTime>) -> Self {
+        let has_fault =
+            |matches: fn(&FaultKind) -> bool| plan.faults.iter().any(|fault| matches(&fault.kind));
+        let mut latencies_us = SortedMap::new();
+        if has_fault(|kind| matches!(kind, FaultKind::Link { fault: LinkFault::Delay { .. }, .. })) {
+            for link in &plan.links {
+                latencies_us.insert((link.a, link.b), link.latency_us);
+                latencies_us.insert((link.b, link.a), link.latency_us);
+            }
+        }
+        let mut meter = Self {
+            window,
+            faults: plan.faults.iter().map(|fault| (fault.id, fault.kind.clone())).collect(),
+            bursts: SortedMap::new(),
+            has_clock_errors: has_fault(|kind| matches!(kind, FaultKind::Clock { .. }))
+                || plan.nodes.iter().any(|node| node.clock != Default::default()),
+            latencies_us,
+            delays: SortedMap::new(),
+            delayed_frames: SortedMap::new(),
+            down_since: SortedMap::new(),
+            sizes: Sizes::default(),
+        };
+        meter.register_actions(plan);
+        meter
+    }
+
+    fn register_actions(&mut self, plan: &Plan) {
+        let mut planned_flood = 0;
+        let mut due_flood = 0;
+        for action in plan.actions.iter().filter(|action| action.at_us < plan.quiesce_us) {
+            if !plan.protection.reads_options(&action.act) && schedule_of(action).is_some() {
+                self.plan_clock_offset(plan, action.node);
+                self.plan_clock_offset(plan, NodeId(action.act.number("to") as u16));
+                continue;
+            }
+            let is_measured = self.window.contains(&SimTime::from_us(action.at_us));
+            match action.act.fields().get("do").and_then(Value::as_str) {
+                Some("send") if is_measured => {
+                    self.sizes.plan(Quantity::BurstMessages, action.act.number("count"));
+                    self.bursts.insert(action.id, OfferedBurst::default());
+                }
+                Some("reconnect") if is_measured => {
+                    self.sizes.observe(Quantity::OtherLinkFault, action.act.number("after_us"));
+                }
+                // A flood counts even before the measured time, because the entries that it leaves remain.
+                Some("flood") => {
+                    planned_flood += action.act.number("count");
+                    due_flood += repetitions_before(action, self.window.end);
+                }
+                _ => {}
+            }
+        }
+        if planned_flood > 0 {
+            self.sizes.plan(Quantity::FloodMessages, planned_flood);
+            self.sizes.observe(Quantity::FloodMessages, due_flood);
+        }
+    }
+
+    fn plan_clock_offset(&mut self, plan: &Plan, node: NodeId) {
+        let clock = plan.nodes[node.index()].clock;
+        // A clock that also drifts is not meant to keep its offset.
+        if clock.offset_ms != 0 && clock.drift_ppm == 0 {
+            self.sizes.plan(Quantity::ClockDifference, clock.offset_ms.unsigned_abs() * US_PER_MS);
+        }
+    }
+
+    /// Reads one event. `clock_difference_ms` returns how far apart the wall clocks of two nodes are now.
+    pub fn event(
+        &mut self,
+        now: SimTime,
+        event: &Event<'_>,
+        clock_difference_ms: &dyn Fn(NodeId, NodeId) -> u64,
+    ) {
+        let is_measured = self.window.contains(&now);
+        match *event {
+            Event::Intended { message, node, to, .. } if is_measured => {
+                if self.has_clock_errors {
+                    self.sizes.observe(Quantity::ClockDifference, clock_difference_ms(node, to) * US_PER_MS);
+                }
+                if let Some(burst) = self.bursts.get_mut(&message.action) {
+                    burst.messages += 1;
+                    self.sizes.observe(Quantity::BurstMessages, burst.messages);
+                    self.sizes
+                        .observe(Quantity::BurstLength, us_between(*burst.first_at.get_or_insert(now), now));
+                }
+            }
+            Event::FrameSent { frame, copy, from, to, .. } if is_measured && copy != REPLAYED => {
+                self.send_frame(now, frame, (from, to));
+            }
+            Event::FrameDelivered { frame, .. } => {
+                if let Some(DelayedFrame { due, delay_us }) = self.delayed_frames.remove(&frame) {
+                    // Anything beyond the delay is due to jitter, queueing or another fault.
+                    self.sizes.observe(Quantity::Delay, us_between(due, now).min(delay_us));
+                }
+            }
+            Event::FrameLost { frame, .. } => _ = self.delayed_frames.remove(&frame),
+            Event::FaultBegan { fault } => self.begin_fault(fault, is_measured),
+            Event::FaultEnded { fault } => {
+                for direction in self.delayed_directions(fault).0 {
+                    self.delays.entry(direction).or_default().retain(|(id, _)| *id != fault);
+                }
+            }
+            Event::ClockSet { from, to, .. } if is_measured => {
+                self.sizes.observe(Quantity::ClockStep, from.0.abs_diff(to.0) * US_PER_MS);
+            }
+            Event::Died { node, fault, .. } if now < self.window.end => {
+                let planned_us = match fault.and_then(|id| self.faults.get(&id)) {
+                    Some(FaultKind::Crash { down_us, .. }) => *down_us,
+                    _ => 0,
+                };
+                self.down_since.insert(node, (now, planned_us));
+            }
+            Event::Booted { node, .. } => {
+                if let Some((since, planned_us)) = self.down_since.remove(&node)
+                    && now >= self.window.start
+                {
+                    self.sizes.plan(Quantity::Downtime, planned_us);
+                    self.sizes.observe(Quantity::Downtime, us_between(since, now));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn begin_fault(&mut self, id: FaultId, is_measured: bool) {
+        let (directions, delay_us) = self.delayed_directions(id);
+        for direction in directions {
+            self.delays.entry(direction).or_default().push((id, delay_us));
+        }
+        if is_measured && let FaultKind::Clock { fault: ClockFault::Step { by_ms }, .. } = self.faults[&id] {
+            self.sizes.plan(Quantity::ClockStep, by_ms.unsigned_abs() * US_PER_MS);
+        }
+    }
+
+    /// The directions that a fault delays, if any, and its delay in microseconds.
+    fn delayed_directions(&self, id: FaultId) -> (Vec<Direction>, u64) {
+        let FaultKind::Link { from, to, one_way, fault: LinkFault::Delay { us }, .. } = self.faults[&id]
+        else {
+            return (Vec::new(), 0);
+        };
+        (if one_way { vec![(from, to)] } else { vec![(from, to), (to, from)] }, us)
+    }
+
+    fn send_frame(&mut self, now: SimTime, frame: FrameNumber, direction: Direction) {
+        let active = self.delays.get(&direction).into_iter().flatten();
+        let Some(delay_us) = active.map(|(_, delay_us)| *delay_us).max() else { return };
+        // The links of a ring are not in the plan, so their latency counts as delay.
+        let latency_us = self.latencies_us.get(&direction).copied().unwrap_or(0);
+        let due = now.plus_ns(SimTime::from_us(latency_us).0);
+        self.sizes.plan(Quantity::Delay, delay_us);
+        self.delayed_frames.insert(frame, DelayedFrame { due, delay_us });
+    }
+
+    /// Builds the metric, if anything had a size. `spans` are those of the faults that took effect.
+    pub fn figure(mut self, spans: &[FaultSpan]) -> Option<Figure> {
+        for span in spans.iter().filter(|span| span.from < self.window.end && span.until > self.window.start)
+        {
+            if let Some(quantity) = period_quantity(&self.faults[&span.fault]) {
+                self.sizes.observe(quantity, us_between(span.from, span.until));
+            }
+        }
+        self.sizes.figure()
+    }
+}
+
+/// The quantity under which the duration of a fault is reported, if it has one besides a downtime.
+fn period_quantity(kind: &FaultKind) -> Option<Quantity> {
+    Some(match kind {
+        FaultKind::Crash { .. } | FaultKind::Disk { fault: DiskFault::WriteBack, .. } => return None,
+        FaultKind::Link { fault: LinkFault::Delay { .. }, .. } => Quantity::DelayPeriod,
+        FaultKind::Link { fault: LinkFault::Partition, .. } => Quantity::Partition,
+        FaultKind::Link { .. } => Quantity::OtherLinkFault,
+        FaultKind::Disk { .. } => Quantity::DiskFault,
+        FaultKind::Clock { .. } => Quantity::ClockFault,
+        FaultKind::SlowProcessor { .. } | FaultKind::Own(_) => Quantity::OtherFault,
+    })
+}
+
+/// The number of a repeated action's repetitions that are due before `end`.
+fn repetitions_before(action: &Action, end: SimTime) -> u64 {
+    let available_us = end.as_us().saturating_sub(action.at_us);
+    let count = action.act.number("count");
+    match action.act.number("every_us") {
+        0 if available_us > 0 => count,
+        every_us => available_us.div_ceil(every_us.max(1)).min(count),
+    }
+}
+
+fn us_between(from: SimTime, until: SimTime) -> u64 {
+    SimTime(until.0.saturating_sub(from.0)).as_us()
+}
