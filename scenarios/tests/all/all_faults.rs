@@ -27,7 +27,7 @@ const COMBINATION_COUNT: usize = 17;
 
 #[test]
 #[ignore = "exhaustive: simulates 1,000 nodes for a week"]
-fn the_scenario_reaches_every_combination() {
+fn exhaustive_the_scenario_reaches_every_combination() {
     let reached = combinations_reached("");
     assert_eq!(reached.len(), COMBINATION_COUNT, "{reached:?}");
 }

@@ -127,7 +127,7 @@ fn no_report_has_clipped_text_or_a_script_error() {
     };
     // Produce each kind of report: a failing run, a nightly run with its history, and a capacity search.
     run_failing(&["run", "crash-mid-batch", "--seed", "2", "--bug", "no-directory-flush", "--out", "one"]);
-    let nightly = ["nightly", "handler-rejects", "registry-flood", "--from", "5", "--seeds", "2"];
+    let nightly = ["nightly", "handler-rejects", "same-id-everywhere", "--from", "5", "--seeds", "2"];
     run_failing(
         &[&nightly[..], &["--bug", "no-registry", "--history", "history", "--out", "night"]].concat(),
     );

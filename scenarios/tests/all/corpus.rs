@@ -128,16 +128,16 @@ fn the_list_fits_the_terminal() {
     }
 }
 
+/// The number of regression cases in the repository.
+pub fn built_in_case_count() -> usize {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").read_dir().expect("the folder exists").count()
+}
+
 #[test]
-fn every_built_in_case_passes() {
+#[ignore = "exhaustive: repeats the cases that the test of `run all` passes"]
+fn exhaustive_the_command_without_arguments_passes_every_built_in_case() {
     let folder = tempfile::tempdir().expect("a folder");
     let output = groundhog_in(folder.path(), &["corpus"]);
-    assert_eq!(output.status.code(), Some(exit::SUCCESS), "{}{}", stdout(&output), stderr(&output));
-    let cases =
-        std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")).expect("the folder exists");
-    assert!(
-        stdout(&output).starts_with(&format!("PASSED   {0} of {0} ", cases.count())),
-        "{}",
-        stdout(&output)
-    );
+    let text = assert_exit(&output, exit::SUCCESS, "");
+    assert!(text.starts_with(&format!("PASSED   {0} of {0} ", built_in_case_count())), "{text}");
 }

@@ -65,7 +65,7 @@ fn nine_of_ten_crashes_strike_and_few_need_their_deadline() {
 
 #[test]
 #[ignore = "exhaustive: runs every scenario"]
-fn nine_of_ten_crashes_strike_in_every_scenario() {
+fn exhaustive_nine_of_ten_crashes_strike_in_every_scenario() {
     let catalogue = Path::new(env!("CARGO_MANIFEST_DIR")).join("catalogue");
     let mut missed = Vec::new();
     for file in catalogue.read_dir().expect("the catalogue exists") {
@@ -93,8 +93,8 @@ fn a_restart_is_followed_by_replays_unless_the_scenario_turns_them_off() {
     ] {
         let folder = tempfile::tempdir().expect("a temporary directory");
         for (setting, is_replayed) in [("", true), ("--set crashes.recent_replays=0", false)] {
-            let line =
-                format!("run {scenario} --seeds 3 --no-shrink --json --set crashes.at_time=6 {setting}");
+            let short_with_crashes = "--set traffic.duration_ms=1000 --set crashes.at_time=6";
+            let line = format!("run {scenario} --seeds 3 --no-shrink --json {short_with_crashes} {setting}");
             let summary =
                 stdout_json(&groundhog_in(folder.path(), &line.split_whitespace().collect::<Vec<_>>()));
             let violated = summary["scenarios"][0]["invariants_broken"].to_string();

@@ -263,7 +263,7 @@ fn runs_in_one_process_do_not_affect_each_other() {
 
 #[test]
 #[ignore = "exhaustive: runs every scenario ten times"]
-fn runs_in_one_process_do_not_affect_each_other_in_any_scenario() {
+fn exhaustive_runs_in_one_process_do_not_affect_each_other_in_any_scenario() {
     let scenarios = scenario_names();
     assert!(scenarios.len() >= 3, "{scenarios:?}");
     assert!(SHORTENED.iter().all(|(name, _)| scenarios.iter().any(|known| known == name)), "{scenarios:?}");

@@ -1,8 +1,8 @@
 //! Terminal output for a failure: the order of its parts, its plan and cause, and its sequence diagram.
 
 use crate::common::{
-    exit, failure_block, groundhog, groundhog_in, repeat_command, run_in_shell_at, stderr, stdout,
-    stdout_json,
+    assert_exit, exit, failure_block, groundhog, groundhog_in, repeat_command, run_in_shell_at, stderr,
+    stdout, stdout_json,
 };
 use tempfile::TempDir;
 
@@ -83,7 +83,9 @@ fn a_failure_and_its_replay_show_plan_cause_and_diagram_before_the_statistics() 
 
 #[test]
 fn repeated_rows_collapse_and_the_models_expectation_is_kept() {
-    let (_folder, text) = run_failing("run corrupt-row --bug one-sided-horizon");
+    let case = concat!(env!("CARGO_MANIFEST_DIR"), "/corpus/one-sided-horizon.json");
+    let folder = tempfile::tempdir().expect("a folder");
+    let text = assert_exit(&groundhog_in(folder.path(), &["run", case]), exit::FAILED, "guard/acted-once");
     assert!(text.matches("(fault)").count() <= 6, "{text}");
     assert_in_order(
         &text,

@@ -3,7 +3,8 @@
 //! The tests collect words from terminal output, JSON summaries, scenario files and the declarations of
 //! events, and ask `explain` for each of them.
 
-use crate::common::{exit, groundhog, groundhog_in, stdout, stdout_json};
+use crate::common::{exit, groundhog, groundhog_in, stdout};
+use crate::golden;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -137,11 +138,8 @@ fn every_word_of_real_outputs_is_explained() {
     for file in std::fs::read_dir(catalogue).expect("the folder exists") {
         let path = file.expect("an entry").path();
         words.extend(top_level_keys(&std::fs::read_to_string(&path).expect("a scenario")));
-        let name = path.file_stem().expect("a name").to_str().expect("the name is UTF-8");
-        if !["week-of-churn", "all-faults", "full-batch"].contains(&name) {
-            words.extend(summary_terms(&stdout_json(&run(&["run", name, "--seed", "3", "--json"]))));
-        }
     }
+    words.extend(golden::QUICK_RUNS.iter().flat_map(|run| summary_terms(&run.summary)));
 
     // Terminal output: passing runs, a failure, runs that end early, and a sweep.
     for arguments in [

@@ -2,9 +2,11 @@
 //! behaviour cannot change unnoticed. A change that alters one fails here, and its commit message must
 //! explain why.
 
-use crate::common::{fingerprint, groundhog, stdout};
+use crate::common::{groundhog, stdout_json};
+use serde_json::Value;
 use std::fmt::Write;
 use std::path::Path;
+use std::sync::LazyLock;
 
 const GOLDEN: &str = include_str!("../../baselines/fingerprints.txt");
 
@@ -17,26 +19,49 @@ fn golden_runs() -> impl Iterator<Item = [&'static str; 3]> {
 /// Scenarios of which one seed takes as long as dozens of the others.
 const LONG_SCENARIOS: [&str; 3] = ["week-of-churn", "all-faults", "full-batch"];
 
+/// A golden run that has been repeated.
+pub struct RepeatedRun {
+    scenario: &'static str,
+    seed: &'static str,
+    recorded_fingerprint: &'static str,
+    has_passed: bool,
+    /// The output of `--json`.
+    pub summary: Value,
+}
+
+/// The golden runs of all but the long scenarios. Tests share them, because they take many seconds.
+pub static QUICK_RUNS: LazyLock<Vec<RepeatedRun>> =
+    LazyLock::new(|| repeat_runs(|scenario| !LONG_SCENARIOS.contains(&scenario)));
+
+fn repeat_runs(is_selected: fn(&str) -> bool) -> Vec<RepeatedRun> {
+    let repeat = |[scenario, seed, recorded_fingerprint]: [&'static str; 3]| {
+        let output = groundhog(&["run", scenario, "--seed", seed, "--json"]);
+        let has_passed = output.status.success();
+        RepeatedRun { scenario, seed, recorded_fingerprint, has_passed, summary: stdout_json(&output) }
+    };
+    golden_runs().filter(|[scenario, ..]| is_selected(scenario)).map(repeat).collect()
+}
+
 #[test]
 fn golden_runs_have_their_recorded_fingerprints() {
-    assert_golden(|scenario| !LONG_SCENARIOS.contains(&scenario));
+    assert_golden(&QUICK_RUNS);
 }
 
 #[test]
 #[ignore = "exhaustive: simulates two weeks"]
-fn long_golden_runs_have_their_fingerprints() {
-    assert_golden(|scenario| LONG_SCENARIOS.contains(&scenario));
+fn exhaustive_long_golden_runs_have_their_fingerprints() {
+    assert_golden(&repeat_runs(|scenario| LONG_SCENARIOS.contains(&scenario)));
 }
 
-fn assert_golden(is_selected: fn(&str) -> bool) {
-    let selected_runs = || golden_runs().filter(|[scenario, ..]| is_selected(scenario));
+fn assert_golden(runs: &[RepeatedRun]) {
+    let mut expected = String::new();
     let mut actual = String::new();
-    for [scenario, seed, _] in selected_runs() {
-        let output = groundhog(&["run", scenario, "--seed", seed]);
-        assert!(output.status.success(), "seed {seed} of {scenario} did not pass:\n{}", stdout(&output));
-        let _ = writeln!(actual, "{scenario} {seed} {}", fingerprint(&output));
+    for RepeatedRun { scenario, seed, recorded_fingerprint, has_passed, summary } in runs {
+        assert!(has_passed, "seed {seed} of {scenario} did not pass:\n{:#}", summary["failures"]);
+        let fingerprint = summary["fingerprint"].as_str().expect("a fingerprint");
+        let _ = writeln!(expected, "{scenario} {seed} {recorded_fingerprint}");
+        let _ = writeln!(actual, "{scenario} {seed} {fingerprint}");
     }
-    let expected: String = selected_runs().map(|line| line.join(" ") + "\n").collect();
     assert!(
         expected == actual,
         "fingerprints changed. If that is intended, explain it in the commit and copy these to baselines/fingerprints.txt:\n{actual}"
@@ -63,7 +88,7 @@ fn baselines_agree_with_the_golden_fingerprints() {
         let text = std::fs::read(folder.join(format!("{scenario}.json")));
         let text =
             text.unwrap_or_else(|error| panic!("{scenario} has no baseline: {error}; see docs/compare.md"));
-        let baseline: serde_json::Value = serde_json::from_slice(&text).expect("valid JSON");
+        let baseline: Value = serde_json::from_slice(&text).expect("valid JSON");
         // A baseline holds shortened fingerprints, and only those of its own seeds.
         if let Some(prefix) = baseline["fingerprints"][seed].as_str() {
             assert!(

@@ -67,7 +67,7 @@ fn a_node_without_a_store_refuses_its_calls() {
 
 #[test]
 #[ignore = "exhaustive: sends 66,000 transactions"]
-fn calls_beyond_a_full_batch_are_refused_as_overloaded() {
+fn exhaustive_calls_beyond_a_full_batch_are_refused_as_overloaded() {
     let output = groundhog(&["run", "full-batch", "-v"]);
     assert_eq!(output.status.code(), Some(exit::SUCCESS), "{}", stdout(&output));
     let text = stdout(&output);

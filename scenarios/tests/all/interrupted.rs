@@ -95,7 +95,8 @@ fn an_interrupted_self_test_keeps_its_results_and_counts_the_untested_bugs() {
 #[test]
 fn an_interrupted_sweep_resumes_from_its_journal() {
     let folder = tempfile::tempdir().expect("a folder");
-    let sweep = ["sweep", "custody-take", "--node", "1", "--depth", "1", "--jobs", "1", "--out", "swept"];
+    let early_points = ["sweep", "custody-take", "--node", "1", "--until", "0.002", "--out", "swept"];
+    let sweep = [&early_points[..], &["--depth", "1", "--jobs", "1"]].concat();
     let mut process = spawn_piped(command(&sweep).current_dir(folder.path()));
     let journal_path = || {
         let files = std::fs::read_dir(folder.path().join("swept")).into_iter().flatten().flatten();
@@ -119,7 +120,7 @@ fn an_interrupted_sweep_resumes_from_its_journal() {
     assert_interrupted(&output, &text, "sweep custody-take");
     assert!(text.contains(" points; repeat the command"), "{text}");
     // A different sweep in the same folder must not consume the journal.
-    let other = ["sweep", "custody-take", "--node", "1", "--depth", "0", "--out", "swept"];
+    let other = [&early_points[..], &["--depth", "0"]].concat();
     let other = command(&other).current_dir(folder.path()).output().expect("the command runs");
     assert_eq!(other.status.code(), Some(exit::SUCCESS), "{}", stdout(&other));
 

@@ -8,6 +8,7 @@ use crate::common::{
     TERMINATE, command, exit, groundhog_in, repeat_command, run_in_shell_at, send_signal, stderr, stdout,
     stdout_json,
 };
+use crate::corpus::built_in_case_count;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,6 +16,9 @@ use std::process::{Child, Output, Stdio};
 use std::time::Duration;
 
 const NIGHTLY: &[&str] = &["nightly", "--from", "5", "--jobs", "2"];
+
+/// A scenario with short runs, one regression case and one injected bug.
+const SMALL_SCENARIO: &str = "handler-rejects";
 
 fn read_summary(folder: &Path) -> Value {
     let text = std::fs::read(folder.join("summary.json")).expect("a summary");
@@ -63,7 +67,7 @@ fn nightly_until(
 #[test]
 fn an_injected_bug_is_found_and_shrunk_but_not_offered_for_the_corpus() {
     let folder = tempfile::tempdir().expect("a folder");
-    let options = ["crash-mid-batch", "--bug", "early-release", "--random-runs", "0"];
+    let options = [SMALL_SCENARIO, "--bug", "no-registry", "--random-runs", "0"];
     let output = nightly_until(folder.path(), "out/nightly", &options, |summary| {
         summary["failures"][0]["details"]["smallest_case"].is_string()
     });
@@ -78,13 +82,14 @@ fn an_injected_bug_is_found_and_shrunk_but_not_offered_for_the_corpus() {
     assert_eq!(again.status.code(), Some(exit::FAILED), "{line}: {}", stderr(&again));
 }
 
-/// Creates `corpus/` with a regression case that names an invariant that it does not violate.
+/// Creates `corpus/` with a case of [`SMALL_SCENARIO`] that names an invariant that it does not violate.
 fn write_failing_corpus(folder: &Path) {
     let corpus = folder.join("corpus");
     std::fs::create_dir(&corpus).expect("a folder");
-    let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/partial-undo.json");
+    let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/panic-keeps-id.json");
     let case = std::fs::read_to_string(case).expect("a regression case");
-    std::fs::write(corpus.join("x.json"), case.replace("streams/verdict", "streams/mail")).expect("a file");
+    std::fs::write(corpus.join("x.json"), case.replace("registry/true-refusal", "registry/handled-once"))
+        .expect("a file");
 }
 
 #[test]
@@ -94,19 +99,20 @@ fn a_failing_regression_case_fails_and_running_out_of_time_is_incomplete() {
     // The regression cases are built in, so a nightly job can run from any directory.
     let out_folder = folder.path().join("out/nightly").display().to_string();
     let corpus = folder.path().join("corpus").display().to_string();
-    let failed = nightly_until(Path::new("/"), &out_folder, &["--corpus", &corpus], |summary| {
-        summary["parts"][0]["verdict"].is_string()
-    });
+    let failed =
+        nightly_until(Path::new("/"), &out_folder, &[SMALL_SCENARIO, "--corpus", &corpus], |summary| {
+            summary["parts"][0]["verdict"].is_string()
+        });
     assert_verdict(folder.path(), &failed, exit::FAILED, "FAILED");
     let summary = read_summary(&folder.path().join("out/nightly"));
     assert_eq!(summary["parts"][0]["verdict"], "FAILED", "{summary:#}");
-    let built_in = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")).expect("a folder");
-    // The built-in cases and the failing one.
-    assert_eq!(summary["parts"][0]["of"], built_in.count() + 1);
+    // The scenario's built-in case and the failing one.
+    assert_eq!(summary["parts"][0]["of"], 2);
 
-    // A second run in the same folder has no time to check anything.
+    // A second run in the same folder takes the whole catalogue, and has no time to check anything.
     let short = groundhog_in(folder.path(), &[NIGHTLY, &["--for", "1ms"]].concat());
     assert_verdict(folder.path(), &short, exit::INCOMPLETE, "INCOMPLETE");
+    assert_eq!(read_summary(&folder.path().join("out/nightly"))["parts"][0]["of"], built_in_case_count());
     let text = stdout(&short);
     assert!(
         !text.contains("FAILED") && text.contains("INCOMPLETE   self-test   time ran out before"),
@@ -139,7 +145,7 @@ fn kill_after_failure(folder: &Path, arguments: &[&str], out_dir: &str) -> Value
 fn a_killed_run_leaves_its_failures_in_an_incomplete_summary() {
     let folder = tempfile::tempdir().expect("a folder");
     write_failing_corpus(folder.path());
-    let nightly = [NIGHTLY, &["--for", "1h", "--corpus", "corpus"]].concat();
+    let nightly = [NIGHTLY, &[SMALL_SCENARIO, "--for", "1h", "--corpus", "corpus"]].concat();
     let campaign =
         ["run", "crash-mid-batch", "--seeds", "1000000", "--bug", "early-release", "--out", "many"];
     for (arguments, out_dir) in [(&nightly[..], "out/nightly"), (&campaign, "many")] {
@@ -152,7 +158,8 @@ fn a_killed_run_leaves_its_failures_in_an_incomplete_summary() {
     }
     assert!(folder.path().join("many/crash-mid-batch-0/plan.json").exists(), "the failing plan");
     // The same nightly command resumes the killed run. The memory limit only ends it quickly.
-    let resume = ["nightly", "--for", "1h", "--corpus", "corpus", "--from", "5", "--max-memory", "1"];
+    let resume =
+        ["nightly", SMALL_SCENARIO, "--for", "1h", "--corpus", "corpus", "--from", "5", "--max-memory", "1"];
     let resumed = groundhog_in(folder.path(), &resume);
     assert!(stderr(&resumed).contains("resuming an interrupted nightly run"), "{}", stderr(&resumed));
 }
@@ -211,7 +218,7 @@ fn four_merged_shards_equal_one_unsharded_run() {
     let sharded_folder = tempfile::tempdir().expect("a folder");
     let sharded_folder = sharded_folder.path();
     let nightly = |folder: &Path, more_options: &[&str]| {
-        let scenarios = ["nightly", "same-id-everywhere", "handler-rejects", "registry-flood"];
+        let scenarios = ["nightly", "same-id-everywhere", SMALL_SCENARIO];
         let options = ["--from", "5", "--seeds", "4", "--bug", "no-registry"];
         groundhog_in(folder, &[&scenarios, &options[..], more_options].concat())
     };

@@ -61,7 +61,7 @@ fn a_sample_of_bugs_is_detected_and_shrinks_to_small_cases() {
 
 #[test]
 #[ignore = "exhaustive: takes several minutes"]
-fn every_bug_is_detected_from_every_starting_seed_and_shrinks_to_a_small_case() {
+fn exhaustive_every_bug_is_detected_from_every_starting_seed_and_shrinks_to_a_small_case() {
     let all_bugs = protection::bugs();
     let bugs: Vec<&str> = all_bugs.iter().map(|bug| bug.id()).filter(|id| !FLOOD_BUGS.contains(id)).collect();
     assert_eq!(bugs.len() + FLOOD_BUGS.len(), all_bugs.len());
@@ -94,15 +94,24 @@ fn an_undetected_bug_fails_the_self_test() {
 
 #[test]
 fn crash_mid_batch_covers_every_commit_phase_and_overlapping_batch_failures() {
-    const SEEDS: u64 = 200;
+    assert_crash_mid_batch_coverage(40);
+}
+
+#[test]
+#[ignore = "exhaustive: runs 200 seeds"]
+fn exhaustive_crash_mid_batch_keeps_its_coverage_over_200_seeds() {
+    assert_crash_mid_batch_coverage(200);
+}
+
+fn assert_crash_mid_batch_coverage(seed_count: u64) {
     const REQUIRED_PER_THOUSAND_SEEDS: u64 = 50;
-    let seeds = SEEDS.to_string();
+    let seeds = seed_count.to_string();
     let output =
         groundhog(&["run", "crash-mid-batch", "--seeds", &seeds, "--set", "crypto=keyed-hash", "--json"]);
     let summary = stdout_json(&output);
     let coverage = &summary["scenarios"][0]["coverage"];
     let reached = |id: &str| coverage[id].as_u64().unwrap_or(0);
-    let minimum = REQUIRED_PER_THOUSAND_SEEDS * SEEDS / 1_000;
+    let minimum = REQUIRED_PER_THOUSAND_SEEDS * seed_count / 1_000;
     for crash_kind in ["process", "power"] {
         for role in ["sender", "receiver"] {
             for phase in ["gathering", "temporaries", "renames", "directory-flush", "before-release"] {

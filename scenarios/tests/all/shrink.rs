@@ -41,7 +41,8 @@ fn write_failing_plan(folder: &Path, options: &[&str]) {
 #[test]
 fn a_failure_shrinks_to_a_small_plan_that_the_repeat_command_reproduces() {
     let folder = tempfile::tempdir().expect("a folder");
-    let output = groundhog_in(folder.path(), &[&["run"], FAILING, &["--invariants", "outcome"]].concat());
+    let options = ["--invariants", "outcome", "--set", "load.bursts=40"];
+    let output = groundhog_in(folder.path(), &[&["run"], FAILING, &options].concat());
     assert_eq!(output.status.code(), Some(exit::FAILED), "{}", stderr(&output));
     let text = stdout(&output);
     let block = failure_block(&text);

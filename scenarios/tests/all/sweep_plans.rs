@@ -44,6 +44,13 @@ fn custody_take_takes_one_of_three_mails_after_a_failed_batch_and_a_lease_gap() 
     }
 }
 
+/// A plan, the node to crash, and the time of the first crash point in seconds.
+type Sweep = (&'static str, &'static str, &'static str);
+
+/// The streams are admitted long before they are retired, so this sweep starts late.
+const RETIRING: Sweep = ("retirement-batch", "1", "6.4");
+const TAKING: Sweep = ("custody-take", "0", "0");
+
 #[test]
 fn both_plans_pass_at_every_crash_point_of_the_receiver() {
     for (plan, node) in [("retirement-batch", "1"), ("custody-take", "0")] {
@@ -67,20 +74,26 @@ fn sweep_failures(folder: &Path, plan: &str, node: &str, from_seconds: &str, bug
 }
 
 #[test]
-fn sweeps_detect_injected_bugs_and_save_plans_that_reproduce_them() {
-    // Each is a plan, the node to crash and the time of the first crash point. The streams are admitted long
-    // before they are retired, so that sweep starts late.
-    let retiring = ("retirement-batch", "1", "6.4");
-    let taking = ("custody-take", "0", "0");
-    for ((plan, node, from_seconds), bug, invariant) in [
-        (retiring, "record-removed-before-marker", "store/markers"),
-        (retiring, "one-flush-for-marker-and-record", "store/markers"),
-        (retiring, "charges-not-rebuilt-at-restart", "streams/slots"),
-        (taking, "no-custody", "streams/mail"),
-        (taking, "custody-needs-replay", "streams/mail"),
-        (taking, "custody-dropped-on-absent-carrier", "streams/mail"),
-        (taking, "custody-not-undone", "streams/old-or-new"),
-    ] {
+fn a_sweep_detects_an_injected_bug_and_saves_a_plan_that_reproduces_it() {
+    assert_detected(&[(RETIRING, "record-removed-before-marker", "store/markers")]);
+}
+
+#[test]
+#[ignore = "exhaustive: runs six sweeps"]
+fn exhaustive_sweeps_detect_the_other_injected_bugs_of_both_plans() {
+    assert_detected(&[
+        (RETIRING, "one-flush-for-marker-and-record", "store/markers"),
+        (RETIRING, "charges-not-rebuilt-at-restart", "streams/slots"),
+        (TAKING, "no-custody", "streams/mail"),
+        (TAKING, "custody-needs-replay", "streams/mail"),
+        (TAKING, "custody-dropped-on-absent-carrier", "streams/mail"),
+        (TAKING, "custody-not-undone", "streams/old-or-new"),
+    ]);
+}
+
+/// Asserts that each sweep violates the invariant with the injected bug, and that its saved plan fails again.
+fn assert_detected(cases: &[(Sweep, &str, &str)]) {
+    for &((plan, node, from_seconds), bug, invariant) in cases {
         let folder = temporary_folder();
         let failures = sweep_failures(folder.path(), plan, node, from_seconds, bug);
         // A failure is headed by one invariant, `what`, and its details list the others that were violated.

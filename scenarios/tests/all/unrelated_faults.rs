@@ -427,8 +427,7 @@ fn no_streams_bug_is_hidden() {
 
 #[test]
 fn no_guard_bug_is_hidden() {
-    let bugs =
-        ["accepted-from-buffer", "counter-in-memory", "one-sided-horizon", "damaged-for-ever", "restart-gap"];
+    let bugs = ["accepted-from-buffer", "counter-in-memory", "damaged-for-ever"];
     assert_nothing_is_hidden(&named_bugs("guard", &bugs), Disk::Used);
 }
 
@@ -443,8 +442,8 @@ fn no_receipts_bug_is_hidden() {
 }
 
 #[test]
-#[ignore = "takes half a minute"]
-fn no_quickly_found_bug_of_a_built_in_program_is_hidden() {
+#[ignore = "exhaustive: takes half a minute"]
+fn exhaustive_no_quickly_found_bug_of_a_built_in_program_is_hidden() {
     // The search for a seed that shows this bug would take almost as long as all the rest.
     let is_wanted = |bug: &str| bug != "wait-ends-at-restart";
     let cases = ["guard", "registry", "receipts"].map(|protection| injected_bugs(protection, is_wanted));

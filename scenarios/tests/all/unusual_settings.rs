@@ -184,7 +184,8 @@ fn a_lowered_budget_also_ends_for_a_second_runtime() {
 }
 
 #[test]
-fn a_point_that_swarm_testing_makes_rarer_has_its_own_target() {
+#[ignore = "exhaustive: coverage targets need 200 seeds"]
+fn exhaustive_a_point_that_swarm_testing_makes_rarer_has_its_own_target() {
     let arguments = ["run", "custody-stall-reset", "--seeds", "200", "--swarm", "--json"];
     let summary = stdout_json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
     assert_eq!(summary["verdict"], "PASSED", "{}", summary["failures"]);

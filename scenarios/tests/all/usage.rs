@@ -1,6 +1,7 @@
 //! Command-line usage: rejecting impossible or empty requests, the scope of `run all`, and `explain`.
 
 use crate::common::{exit, groundhog_in, stderr, stdout};
+use crate::corpus::built_in_case_count;
 use std::path::Path;
 use std::process::Command;
 
@@ -21,17 +22,17 @@ fn assert_rejected(folder: &Path, arguments: &[&str], expected: &str) {
 #[test]
 fn a_setting_that_makes_a_plan_impossible_is_named_by_every_command() {
     let folder = tempfile::tempdir().expect("a folder");
-    let crashes = ["crash-mid-batch", "--set", "crashes.at_time=1000000"];
+    let one_slot = ["skewed-clocks", "--set", "config.slots=1"];
     for command in ["run", "plan", "sweep"] {
         assert_rejected(
             folder.path(),
-            &[&[command], &crashes[..]].concat(),
-            "--set crashes.at_time=1000000 produces",
+            &[&[command], &one_slot[..]].concat(),
+            "--set config.slots=1 produces",
         );
     }
     assert_rejected(
         folder.path(),
-        &[&["run"], &crashes[..], &["--seeds", "4", "--json"]].concat(),
+        &[&["run"], &one_slot[..], &["--seeds", "4", "--json"]].concat(),
         "produces a plan that",
     );
 }
@@ -68,9 +69,9 @@ fn a_pipe_or_a_device_is_rejected_as_input() {
 }
 
 #[test]
-fn run_all_runs_every_scenario_and_regression_case_from_any_directory() {
+fn run_all_starts_every_scenario_and_passes_every_regression_case_from_any_directory() {
     let folder = tempfile::tempdir().expect("a folder");
-    // The poll limit cuts every run short. This test checks only which runs are started.
+    // The poll limit cuts every scenario's run short, but does not apply to the regression cases.
     let output =
         groundhog_in(folder.path(), &["run", "all", "--seeds", "1", "--max-polls", "2000", "--json"]);
     let summary: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
@@ -79,7 +80,7 @@ fn run_all_runs_every_scenario_and_regression_case_from_any_directory() {
     // The regression cases are built in, so they run from any working directory.
     let cases = &summary["parts"][0];
     assert_eq!((&cases["what"], &cases["passed"]), (&"regression cases".into(), &cases["of"]), "{summary:#}");
-    assert!(cases["of"].as_u64() > Some(50), "{summary:#}");
+    assert_eq!(cases["of"], built_in_case_count(), "{summary:#}");
     assert_eq!((&summary["verdict"], output.status.code()), (&"INCOMPLETE".into(), Some(exit::INCOMPLETE)));
 }
 

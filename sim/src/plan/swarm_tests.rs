@@ -44,8 +44,9 @@ fn levels_occur_in_proportion_to_their_weights() {
     const SEEDS: u64 = 2_000;
     let total_weight: u64 = WEIGHTS.iter().map(|(_, weight)| u64::from(*weight)).sum();
     for Kind { id: kind, .. } in kinds() {
+        let sampled: Vec<_> = (0..SEEDS).map(|seed| sample_level(seed, kind)).collect();
         for (level, weight) in WEIGHTS {
-            let seeds = (0..SEEDS).filter(|seed| sample_level(*seed, kind) == level).count() as u64;
+            let seeds = sampled.iter().filter(|other| **other == level).count() as u64;
             let expected = SEEDS * u64::from(weight) / total_weight;
             let within_30_percent = expected * 7 / 10..=expected * 13 / 10;
             assert!(within_30_percent.contains(&seeds), "{kind} {level:?}: {seeds} of {SEEDS}");

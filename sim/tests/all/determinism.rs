@@ -258,23 +258,21 @@ fn a_thread_started_by_the_simulator_aborts_the_run() {
 
 #[test]
 fn injected_nondeterminism_changes_runs_unless_madsim_intercepts_it() {
-    let run_with = |nondeterminism| {
-        let options = RunOptions { plant: Some(nondeterminism), ..RunOptions::default() };
-        run(&busy_plan(1), options).expect("the plan runs")
-    };
     // madsim, the simulated runtime, controls hash seeds and clocks inside a run. It does not control what
     // happens before the run, or direct reads of the operating system's entropy.
-    for (nondeterminism, is_intercepted) in [
-        (Nondeterminism::MapBefore, false),
-        (Nondeterminism::CounterBefore, false),
-        (Nondeterminism::EntropyInside, false),
-        (Nondeterminism::MapInside, true),
-        (Nondeterminism::ClockInside, true),
+    // A map's order only swaps pairs of messages, so it needs many of them.
+    for (nondeterminism, plan, is_intercepted) in [
+        (Nondeterminism::MapBefore, busy_plan(1), false),
+        (Nondeterminism::CounterBefore, one_sender_plan(), false),
+        (Nondeterminism::EntropyInside, one_sender_plan(), false),
+        (Nondeterminism::MapInside, busy_plan(1), true),
+        (Nondeterminism::ClockInside, one_sender_plan(), true),
     ] {
-        let first = run_with(nondeterminism);
-        let second = run_with(nondeterminism);
+        let options = || RunOptions { plant: Some(nondeterminism), ..RunOptions::default() };
+        let first = run(&plan, options()).expect("the plan runs");
+        let second = run(&plan, options()).expect("the plan runs");
         assert_eq!(first == second, is_intercepted, "{}", nondeterminism.id());
-        assert_ne!(first.fingerprint, fingerprint_of(&busy_plan(1)), "{} has an effect", nondeterminism.id());
+        assert_ne!(first.fingerprint, fingerprint_of(&plan), "{} has an effect", nondeterminism.id());
     }
 }
 

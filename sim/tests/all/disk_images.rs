@@ -9,7 +9,8 @@ use groundhog_sim::world::disk::{Disk, DiskConfig};
 const MAX_IMAGES: usize = 65_536;
 
 #[test]
-fn enumeration_stops_at_the_bound_and_reports_it() {
+#[ignore = "exhaustive: enumerates 65,536 images; a unit test covers a small limit"]
+fn exhaustive_enumeration_stops_at_the_bound_and_reports_it() {
     let directories = vec![DiskPath::new("d")];
     let mut disk = Disk::new(DiskConfig {
         profile: DiskProfile::Strict,

@@ -189,9 +189,19 @@ fn random_plan(seed: u64) -> Plan {
 #[test]
 fn invariants_hold_and_every_fault_ends_under_random_combinations() {
     let seeds = std::env::var("GROUNDHOG_TEST_SEEDS").ok().and_then(|seeds| seeds.parse().ok());
+    assert_random_combinations_pass(seeds.unwrap_or(20));
+}
+
+#[test]
+#[ignore = "exhaustive: tries 60 seeds"]
+fn exhaustive_invariants_hold_and_every_fault_ends_under_many_random_combinations() {
+    assert_random_combinations_pass(60);
+}
+
+fn assert_random_combinations_pass(seeds: u64) {
     let mut faults_begun = 0;
     let mut failures = Vec::new();
-    for seed in 0..seeds.unwrap_or(60) {
+    for seed in 0..seeds {
         let recorded = record_run(&random_plan(seed));
         assert_faults_ended(&recorded);
         faults_begun += recorded.events("fault").count();
@@ -200,5 +210,6 @@ fn invariants_hold_and_every_fault_ends_under_random_combinations() {
         }
     }
     assert!(failures.is_empty(), "failing seeds and their violations: {failures:#?}");
-    assert!(faults_begun > 150, "{faults_begun} faults began");
+    // On average, more than 2.5 faults begin in a run.
+    assert!(2 * faults_begun as u64 > 5 * seeds, "{faults_begun} faults began");
 }

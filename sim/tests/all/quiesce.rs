@@ -256,16 +256,22 @@ fn any_trigger() -> impl Strategy<Value = When> {
 }
 
 /// The start, length and pace of a set of bursts.
+#[derive(Clone, Copy)]
 struct TrafficPhase {
     at_us: u64,
     count: u32,
     every_us: u64,
 }
 
+/// Traffic from the start of the run until just before quiescence.
+const LONG_TRAFFIC: TrafficPhase = TrafficPhase { at_us: 20_000, count: 60, every_us: 6_000 };
+
+/// The end of [`LONG_TRAFFIC`], during which most generated faults begin.
+const SHORT_TRAFFIC: TrafficPhase = TrafficPhase { at_us: 344_000, count: 6, every_us: 6_000 };
+
 /// Traffic on every link and class: during the faults, once every node must be ready, and once clocks must be
 /// correct.
-fn traffic() -> Vec<Action> {
-    let during_faults = TrafficPhase { at_us: 20_000, count: 60, every_us: 6_000 };
+fn traffic(during_faults: TrafficPhase) -> Vec<Action> {
     let once_ready = TrafficPhase { at_us: READY_BY_US, count: 3, every_us: 20_000 };
     let once_clocks_are_correct =
         TrafficPhase { at_us: QUIESCE_US + CLOCKS_CORRECT_WITHIN_US, count: 1, every_us: 0 };
@@ -302,7 +308,7 @@ impl std::fmt::Debug for GeneratedPlan {
 }
 
 prop_compose! {
-    fn any_plan()(
+    fn any_plan(during_faults: TrafficPhase)(
         seed in any::<u64>(),
         strict in any::<bool>(),
         ordered in any::<bool>(),
@@ -322,7 +328,7 @@ prop_compose! {
         plan.nodes[0].clock.wrong_at_boot_ms = wrong_at_boot_ms;
         plan.nodes[0].clock.corrected_after_us = corrected_after_us;
         plan.nodes[1].clock.drift_ppm = 300;
-        plan.actions = traffic();
+        plan.actions = traffic(during_faults);
         for (id, (at, until_us, kind)) in (0..).zip(faults) {
             plan.faults.push(Fault { id: FaultId(id), at, until_us, kind });
         }
@@ -491,6 +497,16 @@ fn every_fault_kind_has_its_own_index() {
 
 #[test]
 fn every_fault_ends_at_quiescence_and_the_system_recovers() {
+    assert_random_plans_recover(SHORT_TRAFFIC);
+}
+
+#[test]
+#[ignore = "exhaustive: sends 2,000 messages in each of 80 plans"]
+fn exhaustive_every_fault_ends_at_quiescence_after_long_traffic() {
+    assert_random_plans_recover(LONG_TRAFFIC);
+}
+
+fn assert_random_plans_recover(during_faults: TrafficPhase) {
     let cases = std::env::var("GROUNDHOG_TEST_SEEDS").ok().and_then(|cases| cases.parse().ok());
     let seed = std::env::var("GROUNDHOG_TEST_FROM").ok().and_then(|seed| seed.parse().ok());
     let config = ProptestConfig {
@@ -501,7 +517,7 @@ fn every_fault_ends_at_quiescence_and_the_system_recovers() {
     };
     let ended_at_quiescence: Mutex<BTreeMap<usize, u32>> = Mutex::default();
     let mut runner = proptest::test_runner::TestRunner::new(config);
-    let checked = runner.run(&any_plan(), |GeneratedPlan(plan)| {
+    let checked = runner.run(&any_plan(during_faults), |GeneratedPlan(plan)| {
         let (problems, kinds) = recovery_problems(&plan);
         kinds.into_iter().for_each(|kind| *ended_at_quiescence.lock().unwrap().entry(kind).or_default() += 1);
         prop_assert!(problems.is_empty(), "{:#?}", &problems[..problems.len().min(12)]);
@@ -522,7 +538,7 @@ fn every_fault_ends_at_quiescence_and_the_system_recovers() {
 #[test]
 fn all_kinds_of_fault_at_once_end_at_quiescence() {
     let mut plan = idle_plan(NODES);
-    plan.actions = traffic();
+    plan.actions = traffic(LONG_TRAFFIC);
     plan.quiesce_us = QUIESCE_US;
     plan.end_us = END_US;
     for index in 0..KIND_COUNT {

@@ -141,18 +141,30 @@ fn invariants_hold_after_a_crash_at_every_operation_of_a_retirement() {
     }
 }
 
+/// Crashes that strike when the receiver reaches a step for the Nth time.
+const FIRST_CRASHES: [(DiskProfile, Death, Step, u32); 5] = [
+    (DiskProfile::Strict, Death::Power, Step::Renamed, 5),
+    (DiskProfile::Ordered, Death::Power, Step::Renamed, 5),
+    (DiskProfile::Strict, Death::Power, Step::BeforeRelease, 2),
+    (DiskProfile::Strict, Death::Process, Step::BeforeRelease, 2),
+    (DiskProfile::Strict, Death::Process, Step::DirectoryFlushed, 2),
+];
+
 #[test]
 fn invariants_hold_after_a_crash_at_every_operation_of_the_recovery() {
+    assert_recoveries_survive_crashes(&FIRST_CRASHES[..1]);
+}
+
+#[test]
+#[ignore = "exhaustive: tries over 600 crash points"]
+fn exhaustive_invariants_hold_after_a_crash_at_every_operation_of_five_recoveries() {
+    assert_recoveries_survive_crashes(&FIRST_CRASHES);
+}
+
+/// After each first crash, tries a second one at each operation of the next boot.
+fn assert_recoveries_survive_crashes(first_crashes: &[(DiskProfile, Death, Step, u32)]) {
     let mut tried = 0;
-    // The first crash strikes when the receiver reaches `step` for the `count`th time. The second strikes at
-    // each operation of the next boot.
-    for (disk, death, step, count) in [
-        (DiskProfile::Strict, Death::Power, Step::Renamed, 5),
-        (DiskProfile::Ordered, Death::Power, Step::Renamed, 5),
-        (DiskProfile::Strict, Death::Power, Step::BeforeRelease, 2),
-        (DiskProfile::Strict, Death::Process, Step::BeforeRelease, 2),
-        (DiskProfile::Strict, Death::Process, Step::DirectoryFlushed, 2),
-    ] {
+    for &(disk, death, step, count) in first_crashes {
         let plan = retirement_plan(disk);
         let at = When::Step { node: RECEIVER, life: Life(0), step, table: None, count };
         let first = receiver_crash(FaultId(0), at, death);
@@ -164,7 +176,7 @@ fn invariants_hold_after_a_crash_at_every_operation_of_the_recovery() {
             }
         }
     }
-    assert!(tried >= 600, "too few crash points in the recoveries: {tried}");
+    assert!(tried >= 120 * first_crashes.len(), "too few crash points in the recoveries: {tried}");
 }
 
 #[test]

@@ -397,20 +397,18 @@ fn shrinking_keeps_clock_errors_within_the_tolerance() {
     assert!(total_error_ms <= 3_000, "{:?}", shrunk.plan.faults);
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: 64,
+/// The violation is monotone: it occurs if the plan contains every item of any one of `causes`. Items 0
+/// to 23 are the actions, and 24 to 31 the faults.
+fn assert_monotone_violations_shrink(cases: u32) {
+    let config = ProptestConfig {
+        cases,
         rng_seed: RngSeed::Fixed(1),
         failure_persistence: None,
         ..ProptestConfig::default()
-    })]
-
-    /// The violation is monotone: it occurs if the plan contains every item of any one of `causes`. Items 0
-    /// to 23 are the actions, and 24 to 31 the faults.
-    #[test]
-    fn a_monotone_violation_shrinks_to_a_one_minimal_plan(
+    };
+    proptest!(config, |(
         causes in proptest::collection::vec(proptest::collection::btree_set(0u32..32, 1..7), 1..4)
-    ) {
+    )| {
         let present = |plan: &Plan| -> BTreeSet<u32> {
             let faults = fault_ids(plan).into_iter().map(|id| ACTION_COUNT as u32 + id);
             action_ids(plan).into_iter().chain(faults).collect()
@@ -428,5 +426,16 @@ proptest! {
             fewer.remove(item);
             prop_assert!(!causes.iter().any(|cause| cause.is_subset(&fewer)), "{item} can be left out of {remaining:?}");
         }
-    }
+    });
+}
+
+#[test]
+fn a_monotone_violation_shrinks_to_a_one_minimal_plan() {
+    assert_monotone_violations_shrink(12);
+}
+
+#[test]
+#[ignore = "exhaustive: tries 64 cases"]
+fn exhaustive_many_monotone_violations_shrink_to_one_minimal_plans() {
+    assert_monotone_violations_shrink(64);
 }

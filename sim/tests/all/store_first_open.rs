@@ -220,8 +220,9 @@ fn boots_at(operation: u64) -> impl Iterator<Item = FaultyBoot> {
     })
 }
 
-/// Checks every history, which is a pair of faulty first and second boots. Returns the number of histories.
-fn check_all_histories(profile: DiskProfile) -> u64 {
+/// Checks histories, which are pairs of faulty first and second boots, and returns their number. It takes one
+/// in `stride` of the first boots, and every second boot.
+fn check_histories(profile: DiskProfile, stride: usize) -> usize {
     let mut histories = 0;
     let assert_record_survives = |machine: &Arc<DiskMachine>, boots: &[FaultyBoot]| {
         let possible_contents = commit_without_faults(machine, Bugs::NONE);
@@ -235,7 +236,7 @@ fn check_all_histories(profile: DiskProfile) -> u64 {
         if !run_faulty_boot(&machine, FaultyBoot { injection, end: BootEnd::Process }) {
             return histories;
         }
-        for first in boots_at(operation) {
+        for first in boots_at(operation).skip(operation as usize % stride).step_by(stride) {
             for second_operation in 0.. {
                 let mut reached = false;
                 for second in boots_at(second_operation) {
@@ -255,10 +256,20 @@ fn check_all_histories(profile: DiskProfile) -> u64 {
 }
 
 #[test]
-fn a_record_is_durable_after_any_faults_in_the_first_two_opens() {
+fn a_record_is_durable_after_a_sample_of_faults_in_the_first_two_opens() {
+    assert_record_is_durable(7);
+}
+
+#[test]
+#[ignore = "exhaustive: tries every pair of faults"]
+fn exhaustive_a_record_is_durable_after_any_faults_in_the_first_two_opens() {
+    assert_record_is_durable(1);
+}
+
+fn assert_record_is_durable(stride: usize) {
     for profile in [DiskProfile::Strict, DiskProfile::Ordered] {
-        let histories = check_all_histories(profile);
-        assert!(histories > 10_000, "only {histories} histories");
+        let histories = check_histories(profile, stride);
+        assert!(histories > 10_000 / stride, "only {histories} histories");
     }
 }
 

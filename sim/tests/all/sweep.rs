@@ -142,7 +142,8 @@ fn every_point_of_a_group_commit_holds_on_a_strict_disk() {
 }
 
 #[test]
-fn every_point_of_a_group_commit_holds_on_an_ordered_disk() {
+#[ignore = "exhaustive: repeats the sweep above on a disk with fewer crash states"]
+fn exhaustive_every_point_of_a_group_commit_holds_on_an_ordered_disk() {
     let (points, images, runs) = explore_every_point(DiskProfile::Ordered);
     println!("{points} points, {images} images, {runs} runs");
     assert!(points >= 280, "points were lost: {points} of 280");
@@ -348,16 +349,28 @@ fn first_failing_plan(bug: &str, invariant: &str, node: NodeId, depth: u8) -> Pl
 
 #[test]
 fn a_bug_is_found_by_a_crash_point_and_the_plan_written_for_it_fails_again() {
-    for (bug, invariant, node, depth) in [
-        ("no-flush-before-rename", "streams/old-or-new", RECEIVER, NO_NESTING),
+    assert_found(&[
         ("no-directory-flush", "streams/old-or-new", RECEIVER, NO_NESTING),
-        ("early-release", "streams/at-most-once", RECEIVER, NO_NESTING),
         ("lease-written-after-exposure", "streams/one-digest", SENDER, NO_NESTING),
+    ]);
+}
+
+#[test]
+#[ignore = "exhaustive: runs six sweeps, one with nested crashes"]
+fn exhaustive_the_other_bugs_of_a_group_commit_are_found_by_a_crash_point() {
+    assert_found(&[
+        ("no-flush-before-rename", "streams/old-or-new", RECEIVER, NO_NESTING),
+        ("early-release", "streams/at-most-once", RECEIVER, NO_NESTING),
         ("one-flush-for-marker-and-record", "store/markers", RECEIVER, NO_NESTING),
         ("memory-store-after-restart", "streams/at-most-once", RECEIVER, NO_NESTING),
         ("ancestors-not-flushed", "streams/old-or-new", RECEIVER, NO_NESTING),
         ("mark-before-flush-at-open", "store/markers", RECEIVER, ONE_NESTED_CRASH),
-    ] {
+    ]);
+}
+
+/// Asserts that a sweep finds each bug, with a plan that violates the invariant and passes without the bug.
+fn assert_found(cases: &[(&str, &str, NodeId, u8)]) {
+    for &(bug, invariant, node, depth) in cases {
         let plan = first_failing_plan(bug, invariant, node, depth);
         let plan = Plan::from_json(&plan.to_json()).expect("an ordinary plan");
         let outcome = run(&plan, RunOptions::default()).expect("the plan runs");

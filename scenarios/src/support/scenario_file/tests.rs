@@ -215,7 +215,7 @@ fn a_sample_of_the_catalogue_gives_valid_plans_at_its_own_size_and_at_1000_nodes
 
 #[test]
 #[ignore = "exhaustive: generates two thousand plans"]
-fn every_scenario_of_the_catalogue_gives_valid_plans_at_its_own_size_and_at_1000_nodes() {
+fn exhaustive_every_scenario_gives_valid_plans_at_its_own_size_and_at_1000_nodes() {
     assert_valid_plans(1);
 }
 
@@ -271,9 +271,19 @@ fn last_send_us(plan: &Plan) -> u64 {
 
 #[test]
 fn the_catalogues_plans_keep_the_settle_time_near_the_setting() {
+    assert_settle_times(1);
+}
+
+#[test]
+#[ignore = "exhaustive: generates two thousand plans"]
+fn exhaustive_the_catalogues_plans_keep_the_settle_time_in_many_seeds() {
+    assert_settle_times(usize::MAX);
+}
+
+fn assert_settle_times(max_seeds: usize) {
     for entry in CATALOGUE.iter() {
         let scenario = read(entry.name, entry.text, &[]).expect(entry.name);
-        for seed in seeds_to_test(&scenario) {
+        for seed in seeds_to_test(&scenario).take(max_seeds) {
             for plan in [generate(&scenario, seed), generate_swarm(&scenario, seed)] {
                 // The settle time runs from the end of the faults (`quiesce_us`) to the end of the run.
                 let settle_ms = (plan.end_us - plan.quiesce_us) / 1_000;

@@ -96,11 +96,10 @@ fn old_section_names_mean_the_same_as_the_new_ones() {
         let current =
             fixtures.text(&file).replace("[engines]", "[config]").replace("[limits]", "[deviations]");
         fs::write(fixtures.path("current.toml"), current).expect("written");
-        assert!(
-            fixtures.run(&format!("plan {file}"), exit::SUCCESS).stdout
-                == fixtures.run("plan current.toml", exit::SUCCESS).stdout,
-            "{file}"
-        );
+        // The load is in neither section, and a week of it takes seconds to generate.
+        let plan =
+            |file: &str| fixtures.run(&format!("plan {file} --set load.bursts=20"), exit::SUCCESS).stdout;
+        assert!(plan(&file) == plan("current.toml"), "{file}");
     }
     let plan =
         stdout_json(&fixtures.run("plan two-allocators --set engines.stream_capacity=777", exit::SUCCESS));

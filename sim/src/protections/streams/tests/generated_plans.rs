@@ -144,22 +144,6 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_plan_is_valid_and_a_function_of_scenario_and_seed(
-        nodes in 2_u32..40, chaos_ms in 1_i64..4_000, seed in any::<u64>(),
-    ) {
-        let scenario = scenario_with_common_faults(nodes, chaos_ms);
-        for generator in [generate, generate_swarm] {
-            let plan = generator(&scenario, seed);
-            prop_assert_eq!(plan.check().map_err(|error| error.to_string()), Ok(()));
-            prop_assert_eq!(&plan, &generator(&scenario, seed));
-            // Another seed also gives another order of tasks.
-            prop_assert_ne!(plan.schedule_seed, generator(&scenario, seed.wrapping_add(1)).schedule_seed);
-            let parsed = Plan::from_json(&plan.to_json()).map_err(|error| error.to_string());
-            prop_assert_eq!(parsed.as_ref(), Ok(&plan));
-        }
-    }
-
-    #[test]
     fn faults_end_before_quiescence_and_nodes_are_up_before_anything_must_arrive(
         nodes in 2_u32..40, chaos_ms in 1_i64..4_000, seed in any::<u64>(), swarm in any::<bool>(),
     ) {
@@ -283,4 +267,33 @@ fn signers_with_short_delegations_rotate_keys_before_the_final_bursts() {
             assert!(has_rotated, "{signer} in {action:?}");
         }
     }
+}
+
+fn assert_plans_are_valid_and_repeat(cases: u32) {
+    let config = ProptestConfig::with_cases(cases);
+    proptest!(config, |(
+        nodes in 2_u32..40, chaos_ms in 1_i64..4_000, seed in any::<u64>()
+    )| {
+        let scenario = scenario_with_common_faults(nodes, chaos_ms);
+        for generator in [generate, generate_swarm] {
+            let plan = generator(&scenario, seed);
+            prop_assert_eq!(plan.check().map_err(|error| error.to_string()), Ok(()));
+            prop_assert_eq!(&plan, &generator(&scenario, seed));
+            // Another seed also gives another order of tasks.
+            prop_assert_ne!(plan.schedule_seed, generator(&scenario, seed.wrapping_add(1)).schedule_seed);
+            let parsed = Plan::from_json(&plan.to_json()).map_err(|error| error.to_string());
+            prop_assert_eq!(parsed.as_ref(), Ok(&plan));
+        }
+    });
+}
+
+#[test]
+fn a_plan_is_valid_and_a_function_of_scenario_and_seed() {
+    assert_plans_are_valid_and_repeat(8);
+}
+
+#[test]
+#[ignore = "exhaustive: tries 96 cases"]
+fn exhaustive_many_plans_are_valid_and_a_function_of_scenario_and_seed() {
+    assert_plans_are_valid_and_repeat(96);
 }

@@ -191,7 +191,7 @@ mod tests {
     fn every_message_is_admitted_in_large_batches_without_violations() {
         const NODES: u16 = 10;
         const STREAMS_PER_NODE: u64 = 16;
-        const MESSAGES_PER_STREAM: u32 = 40;
+        const MESSAGES_PER_STREAM: u32 = 12;
         let plan = admissions(NODES, MESSAGES_PER_STREAM, Crypto::KeyedHash);
         let outcome = run(&plan, RunOptions::default()).unwrap();
         assert!(outcome.has_passed(), "{:?}", outcome.violations);

@@ -160,19 +160,19 @@ fn faults_differ_only_within(scope: Scope, lower: &Plan, higher: &Plan) -> bool 
 
 #[test]
 fn the_level_of_one_kind_does_not_affect_other_kinds() {
-    assert_levels_are_independent(1);
+    assert_levels_are_independent(kinds().step_by(4), 1);
 }
 
 #[test]
 #[ignore = "exhaustive: generates a thousand plans without optimisation"]
-fn the_level_of_one_kind_does_not_affect_other_kinds_in_many_seeds() {
-    assert_levels_are_independent(SEEDS);
+fn exhaustive_the_level_of_no_kind_affects_other_kinds_in_many_seeds() {
+    assert_levels_are_independent(kinds(), SEEDS);
 }
 
 /// Checks each kind for at least `min_seeds` seeds. It continues until the step from off to light and the
 /// step from light to heavy have each changed a plan.
-fn assert_levels_are_independent(min_seeds: u64) {
-    for kind in kinds() {
+fn assert_levels_are_independent(kinds: impl Iterator<Item = Kind>, min_seeds: u64) {
+    for kind in kinds {
         let mut light_had_effect = false;
         let mut heavy_had_effect = false;
         for seed in 0..MAX_SEEDS {

@@ -134,21 +134,6 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn crash_states_match_the_reference_model(
-        profile in profile(),
-        actions in prop::collection::vec(plain_action(), 1..24),
-    ) {
-        let mut pair = DiskPair::new(profile, Renames::WithinDirectory);
-        pair.apply_until_limit(&actions);
-        prop_assert_eq!(visible_image(&pair.disk), pair.reference.visible());
-        // The last action may have exceeded the limit, because one write adds a choice for the file's size
-        // and one for each sector. Brute force is still feasible slightly above the limit.
-        if pair.disk.pending_choices().len() <= CHOICES_MAX + 3 {
-            prop_assert_eq!(brute_force_images(&pair.disk), pair.reference.images());
-        }
-    }
-
-    #[test]
     fn possible_and_surviving_contents_match_brute_force(
         profile in profile(),
         actions in prop::collection::vec(any_action(), 1..24),
@@ -173,63 +158,6 @@ proptest! {
         disk.process_crash();
         if disk.pending_choices().len() <= CHOICES_MAX {
             check_images(&disk, &|path| has_unread_names && UNREAD.contains(&path.as_str()))?;
-        }
-    }
-
-    #[test]
-    fn disks_with_equal_digests_have_equal_crash_states_later(
-        profile in profile(),
-        actions in prop::collection::vec(deterministic_action(), 1..16),
-        shift_index in 0_usize..12,
-        later in prop::collection::vec((deterministic_action(), 0_usize..NAMES.len()), 1..8),
-    ) {
-        // A sweep runs only one of several disks with equal digests, so such disks must behave alike from
-        // then on. Both disks get the same actions. After the action at `shift_index`, the second one also
-        // creates and removes `d/u`. That shifts its operation and inode numbers, which must not matter.
-        let mut pairs =
-            [DiskPair::new(profile, Renames::Anywhere), DiskPair::new(profile, Renames::Anywhere)];
-        // Both start with a durable file that no action touches.
-        for pair in &mut pairs {
-            let file = pair.disk.create_durable("d/kept", record(UNTOUCHED_GEN, 5));
-            pair.disk.close(file);
-        }
-        for (index, action) in actions.iter().enumerate() {
-            if pairs[0].has_too_many_choices() {
-                break;
-            }
-            pairs[0].apply_any(action);
-            pairs[1].apply_any(action);
-            if index == shift_index {
-                let file = pairs[1].disk.create("d/u");
-                pairs[1].disk.close(file);
-                pairs[1].disk.must_succeed(DiskRequest::Remove { path: path("d/u") });
-            }
-        }
-        let is_unread = |path: &DiskPath| path.as_str() == "d/u" || UNREAD.contains(&path.as_str());
-        prop_assert_eq!(pairs[0].disk.state(&is_unread), pairs[1].disk.state(&is_unread));
-        // After a crash, both disks get the same further rounds. Each round creates a file, applies one
-        // action and removes a name, so that it leaves changes for a power failure to lose.
-        pairs.iter_mut().for_each(|pair| pair.apply_any(&Action::ProcessCrash));
-        for (action, removed_name) in &later {
-            if pairs.iter().any(DiskPair::has_too_many_choices) {
-                break;
-            }
-            for pair in &mut pairs {
-                // The crash closed every file, so open one for the action to use.
-                pair.files.push((pair.disk.create(NAMES[0]), pair.reference.create(NAMES[0])));
-                pair.apply_any(action);
-                pair.apply_any(&Action::Remove { name: *removed_name });
-            }
-        }
-        pairs.iter_mut().for_each(|pair| pair.disk.process_crash());
-        let [plain, shifted] = &pairs;
-        let choice_count = plain.disk.pending_choices().len().max(shifted.disk.pending_choices().len());
-        // The last round may have passed the limit. Brute force is still feasible slightly above it.
-        if choice_count <= CHOICES_MAX + 2 {
-            prop_assert_eq!(
-                brute_force_states(&plain.disk, &is_unread),
-                brute_force_states(&shifted.disk, &is_unread)
-            );
         }
     }
 
@@ -318,4 +246,102 @@ proptest! {
         let bytes: u64 = contents.map(|bytes| bytes.len().next_multiple_of(SECTOR_BYTES) as u64).sum();
         prop_assert_eq!(pair.disk.used_bytes, bytes + INODE_BYTES * pair.disk.inode_count() as u64);
     }
+}
+
+fn assert_crash_states_match_the_model(cases: u32) {
+    let config = ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() };
+    proptest!(config, |(
+        profile in profile(),
+        actions in prop::collection::vec(plain_action(), 1..24)
+    )| {
+        let mut pair = DiskPair::new(profile, Renames::WithinDirectory);
+        pair.apply_until_limit(&actions);
+        prop_assert_eq!(visible_image(&pair.disk), pair.reference.visible());
+        // The last action may have exceeded the limit, because one write adds a choice for the file's size
+        // and one for each sector. Brute force is still feasible slightly above the limit.
+        if pair.disk.pending_choices().len() <= CHOICES_MAX + 3 {
+            prop_assert_eq!(brute_force_images(&pair.disk), pair.reference.images());
+        }
+    });
+}
+
+#[test]
+fn crash_states_match_the_reference_model() {
+    assert_crash_states_match_the_model(100);
+}
+
+#[test]
+#[ignore = "exhaustive: tries 400 cases"]
+fn exhaustive_many_crash_states_match_the_reference_model() {
+    assert_crash_states_match_the_model(400);
+}
+
+fn assert_equal_digests_stay_equivalent(cases: u32) {
+    let config = ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() };
+    proptest!(config, |(
+        profile in profile(),
+        actions in prop::collection::vec(deterministic_action(), 1..16),
+        shift_index in 0_usize..12,
+        later in prop::collection::vec((deterministic_action(), 0_usize..NAMES.len()), 1..8)
+    )| {
+        // A sweep runs only one of several disks with equal digests, so such disks must behave alike from
+        // then on. Both disks get the same actions. After the action at `shift_index`, the second one also
+        // creates and removes `d/u`. That shifts its operation and inode numbers, which must not matter.
+        let mut pairs =
+            [DiskPair::new(profile, Renames::Anywhere), DiskPair::new(profile, Renames::Anywhere)];
+        // Both start with a durable file that no action touches.
+        for pair in &mut pairs {
+            let file = pair.disk.create_durable("d/kept", record(UNTOUCHED_GEN, 5));
+            pair.disk.close(file);
+        }
+        for (index, action) in actions.iter().enumerate() {
+            if pairs[0].has_too_many_choices() {
+                break;
+            }
+            pairs[0].apply_any(action);
+            pairs[1].apply_any(action);
+            if index == shift_index {
+                let file = pairs[1].disk.create("d/u");
+                pairs[1].disk.close(file);
+                pairs[1].disk.must_succeed(DiskRequest::Remove { path: path("d/u") });
+            }
+        }
+        let is_unread = |path: &DiskPath| path.as_str() == "d/u" || UNREAD.contains(&path.as_str());
+        prop_assert_eq!(pairs[0].disk.state(&is_unread), pairs[1].disk.state(&is_unread));
+        // After a crash, both disks get the same further rounds. Each round creates a file, applies one
+        // action and removes a name, so that it leaves changes for a power failure to lose.
+        pairs.iter_mut().for_each(|pair| pair.apply_any(&Action::ProcessCrash));
+        for (action, removed_name) in &later {
+            if pairs.iter().any(DiskPair::has_too_many_choices) {
+                break;
+            }
+            for pair in &mut pairs {
+                // The crash closed every file, so open one for the action to use.
+                pair.files.push((pair.disk.create(NAMES[0]), pair.reference.create(NAMES[0])));
+                pair.apply_any(action);
+                pair.apply_any(&Action::Remove { name: *removed_name });
+            }
+        }
+        pairs.iter_mut().for_each(|pair| pair.disk.process_crash());
+        let [plain, shifted] = &pairs;
+        let choice_count = plain.disk.pending_choices().len().max(shifted.disk.pending_choices().len());
+        // The last round may have passed the limit. Brute force is still feasible slightly above it.
+        if choice_count <= CHOICES_MAX + 2 {
+            prop_assert_eq!(
+                brute_force_states(&plain.disk, &is_unread),
+                brute_force_states(&shifted.disk, &is_unread)
+            );
+        }
+    });
+}
+
+#[test]
+fn disks_with_equal_digests_have_equal_crash_states_later() {
+    assert_equal_digests_stay_equivalent(60);
+}
+
+#[test]
+#[ignore = "exhaustive: tries 400 cases"]
+fn exhaustive_many_disks_with_equal_digests_have_equal_crash_states_later() {
+    assert_equal_digests_stay_equivalent(400);
 }

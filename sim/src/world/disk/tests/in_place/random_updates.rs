@@ -52,8 +52,18 @@ fn random_update(db: &mut Database, tracked: &mut Tracked, dice: &mut Dice) {
 
 #[test]
 fn random_updates_never_lose_durable_bytes() {
+    assert_durable_bytes_survive(200);
+}
+
+#[test]
+#[ignore = "exhaustive: tries 1,000 seeds"]
+fn exhaustive_many_random_updates_never_lose_durable_bytes() {
+    assert_durable_bytes_survive(1_000);
+}
+
+fn assert_durable_bytes_survive(seeds: u64) {
     const TRACKED_LEN: usize = 700;
-    for seed in 0..1_000 {
+    for seed in 0..seeds {
         let mut dice = Dice::new(seed, "updates", 0);
         // Large files take other code paths, so one seed in ten puts an untouched prefix before the updates.
         let base = if seed % 10 == 0 { 300_000 } else { 0 };
