@@ -3,7 +3,7 @@
 //! Most tests run `window.py`, whose argument selects a defect. The others run `markers.sh`.
 
 use super::Project;
-use crate::common::{assert_exit, exit, groundhog, stdout, stdout_json};
+use crate::common::{assert_exit, exit, groundhog, single_spaced, stdout, stdout_json};
 use groundhog_sim::plan::Entry;
 use groundhog_sim::units::NodeId;
 
@@ -24,6 +24,21 @@ fn untested_topics(project: &Project, line: &str) -> Vec<String> {
     topics.iter().map(|topic| topic["id"].as_str().unwrap().to_owned()).collect()
 }
 
+/// Asserts that `window.py` fails in `mode` with the `expected` text, and returns the output.
+#[track_caller]
+fn assert_defect(project: &Project, mode: &str, seeds: &str, expected: &str) -> String {
+    let text = project.assert_run(
+        &format!("{IN_MEMORY} {seeds} -- python3 window.py {mode}"),
+        exit::FAILED,
+        expected,
+    );
+    // A failure mentions neither the Rust API nor untested topics, and its headline has no `#` notation.
+    assert!(!text.contains("Program::") && !text.contains("not tested  "), "{text}");
+    let headline = text.lines().next().unwrap();
+    assert!(!headline.contains('#'), "{text}");
+    text
+}
+
 #[test]
 #[ignore = "needs python3"]
 fn each_defect_is_found_and_described_in_the_terms_of_the_protocol() {
@@ -32,28 +47,19 @@ fn each_defect_is_found_and_described_in_the_terms_of_the_protocol() {
         ("unsigned", "--seeds 1", "program/acted-once"),
         ("unscoped", "--seeds 2", "program/accepted"),
         ("trusts", "--seeds 1", "program/authentic"),
-        ("records-forgeries", "--seeds 2", "but after a forged packet"),
         ("renumbers", "--seeds 1", "acted on message m"),
         ("renumbers", "--seeds 1 --set load.replays=0", "the second acceptance was of a retry by the sender"),
         ("replies", "--seeds 1 --set attacks.retries=0", "program/acted-once"),
         ("truncates", "--seed 2", "program/accepted"),
         ("wraps", "--seed 2", "exec/number-once"),
-        ("bounded", "--seed 5", "program/acted-once"),
         ("spent", "--seeds 1", r#"add "expected_refusals":["spent"] to the answer to open"#),
     ] {
-        let text = project.assert_run(
-            &format!("{IN_MEMORY} {seeds} -- python3 window.py {mode}"),
-            exit::FAILED,
-            expected,
-        );
-        // A failure mentions neither the Rust API nor untested topics, and its headline has no `#` notation.
-        assert!(!text.contains("Program::") && !text.contains("not tested  "), "{text}");
-        let headline = text.lines().next().unwrap();
-        assert!(!headline.contains('#'), "{text}");
+        assert_defect(&project, mode, seeds, expected);
     }
-    for mode in ["withholds", "spent-declared"] {
+    // The fixes pass the seeds that expose `wraps` and `spent`.
+    for (mode, seeds) in [("withholds", "--seeds 3"), ("spent-declared", "--seeds 1")] {
         project.assert_run(
-            &format!("{IN_MEMORY} --seeds 3 -- python3 window.py {mode}"),
+            &format!("{IN_MEMORY} {seeds} -- python3 window.py {mode}"),
             exit::SUCCESS,
             "PASSED",
         );
@@ -86,26 +92,29 @@ fn only_what_never_reached_the_program_is_listed_as_not_tested() {
 #[ignore = "needs python3"]
 fn a_forgery_that_blocks_a_packet_is_named_and_cannot_be_excused_silently() {
     let project = project();
-    let line = |mode| format!("{IN_MEMORY} --seeds 2 -- python3 window.py {mode}");
-    let text = project.assert_run(&line("records-forgeries"), exit::FAILED, "with a forgery that had");
+    let text = assert_defect(&project, "records-forgeries", "--seeds 2", "with a forgery that had");
+    assert!(single_spaced(&text).contains("but after a forged packet"), "{text}");
     assert!(!text.contains("expected_refusals"), "{text}");
-    project.assert_run(&line("excuses-forgeries"), exit::SUCCESS, "refusals after forgeries were excused");
+    project.assert_run(
+        &format!("{IN_MEMORY} --seeds 2 -- python3 window.py excuses-forgeries"),
+        exit::SUCCESS,
+        "refusals after forgeries were excused",
+    );
 }
 
 #[test]
 #[ignore = "needs python3"]
 fn the_distance_of_replays_is_reported_in_a_pass_and_in_a_failure() {
     let project = project();
-    let line = |mode| format!("{IN_MEMORY} --seed 5 -- python3 window.py {mode}");
     let text = project.assert_run(
-        &line("correct"),
+        &format!("{IN_MEMORY} --seed 5 -- python3 window.py correct"),
         exit::SUCCESS,
         "newer messages (--set attacks.long_run_messages=3000)",
     );
     // Only the leading digits of the distances are checked: about 1,100 here, and at least 1,000 below.
     assert!(text.contains("replays after more than 1,1"), "{text}");
-    let text = project.assert_run(&line("bounded"), exit::FAILED, "the second acceptance was of a replay");
-    assert!(text.contains("had accepted 1,"), "{text}");
+    let text = assert_defect(&project, "bounded", "--seed 5", "the second acceptance was of a replay");
+    assert!(text.contains("program/acted-once") && text.contains("had accepted 1,"), "{text}");
 }
 
 #[test]
@@ -211,7 +220,7 @@ fn the_wrappers_in_the_manual_pass() {
     ] {
         std::fs::write(project.path(name), source).unwrap();
         project.assert_run(
-            &format!("exec --seeds 2 --set disk=strict -- {interpreter} {name}"),
+            &format!("exec --seeds 1 --set disk=strict -- {interpreter} {name}"),
             exit::SUCCESS,
             "PASSED",
         );

@@ -19,8 +19,9 @@ fn a_failure_is_shrunk_replayed_and_kept() {
     // The failure's `repeat` command reproduces it, and its `keep` command adds it to the corpus.
     let run_printed_command =
         |field: &str| run_in_shell_at(&project.path(""), failure[field].as_str().unwrap());
-    assert_exit(&run_printed_command("repeat"), exit::FAILED, "program/acted-once");
-    assert_eq!(fingerprint(&run_printed_command("repeat")), fingerprint(&run_printed_command("repeat")));
+    let repeated = run_printed_command("repeat");
+    assert_exit(&repeated, exit::FAILED, "program/acted-once");
+    assert_eq!(fingerprint(&repeated), fingerprint(&run_printed_command("repeat")));
     assert_exit(&run_printed_command("keep"), exit::SUCCESS, "-- sh markers.sh nosync");
     project.assert_run(
         "shrink out/exec-0/acted-once.json -- sh markers.sh nosync",

@@ -34,8 +34,9 @@ fn redis(server_options: &str, replica_options: &str) -> String {
 #[ignore = "needs strace, redis-server and python3-redis"]
 fn redis_gets_its_documented_verdicts_and_repeats() {
     let project = project();
+    // The durable setting passes the seed that exposes the others.
     project.assert_run(
-        &format!("exec --seeds 2 --check {HORIZON} {}", redis(DURABLE, "")),
+        &format!("exec --seed 0 --check {HORIZON} {}", redis(DURABLE, "")),
         exit::SUCCESS,
         "PASSED",
     );
