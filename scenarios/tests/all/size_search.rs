@@ -99,7 +99,7 @@ fn json_csv_and_the_report_agree_and_each_trial_can_be_repeated() {
 
 #[test]
 fn the_answer_does_not_depend_on_the_number_of_jobs() {
-    let options = "--set traffic.arrivals=poisson --seeds 3 --jobs";
+    let options = "--set traffic.arrivals=poisson --require refused<=10% --precision 10 --jobs";
     assert_eq!(
         run_search(&format!("{options} 1"), exit::SUCCESS),
         run_search(&format!("{options} 3"), exit::SUCCESS)
@@ -124,6 +124,49 @@ fn a_range_that_does_not_bracket_the_answer_gives_none() {
         assert_eq!(result["last_good"], Value::Null);
         assert!(result["answer"].as_str().is_some_and(|answer| answer.contains("does not bracket")));
     }
+}
+
+#[test]
+fn a_gross_miss_takes_one_seed_and_a_value_in_doubt_is_unsure() {
+    let poisson = "--set traffic.arrivals=poisson";
+    let result = run_search(
+        &format!("{poisson} --require refused<=1% --confirm-seeds 2 --precision 50"),
+        exit::METRIC_MISSED,
+    );
+    let lowest = &result["trials"][0];
+    assert_eq!((&lowest["verdict"], &lowest["seeds"]), (&"fail".into(), &1.into()), "{result}");
+    // Two seeds of 120 messages cannot prove 1 %, even without any refusal.
+    let highest = result["trials"].as_array().and_then(|trials| trials.last()).expect("a trial");
+    assert_eq!(highest["metrics"]["refused%"], 0.0);
+    assert_eq!((&highest["verdict"], &highest["passed"]), (&"unsure".into(), &false.into()), "{result}");
+    assert!(result["answer"].as_str().is_some_and(|answer| answer.contains("too short to tell")), "{result}");
+}
+
+#[test]
+fn another_limit_that_binds_ends_the_search_and_is_named() {
+    let result =
+        run_search("--set registry.max_entries=5 --vary registry.handler_ms=1..100", exit::METRIC_MISSED);
+    let answer = result["answer"].as_str().expect("a sentence");
+    assert!(answer.contains("another limit binds, registry.max_entries (full)"), "{answer}");
+    assert_eq!(result["trials"].as_array().map(Vec::len), Some(3));
+}
+
+#[test]
+fn a_time_limit_stops_only_a_search_that_needs_more() {
+    assert_eq!(run_search("--for 1h", exit::SUCCESS), run_search("", exit::SUCCESS));
+    let result = run_search("--for 50ms --seeds 100000", exit::INCOMPLETE);
+    assert_eq!((&result["status"], &result["last_good"]), (&"stopped".into(), &Value::Null));
+}
+
+#[test]
+fn a_stopped_search_reports_its_bracket_and_does_not_call_it_safe() {
+    // The polls of a run grow with its length, so a limit on them stops the search at its confirmation.
+    let result = run_search("--max-polls 600", exit::INCOMPLETE);
+    assert_eq!(
+        result["so_far"],
+        serde_json::json!({"safe": null, "passed": 30, "not_passed": 29}),
+        "{result}"
+    );
 }
 
 #[test]

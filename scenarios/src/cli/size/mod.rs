@@ -16,6 +16,7 @@ mod experiment;
 mod html_report;
 mod metric_list;
 mod objections;
+mod other_limit;
 mod output;
 mod relief;
 mod runs;
@@ -27,6 +28,7 @@ use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::{WriteErrors, claim_folder, print_failures};
 use crate::runner::options::{Jobs, PlanOptions, Polls};
 use crate::support::Result;
+use crate::support::durations::parse_real_time;
 use crate::support::print::text;
 use crate::support::scenario_file::question::Question;
 use clap::Args;
@@ -35,6 +37,7 @@ use groundhog_reports::Exit;
 use output::Results;
 use runs::{Runner, stopped_failure};
 use std::path::PathBuf;
+use std::time::Duration;
 
 #[derive(Args)]
 #[command(
@@ -54,10 +57,13 @@ pub struct Arguments {
     /// The first seed of each trial
     #[arg(long, value_name = "N", default_value_t = 0)]
     from: u64,
+    /// Time limit, such as 90s or 10m, after which the best safe answer so far is printed
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_real_time)]
+    for_time: Option<Duration>,
     #[command(flatten)]
     plan_options: PlanOptions,
     /// Run the scenario once and list the metrics that a requirement can name
-    #[arg(long, conflicts_with_all = ["Question", "json", "csv", "out"])]
+    #[arg(long, conflicts_with_all = ["Question", "json", "csv", "out", "for_time"])]
     metrics: bool,
     /// Print the answer and the trials as JSON
     #[arg(long)]

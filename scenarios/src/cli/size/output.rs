@@ -6,7 +6,7 @@
 use super::answer::{Answer, Status};
 use super::experiment::{Experiment, assignments};
 use super::summary;
-use super::trials::{Measurements, SearchTrials, Trial};
+use super::trials::{Measurements, SearchTrials, Verdict};
 use crate::support::invocation::current_command_line;
 use crate::support::print::text;
 use crate::support::sizing::column::{Column, Unit};
@@ -122,7 +122,7 @@ impl<'a> Results<'a> {
             let mut row = vec![varied.readable(trial.value)];
             if has_verdicts {
                 let phase = if trial.phase == Phase::Confirm { "confirm: " } else { "" };
-                row.push(format!("{phase}{}", verdict(trial)));
+                row.push(format!("{phase}{}", verdict_word(trial.verdict())));
             }
             if shows_seeds {
                 row.push(trial.seeds.to_string());
@@ -150,6 +150,7 @@ impl<'a> Results<'a> {
         };
         let metrics: Vec<String> = self.columns.iter().map(heading).collect();
         let head = self.keys().chain(["phase", "seeds", "result"]).chain(metrics.iter().map(String::as_str));
+        let head = head.chain(["verdict"]);
         let mut rows = Vec::new();
         for (search, _) in &self.searches {
             for trial in &search.trials {
@@ -157,8 +158,10 @@ impl<'a> Results<'a> {
                 let values = self.columns.iter().map(|column| column.value(&trial.metrics));
                 let mut row = Vec::from_iter(search.by_settings.iter().map(|setting| setting.value.clone()));
                 row.push(self.experiment.varied.format(trial.value));
-                row.extend([phase.to_owned(), trial.seeds.to_string(), verdict(trial).to_owned()]);
+                let result = if trial.passed() { "pass" } else { "fail" };
+                row.extend([phase.to_owned(), trial.seeds.to_string(), result.to_owned()]);
                 row.extend(values.map(|value| value.map(|value| value.to_string()).unwrap_or_default()));
+                row.push(verdict_word(trial.verdict()).to_owned());
                 rows.push(row);
             }
         }
@@ -183,6 +186,10 @@ impl<'a> Results<'a> {
     }
 }
 
-fn verdict(trial: &Trial) -> &'static str {
-    if trial.passed() { "pass" } else { "fail" }
+const fn verdict_word(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Pass => "pass",
+        Verdict::Unsure => "unsure",
+        Verdict::Fail => "fail",
+    }
 }

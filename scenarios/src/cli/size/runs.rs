@@ -12,10 +12,14 @@ use crate::support::invocation::{command, current_command_line, passed_options, 
 use crate::support::print::progress::Progress;
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::RunSettings;
+use crate::support::sizing::batches::{self, BATCHES, Batch};
 use crate::support::sizing::metrics::Metrics;
 use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure};
-use std::sync::Mutex;
+use std::cell::Cell;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
 /// The options of `size` that `run` needs to repeat a trial.
 const RUN_OPTIONS: [&str; 6] = ["set", "bug", "swarm", "max-polls", "max-memory", "watchdog"];
@@ -25,11 +29,38 @@ pub struct Runner<'a> {
     arguments: &'a Arguments,
     monitor: &'a Monitor,
     pub progress: Progress,
+    /// When the time of `--for` ends.
+    end: Option<Instant>,
+    /// When the current search's share of that time ends.
+    deadline: Cell<Option<Instant>>,
 }
+
+/// The results of one seed, and its batches if it is large enough.
+pub type SeedResults = (TargetResults, Option<[Batch; BATCHES]>);
 
 impl<'a> Runner<'a> {
     pub fn new(arguments: &'a Arguments, monitor: &'a Monitor) -> Self {
-        Self { arguments, monitor, progress: Progress::new(/* total */ None, "runs") }
+        let end = arguments.for_time.and_then(|time| Instant::now().checked_add(time));
+        let progress = Progress::new(/* total */ None, "runs");
+        Self { arguments, monitor, progress, end, deadline: Cell::new(end) }
+    }
+
+    /// Gives the next of `searches_left` an equal share of the remaining time. Returns the middle of that share.
+    pub fn allot_time(&self, searches_left: usize) -> Option<Instant> {
+        let now = Instant::now();
+        let share = self.end?.saturating_duration_since(now).div_f64(searches_left as f64);
+        self.deadline.set(Some(now + share));
+        Some(now + share / 2)
+    }
+
+    /// Whether the current search has used up its time, while nothing else has stopped the runs.
+    pub fn is_out_of_time(&self) -> bool {
+        !self.monitor.is_stopped() && self.deadline.get().is_some_and(|deadline| Instant::now() >= deadline)
+    }
+
+    /// The number of parallel runs.
+    pub fn jobs(&self) -> usize {
+        self.arguments.jobs.threads()
     }
 
     /// Runs the first seed of a target, and returns its metrics and failures.
@@ -42,25 +73,47 @@ impl<'a> Runner<'a> {
     /// Runs each target with one seed, which is given as an offset from `--from`, and
     /// returns their results separately.
     pub fn run(&self, runs: Vec<(Target, u64)>) -> Vec<TargetResults> {
-        let Arguments { plan_options, jobs, polls, from, .. } = self.arguments;
+        self.run_in_batches(runs).into_iter().map(|(results, _)| results).collect()
+    }
+
+    /// Like [`Self::run`], and also splits each run into batches. A run that the time limit ends has no seed in
+    /// its results.
+    pub fn run_in_batches(&self, runs: Vec<(Target, u64)>) -> Vec<SeedResults> {
+        let Arguments { plan_options, polls, from, .. } = self.arguments;
         let (targets, seed_offsets): (Vec<Target>, Vec<u64>) = runs.into_iter().unzip();
         let tally = Mutex::new(Tally::new(
             targets.iter().map(Target::scenario_name),
-            /* keep_single_run */ false,
+            /* keep_single_run */ true,
         ));
         let seeds_and_indices = seed_offsets.into_iter().map(|offset| from + offset).zip(0..);
+        let deadline = self.deadline.get();
+        let stop: Arc<AtomicBool> =
+            if deadline.is_some() { Arc::default() } else { Arc::clone(&self.monitor.stop) };
         let campaign = Campaign {
             targets,
             bugs: plan_options.bug.clone(),
-            jobs: jobs.threads(),
-            run_settings: RunSettings {
-                max_polls: polls.max_polls,
-                ..RunSettings::stopped_by(&self.monitor.stop)
-            },
+            jobs: self.jobs(),
+            run_settings: RunSettings { max_polls: polls.max_polls, ..RunSettings::stopped_by(&stop) },
             check_every: None,
         };
-        campaign.run(seeds_and_indices, &tally, self.monitor, || self.progress.step(/* failed */ || 0));
-        tally.into_inner().expect("no worker panics while it holds the tally").by_target
+        let batches_by_run = Mutex::new(Vec::new());
+        let progress = &self.progress;
+        // This is called after each run in their order, when the tally holds that run's outcome.
+        let on_result = || {
+            let run = tally.lock().expect("no worker panics while it holds the tally").single_run.take();
+            let batches = run.and_then(|(_, outcome)| batches::split(&outcome));
+            batches_by_run.lock().expect("pushing does not panic").push(batches);
+            progress.step(/* failed */ || 0);
+        };
+        let run_all = || campaign.run(seeds_and_indices, &tally, self.monitor, on_result);
+        match deadline {
+            Some(deadline) => self.monitor.run_until(deadline, &stop, &|| Exit::Incomplete, run_all),
+            None => run_all(),
+        };
+        let results = tally.into_inner().expect("no worker panics while it holds the tally").by_target;
+        let batches_by_run = batches_by_run.into_inner().expect("pushing does not panic");
+        // The runs that a stop prevented are missing at the end.
+        results.into_iter().zip(batches_by_run.into_iter().chain(std::iter::repeat(None))).collect()
     }
 
     /// The violations and unfinished runs in the results of one trial. The scenario's `name` and the trial's
@@ -92,6 +145,15 @@ pub fn stopped_failure(monitor: &Monitor, name: &str) -> Failure {
     // Every target has the same scenario name, so the closure ignores the target's index.
     let (subject, message) = monitor.reason().unwrap_or(Reason::Stuck).describe(work_done, |_| name);
     Failure::new(Exit::Incomplete, subject, message).repeat(current_command_line())
+}
+
+/// The failure of a search that `--for` has cut short.
+pub fn out_of_time_failure() -> Failure {
+    Failure::new(
+        Exit::Incomplete,
+        "time limit",
+        "--for was too short for the whole search; raise it or omit it",
+    )
 }
 
 /// The `run` command that repeats a trial. `seed_options` is appended as it is, so it starts with a space, as

@@ -1,29 +1,17 @@
-//! Chooses how many seeds a trial of `size` runs. The more its seeds can differ, the more of them must agree.
+//! Finds what differs between the seeds of a scenario, and applies `--seeds` and `--confirm-seeds`.
 
 use super::experiment::{keyword_value, max_value};
-use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
+use crate::support::sizing::sequential::{Goal, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload};
 use groundhog_sim::plan::keys::{NETWORK, TRAFFIC};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
-
-/// The maximum number of seeds that a random trial runs to narrow its confidence interval.
-const MAX_SEEDS: u64 = 32;
-
-/// The maximum number of seeds if only latencies vary between seeds.
-const MAX_JITTER_SEEDS: u64 = 8;
-
-/// A random trial that clearly fails stops after this many seeds.
-const FIRST_BATCH: u64 = 4;
-
-/// The number of seeds of a random trial whose verdict does not decide the answer.
-const GUIDING_SEEDS: u64 = 3;
 
 /// The sources of differences between the seeds of a scenario, besides the jitter of links and disks.
 #[derive(Clone, Copy, Debug)]
 pub struct Randomness {
     /// Chance decides when single messages arrive, or what happens to them.
-    pub per_message: bool,
+    per_message: bool,
     /// The scenario has faults or bursts, whose timing differs between seeds.
     has_series: bool,
     /// The scenario has faults, as opposed to only bursts and floods.
@@ -63,19 +51,20 @@ impl Randomness {
         self.per_message || self.has_series || self.has_outliers
     }
 
-    /// The number of seeds that must agree before a trial passes. A worst-case check needs the most, because
-    /// a single bad seed can fail it, and so does a scenario with outliers. Chance per message needs half as
-    /// many, and the timing of faults or bursts alone a quarter.
-    fn seeds_to_pass(self, checks: &[Check]) -> u64 {
-        if !self.is_random() {
-            // Two seeds show the spread of the jitter.
-            2
-        } else if self.has_outliers || checks.iter().any(Check::is_worst_case) {
-            MAX_SEEDS
+    /// Whether the only randomness is per message, so that one part of a run is like another.
+    pub const fn is_stationary(self) -> bool {
+        self.per_message && !self.has_series && !self.has_outliers
+    }
+
+    pub const fn variation(self) -> Variation {
+        if self.has_outliers {
+            Variation::Outliers
         } else if self.per_message {
-            MAX_SEEDS / 2
+            Variation::Messages
+        } else if self.has_series {
+            Variation::Phase
         } else {
-            MAX_SEEDS / 4
+            Variation::Jitter
         }
     }
 }
@@ -87,50 +76,30 @@ pub struct Sampling {
     pub confirm_seeds: Option<u64>,
 }
 
-/// A trial starts with `first` seeds, and doubles them up to `max` while its verdict is in doubt.
-#[derive(Clone, Copy, Debug)]
-pub struct SeedRange {
-    pub first: u64,
-    /// The minimum number of seeds for a trial to pass.
-    pub to_pass: u64,
-    pub max: u64,
-}
-
-impl SeedRange {
-    const fn exactly(seeds: u64) -> Self {
-        Self { first: seeds, to_pass: seeds, max: seeds }
-    }
-}
-
 impl Sampling {
     /// The maximum number of seeds of any trial.
     pub fn max_seeds(self) -> u64 {
         let seeds = self.seeds.unwrap_or(1);
         match (self.seeds, self.confirm_seeds) {
             (Some(_), Some(confirm_seeds)) => seeds.max(confirm_seeds),
-            // `range` chooses the missing number. It goes up to `MAX_SEEDS`, or to twice `--seeds` for a
-            // confirmation.
-            (_, confirm_seeds) => MAX_SEEDS.max(confirm_seeds.unwrap_or(2 * seeds)),
+            // `range` chooses the missing number, which for a confirmation is at least twice `--seeds`.
+            (_, confirm_seeds) => MAX_SEEDS_FOR_SMALL_SHARE.max(confirm_seeds.unwrap_or(2 * seeds)),
         }
     }
 
-    /// The numbers of seeds for one trial. `checks` is `None` if the trial only measures, or only guides the
-    /// search.
-    pub fn range(self, phase: Phase, randomness: Randomness, checks: Option<&[Check]>) -> SeedRange {
-        let given = if phase == Phase::Confirm { self.confirm_seeds } else { self.seeds };
-        let is_random = randomness.is_random();
-        match (given, checks) {
-            (Some(seeds), _) => SeedRange::exactly(seeds),
-            (None, None) => SeedRange::exactly(if is_random { GUIDING_SEEDS } else { 1 }),
-            (None, Some(checks)) => {
-                // A confirmation has at least twice the seeds of the search.
-                let minimum = 2 * self.seeds.unwrap_or(1);
-                SeedRange {
-                    first: minimum.max(if is_random { FIRST_BATCH } else { 0 }),
-                    to_pass: minimum.max(randomness.seeds_to_pass(checks)),
-                    max: minimum.max(if is_random { MAX_SEEDS } else { MAX_JITTER_SEEDS }),
-                }
-            }
+    /// The number of seeds that the user has given for the trials of a phase.
+    pub fn fixed_seeds(self, phase: Phase) -> Option<u64> {
+        if phase == Phase::Confirm { self.confirm_seeds } else { self.seeds }
+    }
+
+    /// The numbers of seeds for one trial.
+    pub fn range(self, phase: Phase, goal: Goal, workload: Workload) -> SeedRange {
+        if let Some(seeds) = self.fixed_seeds(phase) {
+            return SeedRange::exactly(seeds);
         }
+        let SeedRange { first, to_pass, max } = SeedRange::new(goal, workload);
+        // A confirmation has at least twice the seeds of the search.
+        let minimum = self.seeds.map_or(0, |seeds| 2 * seeds);
+        SeedRange { first: first.max(minimum), to_pass: to_pass.max(minimum), max: max.max(minimum) }
     }
 }

@@ -39,6 +39,11 @@ fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) ->
         "last_good": answer.boundary.map(|boundary| varied.number(boundary.good)),
         "first_bad": answer.boundary.map(|boundary| varied.number(boundary.bad)),
         "clearly_bad": answer.clearly_bad.map(|value| varied.number(value)),
+        "so_far": answer.so_far.map(|so_far| json!({
+            "safe": so_far.safe.map(|value| varied.number(value)),
+            "passed": varied.number(so_far.bracket.good),
+            "not_passed": varied.number(so_far.bracket.bad),
+        })),
         "assumes": answer.assumptions,
         "binding_limit": answer.binding_limit,
         "warnings": answer.warnings,
@@ -60,6 +65,7 @@ fn trial_json(results: &Results<'_>, trial: &Trial) -> Value {
         "phase": trial.phase,
         "seeds": trial.seeds,
         "passed": trial.passed(),
+        "verdict": trial.verdict(),
         "metrics": Map::from_iter(metrics),
         "repeat": trial.repeat,
     })

@@ -21,6 +21,8 @@ pub struct Progress {
     began: Instant,
     /// When the last log line was printed.
     last_logged: Mutex<Instant>,
+    /// The latest message of [`Self::describe`], which log lines repeat.
+    activity: Mutex<Option<String>>,
 }
 
 impl Progress {
@@ -35,7 +37,7 @@ impl Progress {
         let style = ProgressStyle::with_template(&template);
         let bar = bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
         let began = Instant::now();
-        Self { bar, unit, began, last_logged: Mutex::new(began) }
+        Self { bar, unit, began, last_logged: Mutex::new(began), activity: Mutex::default() }
     }
 
     /// Shows how much simulated time a single run has covered, out of `end_us`. The run updates `reached_us`.
@@ -60,8 +62,11 @@ impl Progress {
         self.bar.inc(1);
         // The bar is hidden if standard error is not a terminal.
         if self.bar.is_hidden() && self.is_log_due() {
-            let line =
+            let mut line =
                 log_line(self.began.elapsed(), self.bar.position(), self.bar.length(), self.unit, failed());
+            if let Some(activity) = &*self.activity.lock().expect("the lock's holders do not panic") {
+                line += &format!(", {activity}");
+            }
             let _ = writeln!(std::io::stderr(), "{line}");
         }
     }
@@ -84,6 +89,7 @@ impl Progress {
 
     /// Shows what is being worked on, and keeps the elapsed time ticking during a long step.
     pub fn describe(&self, message: String) {
+        *self.activity.lock().expect("the lock's holders do not panic") = Some(message.clone());
         self.bar.set_message(message);
         self.bar.enable_steady_tick(TICK_INTERVAL);
     }

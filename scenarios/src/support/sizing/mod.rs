@@ -2,8 +2,11 @@
 //! value at which the requirements stop holding.
 
 pub mod axis;
+pub mod batches;
 pub mod column;
 pub mod confidence;
+pub mod evidence;
 pub mod metrics;
 pub mod requirement;
 pub mod search;
+pub mod sequential;

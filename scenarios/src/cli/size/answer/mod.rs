@@ -1,15 +1,19 @@
 //! Turns the trials of one search of `size` into the answer that the user reads: the value, what it assumes,
 //! and how it was confirmed.
 
+mod partial;
 mod warnings;
 
 use super::experiment::{Experiment, Values, assignments};
-use super::trials::{SearchTrials, Trial};
-use super::{assumptions, bottleneck, objections};
+use super::trials::{SearchTrials, Trial, Verdict};
+use super::{assumptions, bottleneck, objections, other_limit};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{Boundary, Finding, Phase};
 use groundhog_reports::counted;
+use partial::SoFar;
 use serde::Serialize;
+
+const UNBRACKETED: &str = "the range does not bracket the answer";
 
 /// How a search ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -25,7 +29,7 @@ pub enum Status {
     Inconclusive,
     /// There was no requirement.
     Measured,
-    /// It was interrupted, or a trial could not be run.
+    /// It was interrupted or ran out of time, or a trial could not be run.
     Stopped,
 }
 
@@ -59,6 +63,8 @@ pub struct Answer {
     pub boundary: Option<Boundary>,
     /// The nearest value that fails beyond doubt. Between it and the answer, noise decides the verdict.
     pub clearly_bad: Option<i64>,
+    /// What a stopped search had found.
+    pub so_far: Option<SoFar>,
     /// The answer as one sentence.
     pub sentence: String,
     /// A description of the interval from the answer to `clearly_bad`.
@@ -79,7 +85,12 @@ impl Answer {
         let mut boundary = finding.and_then(|finding| finding.decisive().boundary());
         let mut status = Status::before_objections(finding, checks);
         let mut sentence = analysis.sentence(status, boundary);
-        let assumptions = analysis.assumptions(boundary);
+        let so_far = analysis.so_far();
+        if let Some(so_far) = so_far {
+            sentence = analysis.partial_sentence(so_far);
+        }
+        let safe_so_far = so_far.and_then(SoFar::safe_boundary);
+        let assumptions = analysis.assumptions(boundary.or(safe_so_far));
         if matches!(status, Status::Bracketed | Status::AllPass)
             && let Some(objection) = finding.and_then(|finding| objections::find(experiment, search, finding))
         {
@@ -100,6 +111,7 @@ impl Answer {
             status,
             boundary,
             clearly_bad,
+            so_far,
             sentence,
             interval: boundary.and_then(|boundary| analysis.interval(boundary, clearly_bad)),
             assumptions,
@@ -107,7 +119,12 @@ impl Answer {
             confirmation: None,
             warnings: Vec::new(),
         };
-        // A search that was stopped, or whose answer is withheld, has nothing to confirm or to warn about.
+        if let Some((boundary, partial)) = safe_so_far.zip(search.partial_finding.as_ref()) {
+            answer.interval = Some(analysis.partial_interval(boundary, partial));
+            answer.confirmation = analysis.confirmation(Some(boundary));
+            answer.warnings = analysis.warnings(partial);
+        }
+        // An answer that is withheld has nothing to confirm or to warn about.
         if let Some(finding) = finding
             && status != Status::Inconclusive
         {
@@ -139,9 +156,9 @@ struct Analysis<'a> {
 }
 
 impl Analysis<'_> {
-    /// The latest trial of a value, which is also its most thorough.
+    /// The most thorough trial of a value.
     fn last_trial(&self, value: i64) -> &Trial {
-        self.trials.iter().rfind(|trial| trial.value == value).expect("every verdict comes from a trial")
+        self.search.last_trial(value).expect("every verdict comes from a trial")
     }
 
     /// A value of the varied key, with its unit.
@@ -149,10 +166,13 @@ impl Analysis<'_> {
         self.experiment.varied.readable(value)
     }
 
+    fn requirements(&self) -> String {
+        Vec::from_iter(self.checks.iter().map(|check| check.requirement.text.as_str())).join(" and ")
+    }
+
     fn sentence(&self, status: Status, boundary: Option<Boundary>) -> String {
         let key = self.experiment.varied.path();
-        let required: Vec<&str> = self.checks.iter().map(|check| check.requirement.text.as_str()).collect();
-        let required = required.join(" and ");
+        let required = self.requirements();
         let (listed, values) = match &self.experiment.values {
             Values::Range { low, high } => {
                 ("", format!("from {} to {}", self.readable(*low), self.readable(*high)))
@@ -162,7 +182,6 @@ impl Analysis<'_> {
                 ("listed ", format!("({})", values.join(", ")))
             }
         };
-        const UNBRACKETED: &str = "the range does not bracket the answer";
         match (status, boundary) {
             (Status::Stopped, _) => "the search was stopped before it had an answer.".to_owned(),
             (Status::Measured, _) => format!("the table has the measurements for each {key}."),
@@ -173,19 +192,33 @@ impl Analysis<'_> {
                 format!("the {extreme} {listed}{key} that meets {required} is {good}; {bad} {bad_outcome}.")
             }
             (Status::AllPass, _) => format!("every tested {key} {values} meets {required}: {UNBRACKETED}."),
-            _ => format!("no tested {key} {values} meets {required}: {UNBRACKETED}."),
+            _ => format!("no tested {key} {values} {}.", self.why_none_passes(&required)),
         }
     }
 
-    /// Whether the answer may say that `value` "fails" instead of "may fail". A trial of it must have been
-    /// seen to fail, and its most thorough trial must not have passed.
+    /// The end of the sentence for a search in which no value passed.
+    fn why_none_passes(&self, required: &str) -> String {
+        if let Some(limit) = other_limit::find(self.experiment.varied.path(), self.checks, self.search) {
+            return format!(
+                "meets {required}: another limit binds, {} ({})",
+                limit.keys.join(" or "),
+                limit.reason
+            );
+        }
+        let is_unproven = |trial: &Trial| {
+            trial.verdict() == Verdict::Unsure && self.checks.iter().all(|check| check.holds(&trial.metrics))
+        };
+        if self.trials.iter().any(is_unproven) {
+            return format!(
+                "is proven to meet {required}: the runs are too short to tell, so lengthen the load"
+            );
+        }
+        format!("meets {required}: {UNBRACKETED}")
+    }
+
+    /// Whether the answer may say that `value` "fails" instead of "may fail".
     fn certainly_fails(&self, value: i64) -> bool {
-        let failing_trial = self.search.failing_trial(value);
-        // Unless a failure was seen, only a confidence bound missed the requirement, and the value is merely
-        // unproven.
-        let failure_was_observed = failing_trial.fails_clearly()
-            || self.checks.iter().any(|check| !check.holds(&failing_trial.metrics));
-        failure_was_observed && !self.last_trial(value).passed()
+        self.last_trial(value).verdict() == Verdict::Fail
     }
 
     /// Describes the range in which noise decides the verdict. `None` for a list of values, or an exact
@@ -196,7 +229,13 @@ impl Analysis<'_> {
         if is_list || is_exact {
             return None;
         }
-        let seeds = counted(self.search.passing_trial(good).seeds, "seed");
+        // The seeds of a harder value that passed count for the answer too.
+        let is_evidence = |trial: &&Trial| {
+            let is_in_margin = (good.min(bad)..=good.max(bad)).contains(&trial.value);
+            is_in_margin && trial.passed() && self.experiment.is_decisive(trial.phase)
+        };
+        let most_seeds = self.trials.iter().filter(is_evidence).map(|trial| trial.seeds).max();
+        let seeds = counted(most_seeds.unwrap_or_default(), "seed");
         let interval = match clearly_bad {
             Some(other) => {
                 format!("{} to {}", self.readable(good.min(other)), self.readable(good.max(other)))
@@ -211,10 +250,10 @@ impl Analysis<'_> {
         // The answer for a worst-case requirement may keep a safety margin. That shows as a value between
         // `good` and `bad` that passed.
         let between = good.min(bad) + 1..good.max(bad);
-        let has_margin = self.trials.iter().any(|trial| trial.passed() && between.contains(&trial.value));
-        let margin = if has_margin { " It keeps a margin from the last value that passed." } else { "" };
+        let has_margin = self.trials.iter().filter(is_evidence).any(|trial| between.contains(&trial.value));
+        let margin = if has_margin { "keeps a margin from a value that " } else { "" };
         Some(format!(
-            "{interval}. The answer is the safe end, which held in each of {seeds}.{margin} A rarer coincidence can still \
+            "{interval}. The answer is the safe end, which {margin}held in each of {seeds}. A rarer coincidence can still \
              exceed it."
         ))
     }

@@ -56,9 +56,8 @@ impl Analysis<'_> {
 
     /// Warns if the answer rests on a random trial with only one seed.
     fn single_seed_warning(&self) -> Option<String> {
-        let mut decisive = self.trials.iter().filter(|trial| self.experiment.is_decisive(trial.phase));
-        let rests_on_one_seed =
-            !self.checks.is_empty() && decisive.any(|trial| trial.seeds == 1 && trial.randomness.is_random());
+        let fixed_seeds = self.experiment.sampling.fixed_seeds(self.experiment.decisive_phase());
+        let rests_on_one_seed = !self.checks.is_empty() && fixed_seeds == Some(1) && self.search.is_random();
         rests_on_one_seed.then(|| {
             "The trials are random, and one seed does not show their spread. Leave out --seeds.".to_owned()
         })

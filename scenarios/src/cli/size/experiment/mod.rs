@@ -124,9 +124,13 @@ impl<'a> Experiment<'a> {
             || self.plan_options.set.iter().any(|setting| setting.key == key)
     }
 
-    /// Whether the verdicts of a phase are the ones that the answer rests on.
+    /// The phase whose verdicts the answer rests on.
+    pub const fn decisive_phase(&self) -> Phase {
+        if self.options.confirm { Phase::Confirm } else { Phase::Search }
+    }
+
     pub fn is_decisive(&self, phase: Phase) -> bool {
-        phase == Phase::Confirm || !self.options.confirm
+        phase == self.decisive_phase()
     }
 }
 

@@ -1,25 +1,39 @@
 //! What the trials of `size` measured, and whether each passed. `simulation` runs them.
 
+mod open_trial;
+mod pace;
 mod simulation;
 
 pub use simulation::run_experiment;
 
 use super::experiment::Experiment;
-use super::sampling::{Randomness, SeedRange};
+use super::sampling::Randomness;
 use crate::support::Result;
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::column::{Column, Selector};
 use crate::support::sizing::confidence::Assessment;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::Check;
-use crate::support::sizing::search::{Finding, Phase};
+use crate::support::sizing::search::{Finding, Phase, Reading};
 use groundhog_reports::Failure;
 use groundhog_sim::plan::{Adjustment, Scenario};
+use serde::Serialize;
 
 /// The metrics that are reported unless the question names others.
 const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
 
+/// What a trial showed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verdict {
+    Pass,
+    /// It did not pass, but noise can explain that.
+    Unsure,
+    Fail,
+}
+
 /// The runs of one value.
+#[derive(Clone)]
 pub struct Trial {
     /// The value of the varied key.
     pub value: i64,
@@ -62,15 +76,23 @@ impl Trial {
             || self.assessments.iter().any(|verdict| verdict.fails_clearly)
     }
 
-    /// Whether the verdict is still open, and `range` allows more seeds.
-    ///
-    /// A trial runs at least `range.first` seeds, needs `range.to_pass` to pass, and stops at `range.max`.
-    fn needs_more_seeds(&self, range: SeedRange) -> bool {
-        let has_settled_failure = self.assessments.iter().any(|verdict| !verdict.holds && verdict.is_settled);
-        let is_in_doubt =
-            self.seeds < range.to_pass || self.assessments.iter().any(|verdict| !verdict.is_settled);
-        let is_decided = !is_in_doubt || has_settled_failure || self.fails_clearly();
-        self.seeds < range.first || (self.seeds < range.max && !is_decided)
+    pub fn verdict(&self) -> Verdict {
+        let is_missed = |assessment: &Assessment| !assessment.holds && !assessment.is_unsure;
+        if self.passed() {
+            Verdict::Pass
+        } else if self.fails_clearly() || self.assessments.iter().any(is_missed) {
+            Verdict::Fail
+        } else {
+            Verdict::Unsure
+        }
+    }
+
+    /// The reading of the tightest requirement. `None` if the trial fails for a reason that has no reading.
+    fn reading(&self) -> Option<Reading> {
+        let reading =
+            self.assessments.iter().filter_map(|assessment| assessment.reading).reduce(Reading::max)?;
+        let is_unexplained = self.verdict() == Verdict::Fail && reading.excess < 0.0;
+        (!is_unexplained).then_some(reading)
     }
 }
 
@@ -81,6 +103,8 @@ pub struct SearchTrials {
     pub trials: Vec<Trial>,
     /// The verdict on each tested value. `None` if the search was stopped.
     pub finding: Option<Finding>,
+    /// The verdicts so far, if the search of a range was stopped.
+    pub partial_finding: Option<Finding>,
 }
 
 impl SearchTrials {
@@ -92,6 +116,26 @@ impl SearchTrials {
     /// The most thorough failing trial of a value.
     pub fn failing_trial(&self, value: i64) -> &Trial {
         self.last_trial_with_verdict(value, /* passed */ false)
+    }
+
+    /// The most thorough trial of a value, if it has any.
+    pub fn last_trial(&self, value: i64) -> Option<&Trial> {
+        self.trials
+            .iter()
+            .filter(|trial| trial.value == value)
+            .max_by_key(|trial| trial.phase == Phase::Confirm)
+    }
+
+    /// If the varied key is a limit, returns its peak use in `trial`. The gauge of that limit is recognised by
+    /// having the varied value as its limit in every trial.
+    pub fn peak_use(&self, trial: &Trial) -> Option<i64> {
+        let limit_equals_value = |trial: &Trial, name: &str| {
+            let mut gauges = trial.metrics.gauges();
+            gauges.any(|(gauge, used)| gauge == name && used.limit.cast_signed() == trial.value)
+        };
+        let limit_follows_key = |name: &str| self.trials.iter().all(|trial| limit_equals_value(trial, name));
+        let gauges = trial.metrics.gauges().filter(|(name, _)| limit_follows_key(name));
+        gauges.map(|(_, used)| used.most.cast_signed()).max()
     }
 
     fn last_trial_with_verdict(&self, value: i64, passed: bool) -> &Trial {

@@ -1,67 +1,74 @@
 //! Runs the trials of `groundhog size`, as the `Oracle` of its search.
 //!
-//! A trial starts with a few seeds and doubles them while its verdict is in doubt. If there is a confirmation
-//! phase, the answer rests on its longer trials, and those of the search phase only guide the bisection.
+//! If there is a confirmation phase, the answer rests on its longer trials, and those of the search phase only
+//! guide it. A trial that is needed again continues with its next seed.
 //!
 //! Only a run reveals which metrics a protection has, so there are no checks until the first results arrive.
 
+use super::open_trial::OpenTrial;
+use super::pace::Pace;
 use super::{Measurements, SearchTrials, Trial};
-use crate::cli::size::confirmation;
-use crate::cli::size::experiment::{Experiment, Values, scenario_of};
-use crate::cli::size::runs::{Runner, run_command};
-use crate::cli::size::sampling::Randomness;
+use crate::cli::size::experiment::{Experiment, Values};
+use crate::cli::size::other_limit;
+use crate::cli::size::runs::{Runner, out_of_time_failure};
 use crate::runner::campaign::tally::TargetResults;
-use crate::support::invocation::passed_options;
-use crate::support::scenario_file::Setting;
-use crate::support::sizing::confidence::{Assessment, NoiseSources, Sample};
 use crate::support::sizing::metrics::Metrics;
-use crate::support::sizing::requirement::Check;
-use crate::support::sizing::search::{self, Boundary, Oracle, Phase};
-use crate::support::target::Target;
+use crate::support::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, WorstCase};
+use crate::support::sizing::sequential::{Goal, MAX_SEEDS};
 use crate::support::{CallError, Result};
 use groundhog_reports::{Exit, Failure};
+use std::ops::Range;
+use std::time::Instant;
 
-/// The metrics that are meaningful for an overloaded system. An overloaded trial can pass only if every
-/// requirement is on one of these.
-const OVERLOAD_METRICS: [&str; 3] = ["offered", "goodput", "backlog"];
-
-/// The maximum number of seeds that one trial runs in a batch. Their results stay in memory until the batch
-/// ends.
-const BATCH_SEEDS: u64 = 256;
+/// The maximum number of seeds that one trial runs at once. Their results stay in memory until all have ended.
+const MAX_SEEDS_AT_ONCE: u64 = 256;
 
 /// Runs one search for each combination of `--by` values. If one stops early, the result keeps the trials so
 /// far.
 pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Result<Measurements> {
     let mut measurements = Measurements::default();
-    for by_settings in experiment.by_combinations() {
-        let search = SearchTrials { by_settings, trials: Vec::new(), finding: None };
-        let mut oracle = Simulation { runner, experiment, measurements: &mut measurements, search };
-        let finding = match &experiment.values {
-            Values::Range { low, high } => search::search(&mut oracle, *low, *high, experiment.options),
-            Values::List(values) => search::tabulate(&mut oracle, values),
+    let combinations = experiment.by_combinations();
+    for (searches_left, by_settings) in (1..=combinations.len()).rev().zip(combinations) {
+        let mut simulation = Simulation {
+            runner,
+            experiment,
+            measurements: &mut measurements,
+            search: SearchTrials { by_settings, trials: Vec::new(), finding: None, partial_finding: None },
+            resumable: Vec::new(),
+            hurry_from: runner.allot_time(searches_left),
+            outlook: Outlook::default(),
+            pace: Pace::new(runner.jobs()),
         };
-        let search = SearchTrials { finding: finding.as_ref().ok().cloned(), ..oracle.search };
+        let result = simulation.run();
+        let search = simulation.search;
         measurements.searches.push(search);
-        let Err(stop) = finding else { continue };
-        if let Stop::Invalid(error) = stop {
-            let has_no_trials = measurements.searches.iter().all(|search| search.trials.is_empty());
-            if has_no_trials {
-                return Err(error);
+        match result {
+            Ok(()) => {}
+            // The next search has its own share of the time.
+            Err(Stop::OutOfTime) => measurements.add_failures(vec![out_of_time_failure()]),
+            Err(Stop::Incomplete) => break,
+            Err(Stop::Invalid(error)) => {
+                let has_no_trials = measurements.searches.iter().all(|search| search.trials.is_empty());
+                if has_no_trials {
+                    return Err(error);
+                }
+                // Keep the earlier trials, and report the invalid input beside them.
+                measurements.failures.push(Failure::new(Exit::Wrong, "size", error.to_string()));
+                break;
             }
-            // Keep the earlier trials, and report the invalid input beside them.
-            measurements.failures.push(Failure::new(Exit::Wrong, "size", error.to_string()));
         }
-        break;
     }
     Ok(measurements)
 }
 
-/// Why a search ended without an answer.
+/// Why a search did not finish.
 enum Stop {
     /// The question or the settings of a trial are invalid.
     Invalid(CallError),
     /// A run did not finish. The measurements have the failure.
     Incomplete,
+    /// The search has used its share of `--for`.
+    OutOfTime,
 }
 
 /// Runs the trials of a search in the simulator.
@@ -70,32 +77,12 @@ struct Simulation<'a> {
     experiment: &'a Experiment<'a>,
     measurements: &'a mut Measurements,
     search: SearchTrials,
-}
-
-/// A trial that may need more seeds.
-struct OpenTrial {
-    trial: Trial,
-    settings: Vec<Setting>,
-    target: Target,
-    /// The results of its seeds so far.
-    pooled: Option<TargetResults>,
-    /// For each requirement, what each seed measured.
-    samples: Vec<Vec<Sample>>,
-}
-
-impl OpenTrial {
-    fn add_results(&mut self, results_of_seed: TargetResults) {
-        match &mut self.pooled {
-            Some(pooled) => pooled.add(results_of_seed),
-            None => self.pooled = Some(results_of_seed),
-        }
-    }
-
-    fn add_samples(&mut self, checks: &[Check], metrics_of_seed: &Metrics) {
-        for (samples, check) in self.samples.iter_mut().zip(checks) {
-            samples.extend(Sample::of(check, metrics_of_seed));
-        }
-    }
+    /// The finished trials, with what they need to continue.
+    resumable: Vec<OpenTrial>,
+    /// From this time on, the search confirms what it has.
+    hurry_from: Option<Instant>,
+    outlook: Outlook,
+    pace: Pace,
 }
 
 /// Whether the single run in `results` finished.
@@ -104,66 +91,89 @@ fn ran_to_end(results: &TargetResults) -> bool {
 }
 
 impl Simulation<'_> {
-    /// Creates a trial that has not run any seed yet.
-    fn prepare_trial(&self, value: i64, phase: Phase) -> Result<OpenTrial> {
-        let mut settings = self.search.by_settings.clone();
-        settings.push(self.experiment.varied.setting(value));
-        let mut target = self.experiment.target(&settings)?;
-        let scenario = scenario_of(&target).clone();
-        let mut length_settings = Vec::new();
-        if phase == Phase::Confirm {
-            // A confirmation overrides the keys that set the length of the run.
-            length_settings = confirmation::length_settings(&scenario, &settings, &self.measurements.checks);
-            settings.extend_from_slice(&length_settings);
-            target = self.experiment.target(&settings)?;
-        }
-        let trial = Trial {
-            value,
-            phase,
-            seeds: 0,
-            randomness: Randomness::of(&scenario, target.swarm),
-            scenario,
-            length_settings,
-            metrics: Metrics::default(),
-            assessments: Vec::new(),
-            adjustments: Vec::new(),
-            violated: None,
-            violating_seeds: 0,
-            is_overloaded: false,
-            bottleneck: None,
-            repeat: String::new(),
+    /// Runs the search, and stores its finding.
+    fn run(&mut self) -> Result<(), Stop> {
+        let experiment = self.experiment;
+        let (low, high) = match &experiment.values {
+            Values::Range { low, high } => (*low, *high),
+            Values::List(values) => {
+                self.search.finding = Some(search::tabulate(self, values)?);
+                return Ok(());
+            }
         };
-        Ok(OpenTrial {
-            trial,
-            settings,
-            target,
-            pooled: None,
-            samples: vec![Vec::new(); self.experiment.requirements.len()],
-        })
+        let (finding, mut result) = search::search(self, low, high, experiment.options);
+        // The result of a hurried search depends on the speed of the machine, so it is never a final answer.
+        if finding.was_hurried && result.is_ok() {
+            result = Err(Stop::OutOfTime);
+        }
+        match result {
+            Ok(()) => self.search.finding = Some(finding),
+            Err(_) => self.search.partial_finding = Some(finding),
+        }
+        result
+    }
+
+    /// Creates a trial. It starts with the seeds of an earlier one if that had the same runs.
+    fn open_trial(&mut self, value: i64, phase: Phase, goal: Goal) -> Result<OpenTrial> {
+        let checks = &self.measurements.checks;
+        let mut open = OpenTrial::new(self.experiment, &self.search.by_settings, checks, value, phase)?;
+        let fixed_seeds = self.experiment.sampling.fixed_seeds(phase);
+        let has_same_runs = |earlier: &OpenTrial| {
+            earlier.trial.value == value
+                && earlier.trial.length_settings.is_empty() == open.trial.length_settings.is_empty()
+                && fixed_seeds.is_none_or(|seeds| earlier.trial.seeds <= seeds)
+        };
+        if let Some(index) = self.resumable.iter().rposition(has_same_runs) {
+            open.continue_from(self.resumable.remove(index));
+            open.assess(self.experiment, checks, goal, &self.search.trials);
+        }
+        Ok(open)
+    }
+
+    /// Adds a finished trial to the search. It replaces its own earlier state, unless that had the opposite
+    /// result, on which a verdict may rest.
+    fn close_trial(&mut self, open: OpenTrial) {
+        let identity = |trial: &Trial| (trial.value, trial.phase, trial.passed());
+        let trials = &mut self.search.trials;
+        let latest = trials
+            .iter_mut()
+            .rfind(|trial| trial.value == open.trial.value && trial.phase == open.trial.phase);
+        match latest {
+            Some(earlier) if identity(earlier) == identity(&open.trial) => *earlier = open.trial.clone(),
+            _ => trials.push(open.trial.clone()),
+        }
+        self.resumable.push(open);
     }
 
     /// The seeds that a trial runs next, as offsets from the first seed. Empty once the trial has its
     /// verdict.
-    fn next_seeds(&self, trial: &Trial) -> std::ops::Range<u64> {
-        // A trial that decides the answer may need more seeds, depending on the requirements.
-        let decides_answer =
-            self.experiment.is_decisive(trial.phase) && !self.experiment.requirements.is_empty();
-        let checks = if decides_answer { Some(&self.measurements.checks[..]) } else { None };
-        let seed_limits = self.experiment.sampling.range(trial.phase, trial.randomness, checks);
-        if !trial.needs_more_seeds(seed_limits) {
-            return trial.seeds..trial.seeds;
+    fn next_seeds(&self, open: &OpenTrial, goal: Goal) -> Range<u64> {
+        let seeds = open.trial.seeds;
+        let mut sized = open;
+        if seeds == 0 {
+            // A new trial does not know its size yet, but an earlier one of this value does.
+            sized = self
+                .resumable
+                .iter()
+                .rfind(|earlier| earlier.trial.value == open.trial.value)
+                .unwrap_or(open);
         }
-        // Start with `first` seeds and then double their number, but add at most one batch at a time.
-        let doubled = (2 * trial.seeds).clamp(seed_limits.first, seed_limits.max);
-        trial.seeds..doubled.clamp(trial.seeds, trial.seeds + BATCH_SEEDS)
+        let range = sized.seed_range(self.experiment, &self.measurements.checks, open.trial.phase, goal);
+        let next_look = range.next_look(goal, open.standing()).unwrap_or(seeds);
+        seeds..next_look.min(seeds + MAX_SEEDS_AT_ONCE)
     }
 
     /// Runs the next seeds of all trials together. Returns false if no trial needed more seeds.
-    fn run_next_seeds(&mut self, open_trials: &mut [OpenTrial]) -> Result<bool, Stop> {
+    fn run_next_seeds(
+        &mut self,
+        open_trials: &mut [OpenTrial],
+        phase: Phase,
+        goal: Goal,
+    ) -> Result<bool, Stop> {
         let mut trial_of_run = Vec::new();
         let mut runs = Vec::new();
         for (index, open_trial) in open_trials.iter().enumerate() {
-            for seed in self.next_seeds(&open_trial.trial) {
+            for seed in self.next_seeds(open_trial, goal) {
                 trial_of_run.push(index);
                 runs.push((open_trial.target.clone(), seed));
             }
@@ -172,7 +182,11 @@ impl Simulation<'_> {
             return Ok(false);
         }
 
-        let results_by_run = self.runner.run(runs);
+        self.show_progress(open_trials, phase, goal);
+        let started = Instant::now();
+        let (results_by_run, batches_by_run): (Vec<_>, Vec<_>) =
+            self.runner.run_in_batches(runs).into_iter().unzip();
+        self.pace.record(trial_of_run.len(), phase, started.elapsed());
         let is_complete = results_by_run.iter().all(ran_to_end);
         let metrics_by_run: Vec<Metrics> =
             results_by_run.iter().map(|target_results| Metrics::of(&target_results.totals)).collect();
@@ -181,7 +195,7 @@ impl Simulation<'_> {
         }
         self.record_failures(open_trials);
         if !is_complete {
-            return Err(Stop::Incomplete);
+            return Err(if self.runner.is_out_of_time() { Stop::OutOfTime } else { Stop::Incomplete });
         }
 
         // There are no columns before the first results, which show what metrics exist.
@@ -190,10 +204,16 @@ impl Simulation<'_> {
                 .resolve_metrics(self.experiment, &Vec::from_iter(&metrics_by_run))
                 .map_err(Stop::Invalid)?;
         }
-        for (trial_index, metrics) in trial_of_run.into_iter().zip(&metrics_by_run) {
-            open_trials[trial_index].add_samples(&self.measurements.checks, metrics);
+        let checks = &self.measurements.checks;
+        for ((trial_index, metrics), batches) in
+            trial_of_run.into_iter().zip(&metrics_by_run).zip(batches_by_run)
+        {
+            open_trials[trial_index].add_samples(checks, metrics, batches);
         }
-        open_trials.iter_mut().try_for_each(|open_trial| self.assess(open_trial)).map_err(Stop::Invalid)?;
+        for open_trial in open_trials {
+            open_trial.measure(self.experiment, checks).map_err(Stop::Invalid)?;
+            open_trial.assess(self.experiment, checks, goal, &self.search.trials);
+        }
         Ok(true)
     }
 
@@ -206,100 +226,100 @@ impl Simulation<'_> {
         }
     }
 
-    /// Updates a trial's metrics and verdicts from the results of its seeds so far.
-    fn assess(&self, OpenTrial { trial, settings, pooled, samples, .. }: &mut OpenTrial) -> Result<()> {
-        let totals = &pooled.as_ref().expect("every trial runs at least one seed").totals;
-        let checks = &self.measurements.checks;
-        trial.seeds = totals.seeds;
-        trial.metrics = Metrics::of(totals);
-        trial.adjustments = totals.adjustments();
-        trial.violated = totals.causes.keys().next().copied();
-        trial.violating_seeds = totals.causes.values().map(|cause| cause.seeds).sum();
-        trial.is_overloaded = trial.metrics.is_overloaded
-            && checks.iter().any(|check| !OVERLOAD_METRICS.contains(&check.column.name.as_str()));
-        trial.repeat = run_command(
-            self.experiment.name,
-            settings,
-            &format!("{} --seeds {}", passed_options(&["from"]), trial.seeds),
-        );
-        trial.assessments.clear();
-        for (check, samples) in checks.iter().zip(samples) {
-            confirmation::check_undiluted(&trial.scenario, check)
-                .map_err(|why| format!("--require {why}"))?;
-            // Confidence bounds are computed from the samples of the seeds. A trial that only guides the
-            // search passes no samples, so that it is judged by its measured values alone.
-            let samples_for_bounds =
-                if self.experiment.is_decisive(trial.phase) { &samples[..] } else { &[] };
-            let noise = NoiseSources {
-                per_message: trial.randomness.per_message,
-                per_fault: trial.randomness.has_faults,
-            };
-            trial.assessments.push(Assessment::new(check, &trial.metrics, samples_for_bounds, noise));
+    /// Shows the bracket, the time left and the values under test.
+    fn show_progress(&self, open_trials: &[OpenTrial], phase: Phase, goal: Goal) {
+        let varied = self.experiment.varied;
+        let mut parts = Vec::new();
+        if let Some(Boundary { good, bad }) = self.outlook.bracket {
+            parts.push(format!(
+                "between {} and {}",
+                varied.readable(good.min(bad)),
+                varied.readable(good.max(bad))
+            ));
         }
-        Ok(())
+        let proof_phase = self.experiment.decisive_phase();
+        if let Some(time) = self.pace.time_left(
+            self.outlook,
+            self.proof_seeds_left(open_trials, proof_phase, goal),
+            proof_phase,
+        ) {
+            parts.push(format!("about {} s left", time.as_secs() + 1));
+        }
+        let values = Vec::from_iter(open_trials.iter().map(|open| varied.readable(open.trial.value)));
+        let activity = if phase == Phase::Confirm { "confirming" } else { "trying" };
+        parts.push(format!("{activity} {}", values.join(" and ")));
+        self.runner.progress.describe(parts.join(", "));
     }
 
-    fn show_progress(&self, values: &[i64], phase: Phase) {
-        let varied = self.experiment.varied;
-        let values: Vec<String> = values.iter().map(|value| varied.format(*value)).collect();
-        let activity = if phase == Phase::Confirm { "confirming" } else { "trying" };
-        self.runner.progress.describe(format!("{activity} {}={}", varied.path(), values.join(",")));
+    /// An estimate of the seeds that the search still needs for proofs.
+    fn proof_seeds_left(&self, open_trials: &[OpenTrial], proof_phase: Phase, goal: Goal) -> u64 {
+        let seeds_for_proof = |open: &OpenTrial| {
+            // A trial without a seed does not know its size yet.
+            let sized = if open.trial.seeds > 0 { open } else { self.resumable.last().unwrap_or(open) };
+            let range =
+                sized.seed_range(self.experiment, &self.measurements.checks, proof_phase, Goal::Prove);
+            range.planned()
+        };
+        match goal {
+            Goal::Guide => open_trials.first().map_or(0, seeds_for_proof),
+            Goal::Prove => {
+                open_trials.iter().map(|open| seeds_for_proof(open).saturating_sub(open.trial.seeds)).sum()
+            }
+            Goal::Recheck | Goal::Refute => 0,
+        }
     }
 }
 
 impl Oracle for Simulation<'_> {
     type Error = Stop;
 
-    /// Runs one trial for each value, and returns whether each passed.
-    fn test(&mut self, values: &[i64], phase: Phase) -> Result<Vec<bool>, Stop> {
-        let open_trials = values.iter().map(|value| self.prepare_trial(*value, phase));
+    fn test(&mut self, values: &[i64], phase: Phase, goal: Goal) -> Result<Vec<bool>, Stop> {
+        let open_trials = values.iter().map(|value| self.open_trial(*value, phase, goal));
         let mut open_trials: Vec<OpenTrial> = open_trials.collect::<Result<_>>().map_err(Stop::Invalid)?;
-        self.show_progress(values, phase);
-        while self.run_next_seeds(&mut open_trials)? {}
+        while self.run_next_seeds(&mut open_trials, phase, goal)? {}
         let verdicts = open_trials.iter().map(|open_trial| open_trial.trial.passed()).collect();
-        self.search.trials.extend(open_trials.into_iter().map(|open_trial| open_trial.trial));
+        for open_trial in open_trials {
+            self.close_trial(open_trial);
+        }
         Ok(verdicts)
     }
 
-    /// If the varied key is a limit, returns its peak use in the trial of `value`. The gauge of that limit is
-    /// recognised by having the varied value as its limit in every trial.
+    fn reading(&self, value: i64) -> Option<Reading> {
+        self.search.last_trial(value)?.reading()
+    }
+
     fn peak_use(&self, value: i64) -> Option<i64> {
-        let trials = &self.search.trials;
-        let limit_equals_value = |trial: &Trial, name: &str| {
-            let mut gauges = trial.metrics.gauges();
-            gauges.any(|(gauge, used)| gauge == name && used.limit.cast_signed() == trial.value)
-        };
-        let limit_follows_key = |name: &str| trials.iter().all(|trial| limit_equals_value(trial, name));
-        let trial = trials.iter().find(|trial| trial.value == value)?;
-        let gauges = trial.metrics.gauges().filter(|(name, _)| limit_follows_key(name));
-        let peaks = gauges.map(|(_, used)| used.most.cast_signed());
-        peaks.max()
+        self.search.peak_use(self.search.last_trial(value)?)
     }
 
-    /// Whether `value` fails by more than noise can explain. Runs a trial unless an earlier one shows that.
-    fn fails_clearly(&mut self, value: i64, phase: Phase) -> Result<bool, Stop> {
-        // An earlier trial of this value can be reused if it is from the same phase. A failure in the other
-        // phase can be reused too if nothing in the trial is random, because more seeds would not change it.
-        let is_conclusive =
-            |trial: &Trial| trial.phase == phase || (!trial.randomness.is_random() && !trial.passed());
-        if let Some(trial) =
-            self.search.trials.iter().rfind(|trial| trial.value == value && is_conclusive(trial))
-        {
-            return Ok(trial.fails_clearly());
-        }
-        self.test(&[value], phase)?;
-        Ok(self.search.trials.last().is_some_and(Trial::fails_clearly))
+    fn fails_clearly(&self, value: i64) -> bool {
+        self.search.trials.iter().any(|trial| trial.value == value && trial.fails_clearly())
     }
 
-    /// The number of seeds with which `good` passed, if `bad` misses a requirement on a worst case, such as
-    /// a peak. The search derives its safety margin from that number.
-    fn worst_case_seeds(&self, Boundary { good, bad }: Boundary) -> Option<u64> {
+    fn worst_case(&self, Boundary { good, bad }: Boundary) -> Option<WorstCase> {
         let mut verdicts = self.measurements.checks.iter().zip(&self.search.failing_trial(bad).assessments);
-        let is_worst_case = verdicts.any(|(check, verdict)| !verdict.holds && check.is_worst_case());
-        is_worst_case.then(|| self.search.passing_trial(good).seeds)
+        if !verdicts.any(|(check, verdict)| !verdict.holds && check.is_worst_case()) {
+            return None;
+        }
+        let &Trial { seeds, phase, randomness, .. } = self.search.passing_trial(good);
+        let is_chosen_by_size =
+            randomness.is_random() && self.experiment.sampling.fixed_seeds(phase).is_none();
+        Some(WorstCase {
+            seeds,
+            has_few_seeds: is_chosen_by_size && seeds < MAX_SEEDS,
+            has_faults: randomness.has_faults,
+        })
     }
 
-    fn has_faults(&self, value: i64) -> bool {
-        self.search.passing_trial(value).randomness.has_faults
+    fn is_bound_by_other_limit(&self) -> bool {
+        other_limit::find(self.experiment.varied.path(), &self.measurements.checks, &self.search).is_some()
+    }
+
+    fn must_hurry(&self) -> bool {
+        self.hurry_from.is_some_and(|from| Instant::now() >= from)
+    }
+
+    fn set_outlook(&mut self, outlook: Outlook) {
+        self.outlook = outlook;
     }
 }

@@ -50,15 +50,31 @@ impl Metrics {
         })
     }
 
+    /// The latency in nanoseconds that at most `percent` of the messages of the percentile `name` exceed. `None`
+    /// if more than that were not delivered.
+    pub fn latency_exceeded_by(&self, name: &str, percent: f64) -> Option<f64> {
+        let PercentileSamples { delivered, undelivered, .. } = self.percentiles.get(name)?;
+        let total = undelivered + delivered.iter().map(|(_, times)| times).sum::<u64>();
+        let mut allowed = ((total as f64 * percent / 100.0) as u64).checked_sub(*undelivered)?;
+        for (ns, times) in delivered.iter().rev() {
+            match allowed.checked_sub(*times) {
+                Some(rest) => allowed = rest,
+                None => return Some(*ns as f64),
+            }
+        }
+        None
+    }
+
     /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each named with `prefix`.
     pub(super) fn add_percentiles(&mut self, prefix: &str, delivered: &Histogram<u64>, undelivered: u64) {
         let ladder = LADDER.iter().map(|step| (step.label, u64::from(step.per_100_000)));
+        // Iterating over a histogram visits its empty buckets too, so do that only once.
         let buckets: Arc<[_]> = delivered
             .iter_recorded()
             .map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()))
             .collect();
         for (label, per_100_000) in ladder.chain([("p95", 95_000), ("max", RANK_SCALE)]) {
-            let ns = percentile(delivered, undelivered, per_100_000);
+            let ns = percentile(&buckets, undelivered, per_100_000);
             let is_max = per_100_000 == RANK_SCALE;
             let has_enough_samples = || allowed(delivered.len() + undelivered, per_100_000, RANK_SCALE);
             let is_sparse = !is_max && !has_enough_samples();
@@ -76,16 +92,17 @@ impl Metrics {
 
 /// The nearest-rank percentile in nanoseconds, with undelivered messages as infinitely late. `None` without
 /// messages.
-fn percentile(delivered: &Histogram<u64>, undelivered: u64, per_100_000: u64) -> Option<f64> {
-    let rank = ((delivered.len() + undelivered) * per_100_000).div_ceil(RANK_SCALE);
+fn percentile(delivered: &[(u64, u64)], undelivered: u64, per_100_000: u64) -> Option<f64> {
+    let total = undelivered + delivered.iter().map(|(_, times)| times).sum::<u64>();
+    let rank = (total * per_100_000).div_ceil(RANK_SCALE);
     if rank == 0 {
         return None;
     }
     let mut cumulative = 0;
-    for bucket in delivered.iter_recorded() {
-        cumulative += bucket.count_at_value();
+    for (ns, times) in delivered {
+        cumulative += times;
         if cumulative >= rank {
-            return Some(bucket.value_iterated_to() as f64);
+            return Some(*ns as f64);
         }
     }
     Some(f64::INFINITY)
@@ -94,24 +111,22 @@ fn percentile(delivered: &Histogram<u64>, undelivered: u64, per_100_000: u64) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use groundhog_sim::latency::Latency;
 
     #[test]
     fn undelivered_messages_are_infinitely_late() {
         const P50: u64 = 50_000;
         const P99: u64 = 99_000;
         const MAX: u64 = RANK_SCALE;
-        let mut latency = Latency::default();
         for (undelivered, expected) in [(0, None), (1, Some(f64::INFINITY))] {
-            assert_eq!(percentile(&latency.from_intended, undelivered, P50), expected);
+            assert_eq!(percentile(&[], undelivered, P50), expected);
         }
         // 99 messages are delivered, after 1 to 99 ns.
         // With 61 undelivered ones there are 160, so the median is the 80th.
-        (1..=99).for_each(|ns| latency.record(ns, ns));
+        let delivered = Vec::from_iter((1..=99).map(|ns| (ns, 1)));
         for (undelivered, per_100_000, expected_ns) in
             [(1, P99, 99.0), (2, P99, f64::INFINITY), (1, MAX, f64::INFINITY), (61, P50, 80.0)]
         {
-            assert_eq!(percentile(&latency.from_intended, undelivered, per_100_000), Some(expected_ns));
+            assert_eq!(percentile(&delivered, undelivered, per_100_000), Some(expected_ns));
         }
     }
 }

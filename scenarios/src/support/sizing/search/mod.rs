@@ -3,17 +3,25 @@
 //!
 //! The answer is the `good` value of the final [`Boundary`].
 //!
-//! 1. Test both ends of the range, bisect, and spot-check each side of the boundary.
+//! 1. Find a passing and a failing value, narrow the gap with the [`model`], and spot-check the passing side.
 //! 2. Confirm the boundary with more thorough trials. This can only move it away from the failing values.
 //! 3. Find the nearest value that fails beyond doubt. Between it and the boundary, noise decides the verdict.
-//! 4. For a *worst-case* requirement, which one bad seed violates, move the answer back by a safety margin.
+//! 4. For a *worst-case* requirement, which one bad seed violates, move the answer back by a safety [`margin`].
 
+mod margin;
+mod model;
+#[cfg(test)]
+mod noise_tests;
 #[cfg(test)]
 mod tests;
 mod verdicts;
 
+pub use margin::WorstCase;
+pub use model::Reading;
 pub use verdicts::{Boundary, Finding, Verdicts};
 
+use super::sequential::Goal;
+use model::Point;
 use serde::Serialize;
 
 /// The default for [`Options::precision_percent`].
@@ -22,15 +30,19 @@ pub const PRECISION_PERCENT: u8 = 1;
 /// How much longer each step is than the last, while the confirmation moves the boundary.
 const STEP_GROWTH: u128 = 3;
 
-/// With N seeds, the safety margin is `MARGIN_FACTOR / N` of the distance from the boundary's `bad` value to
-/// the nearest value that fails beyond doubt.
-///
-/// Suppose that the chance of a seed failing rises linearly from 0 to one half over that distance. At a
-/// fraction f of it, all N seeds pass with a chance of about exp(-N f / 2). That is below 1 % once f exceeds
-/// 2 ln(100) / N, so the factor is 2 ln(100), rounded up.
-const MARGIN_FACTOR: u128 = 10;
+/// After this many predictions that gained less than bisection would have, the search only bisects.
+const MAX_POOR_PREDICTIONS: u32 = 3;
 
-/// Why a trial is run.
+/// Each poor prediction multiplies the shortest next step by this, to get off a plateau of equal readings.
+const PLATEAU_GROWTH: u128 = 4;
+
+/// The search gives up at most this percentage of a value because it predicts that noise would prevent a proof.
+const MAX_CONCESSION_PERCENT: u128 = 10;
+
+/// A proven value is not improved if its excess is within this multiple of the noise.
+const CLOSE_ENOUGH: f64 = 1.4;
+
+/// The part of the search that a trial belongs to. Confirmations have longer runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
@@ -43,26 +55,49 @@ pub trait Oracle {
     type Error;
 
     /// Whether each value meets the requirements.
-    fn test(&mut self, values: &[i64], phase: Phase) -> Result<Vec<bool>, Self::Error>;
+    fn test(&mut self, values: &[i64], phase: Phase, goal: Goal) -> Result<Vec<bool>, Self::Error>;
 
-    /// If the varied key is a limit: the peak use of it in the trial of `value`.
+    /// What the most thorough trial of `value` measured. `None` if that says nothing about the distance to
+    /// the answer, such as a count of 0.
+    fn reading(&self, value: i64) -> Option<Reading>;
+
+    /// If the varied key is a limit: the peak use of it in the most thorough trial of `value`.
     fn peak_use(&self, value: i64) -> Option<i64>;
 
-    /// Whether a value fails by more than noise can explain. It may run a trial.
-    fn fails_clearly(&mut self, value: i64, phase: Phase) -> Result<bool, Self::Error>;
+    /// Whether a trial of `value` has failed by more than noise can explain.
+    fn fails_clearly(&self, value: i64) -> bool;
 
-    /// If the boundary's bad value failed a worst-case requirement, returns the number of seeds in which its
-    /// good value passed. Otherwise returns `None`, and no safety margin is needed.
-    fn worst_case_seeds(&self, boundary: Boundary) -> Option<u64>;
+    /// Describes how the good value passed, if the bad one failed a worst-case requirement. Otherwise no
+    /// safety margin is needed.
+    fn worst_case(&self, boundary: Boundary) -> Option<WorstCase>;
 
-    /// Whether the trial in which `value` passed injected faults, such as crashes.
-    fn has_faults(&self, value: i64) -> bool;
+    /// Whether the trials so far fail because of a limit that no value of the varied key relieves.
+    fn is_bound_by_other_limit(&self) -> bool {
+        false
+    }
+
+    /// Whether time is so short that the search should confirm what it has.
+    fn must_hurry(&self) -> bool {
+        false
+    }
+
+    /// Receives the state of the search before each trial.
+    fn set_outlook(&mut self, _outlook: Outlook) {}
+}
+
+/// The state of a running search.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Outlook {
+    pub bracket: Option<Boundary>,
+    /// An estimate of the trials before the confirmation.
+    pub search_trials_left: u32,
 }
 
 /// How thoroughly to search.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// Bisection ends when `good` and `bad` differ by at most this percentage, or are adjacent.
+    /// The search ends when `good` and `bad` differ by at most this percentage, or are adjacent. Unless it is
+    /// 0, the search also ends when noise hides their difference.
     pub precision_percent: u8,
     /// Whether to run the confirmation phase.
     pub confirm: bool,
@@ -70,29 +105,42 @@ pub struct Options {
 
 /// Tests each of `values`, without searching between them.
 pub fn tabulate<O: Oracle>(oracle: &mut O, values: &[i64]) -> Result<Finding, O::Error> {
-    let passed = oracle.test(values, Phase::Search)?;
+    let passed = oracle.test(values, Phase::Search, Goal::Prove)?;
     let searched = Verdicts { passed_by_value: values.iter().copied().zip(passed).collect() };
     Ok(Finding { searched, ..Finding::default() })
 }
 
-/// Searches `low..=high`.
-pub fn search<O: Oracle>(oracle: &mut O, low: i64, high: i64, options: Options) -> Result<Finding, O::Error> {
-    let mut search =
-        Search { oracle, low, high, options, phase: Phase::Search, verdicts: Verdicts::default() };
-    search.bracket()?;
-    search.try_peak_use()?;
-    search.bisect()?;
-    search.spot_check()?;
-    let searched = search.verdicts.clone();
-    if options.confirm {
-        search.confirm(&searched)?;
+/// Searches `low..=high`. After an error, the finding holds the verdicts so far.
+pub fn search<O: Oracle>(
+    oracle: &mut O,
+    low: i64,
+    high: i64,
+    options: Options,
+) -> (Finding, Result<(), O::Error>) {
+    let mut search = Search {
+        oracle,
+        low,
+        high,
+        options,
+        phase: Phase::Search,
+        verdicts: Verdicts::default(),
+        before_confirmation: None,
+        clearly_bad: None,
+        was_hurried: false,
+    };
+    let result = search.run();
+    if result.is_err()
+        && let Some(boundary) = search.verdicts.boundary()
+    {
+        search.clearly_bad = search.known_clear_failure(boundary.bad, boundary.direction());
     }
-    let mut clearly_bad = None;
-    if let Some(boundary) = search.verdicts.boundary() {
-        clearly_bad = search.find_clear_failure(boundary)?;
-        search.keep_margin(boundary, clearly_bad)?;
-    }
-    Ok(Finding { searched, confirmed: search.verdicts, clearly_bad })
+    let searched = search.searched().clone();
+    let is_proven = search.goal() == Goal::Prove;
+    let confirmed = if is_proven { search.verdicts } else { Verdicts::default() };
+    (
+        Finding { searched, confirmed, clearly_bad: search.clearly_bad, was_hurried: search.was_hurried },
+        result,
+    )
 }
 
 struct Search<'a, O> {
@@ -103,47 +151,172 @@ struct Search<'a, O> {
     phase: Phase,
     /// The verdicts of the current phase.
     verdicts: Verdicts,
+    /// The verdicts of the first phase, once it is over.
+    before_confirmation: Option<Verdicts>,
+    clearly_bad: Option<i64>,
+    was_hurried: bool,
 }
 
 impl<O: Oracle> Search<'_, O> {
+    fn run(&mut self) -> Result<(), O::Error> {
+        self.bracket()?;
+        self.try_peak_use()?;
+        self.narrow()?;
+        self.spot_check()?;
+        self.before_confirmation = Some(self.verdicts.clone());
+        if self.options.confirm {
+            self.confirm()?;
+        }
+        let Some(boundary) = self.verdicts.boundary() else { return Ok(()) };
+        self.clearly_bad = self.find_clear_failure(boundary)?;
+        self.keep_margin(boundary)
+    }
+
+    fn searched(&self) -> &Verdicts {
+        self.before_confirmation.as_ref().unwrap_or(&self.verdicts)
+    }
+
+    /// The values that have a verdict in either phase. Some may be repeated.
+    fn tested(&self) -> impl Iterator<Item = i64> {
+        self.searched().passed_by_value.keys().chain(self.verdicts.passed_by_value.keys()).copied()
+    }
+
+    /// The goal of the trials of the current phase.
+    fn goal(&self) -> Goal {
+        if self.options.confirm && self.phase == Phase::Search { Goal::Guide } else { Goal::Prove }
+    }
+
     /// Runs the trials of those values that have no verdict yet.
-    fn test(&mut self, values: &[i64]) -> Result<(), O::Error> {
+    fn test(&mut self, values: &[i64], goal: Goal) -> Result<(), O::Error> {
         let mut untested = values.to_vec();
         untested.dedup();
         untested.retain(|value| !self.verdicts.passed_by_value.contains_key(value));
-        let passed = self.oracle.test(&untested, self.phase)?;
+        self.report_outlook();
+        let passed = self.oracle.test(&untested, self.phase, goal)?;
         self.verdicts.passed_by_value.extend(untested.into_iter().zip(passed));
         Ok(())
     }
 
-    /// Tests both ends of the range. If they have the same verdict, looks for a different one between them.
+    fn report_outlook(&mut self) {
+        let bracket = self.verdicts.boundary().or_else(|| self.searched().boundary());
+        let Boundary { good, bad } = bracket.unwrap_or(Boundary { good: self.low, bad: self.high });
+        let bisections = (u128::from(good.abs_diff(bad)) / self.tolerance(good.max(bad))).max(1).ilog2();
+        // Predictions take about half as many trials as bisection, and the spot check takes one.
+        let search_trials_left = if self.phase == Phase::Search { bisections.div_ceil(2) + 1 } else { 0 };
+        self.oracle.set_outlook(Outlook { bracket, search_trials_left });
+    }
+
+    /// Whether to skip the rest of the first phase, so that the time left goes into a safe answer.
+    fn skips_to_confirmation(&mut self) -> bool {
+        let skips = self.goal() == Goal::Guide && self.oracle.must_hurry();
+        self.was_hurried |= skips;
+        skips
+    }
+
+    /// Looks for two values with different verdicts. The high end comes late, because a high load is the most
+    /// expensive to simulate.
     fn bracket(&mut self) -> Result<(), O::Error> {
-        self.test(&[self.low, self.high])?;
-        if self.verdicts.boundary().is_some() {
-            return Ok(());
+        let middle = if self.low.abs_diff(self.high) < 2 { self.high } else { midpoint(self.low, self.high) };
+        let quarters = [midpoint(self.low, middle), midpoint(middle, self.high)];
+        self.test(&[self.low, middle], self.goal())?;
+        if self.verdicts.boundary().is_none() {
+            self.test(&[self.high], self.goal())?;
         }
-        let middle = midpoint(self.low, self.high);
-        self.test(&[midpoint(self.low, middle), middle, midpoint(middle, self.high)])
+        if self.verdicts.boundary().is_none() && !self.oracle.is_bound_by_other_limit() {
+            self.test(&quarters, self.goal())?;
+        }
+        Ok(())
     }
 
     /// If the key is a limit, tests the peak use of the passing trial and the value just below it. That peak
     /// is often the smallest sufficient limit, so these two trials give the exact answer.
     fn try_peak_use(&mut self) -> Result<(), O::Error> {
         let Some(Boundary { good, bad }) = self.verdicts.boundary() else { return Ok(()) };
-        match self.oracle.peak_use(good) {
-            Some(peak) if bad < peak && peak < good => self.test(&[peak - 1, peak]),
-            _ => Ok(()),
-        }
+        let Some(peak) = self.oracle.peak_use(good).filter(|peak| bad < *peak && *peak < good) else {
+            return Ok(());
+        };
+        self.test(&[peak - 1], self.goal())?;
+        if self.verdicts.passed(peak - 1) { Ok(()) } else { self.test(&[peak], self.goal()) }
     }
 
-    fn bisect(&mut self) -> Result<(), O::Error> {
-        while let Some(Boundary { good, bad }) = self.verdicts.boundary() {
-            if u128::from(good.abs_diff(bad)) <= self.tolerance(good).min(self.tolerance(bad)) {
+    /// Tests values inside the boundary until it is as narrow as the precision or the noise allows.
+    fn narrow(&mut self) -> Result<(), O::Error> {
+        let mut poor_predictions = 0;
+        while let Some(boundary @ Boundary { good, bad }) = self.verdicts.boundary() {
+            let width = good.abs_diff(bad);
+            let is_precise = u128::from(width) <= self.tolerance(good).min(self.tolerance(bad));
+            if is_precise || self.is_within_noise(boundary) || self.skips_to_confirmation() {
                 break;
             }
-            self.test(&[midpoint(good.min(bad), good.max(bad))])?;
+            let predicted = if poor_predictions < MAX_POOR_PREDICTIONS {
+                self.predict(boundary, poor_predictions)
+            } else {
+                None
+            };
+            let miss_before = self.smallest_miss();
+            let value = predicted.unwrap_or_else(|| midpoint(good.min(bad), good.max(bad)));
+            self.test(&[value], self.goal())?;
+            let other_end = if self.verdicts.passed(value) { bad } else { good };
+            let has_gained =
+                value.abs_diff(other_end) <= width / 2 || self.smallest_miss() < miss_before / 2.0;
+            poor_predictions += u32::from(predicted.is_some() && !has_gained);
         }
         Ok(())
+    }
+
+    /// The readings of the current phase, as a quantity that is 0 where its verdict changes.
+    fn points(&self) -> Vec<Point> {
+        // Trials that pass have the most seeds, and so the best estimate of the noise.
+        let passing = self.verdicts.boundary().and_then(|boundary| self.oracle.reading(boundary.good));
+        let noise = match passing {
+            Some(reading) if self.goal() == Goal::Prove => reading.noise,
+            _ => 0.0,
+        };
+        let point = |value: &i64| Some((*value, self.oracle.reading(*value)?.excess + noise));
+        self.verdicts.passed_by_value.keys().filter_map(point).collect()
+    }
+
+    fn smallest_miss(&self) -> f64 {
+        self.points().iter().map(|(_, miss)| miss.abs()).fold(f64::INFINITY, f64::min)
+    }
+
+    /// A round value near the predicted answer, strictly inside the boundary.
+    fn predict(&self, Boundary { good, bad }: Boundary, poor_predictions: u32) -> Option<i64> {
+        let low = good.min(bad);
+        let high = good.max(bad);
+        let root = model::root_between(&self.points(), low, high)?;
+        let round_to = 10_f64.powi(self.tolerance(root as i64).ilog10().cast_signed());
+        let rounded = ((root / round_to).round() * round_to) as i64;
+        // Next to an end, take the longest step that is precise enough, so that one trial can end the search.
+        let half_width = u128::from(low.abs_diff(high) / 2);
+        let shortest_step = |tolerance: u128| {
+            (tolerance * PLATEAU_GROWTH.pow(poor_predictions)).min(half_width).max(tolerance)
+        };
+        let inner_low = self.step_within(low, 1, shortest_step(self.tolerance(low)));
+        let inner_high = self.step_within(high, -1, shortest_step(self.tolerance(rounded)));
+        Some(rounded.min(inner_high).max(inner_low)).filter(|value| low < *value && *value < high)
+    }
+
+    /// Whether trials inside the boundary would only measure noise.
+    fn is_within_noise(&self, Boundary { good, bad }: Boundary) -> bool {
+        let Some(passing) = self.oracle.reading(good) else { return false };
+        if u128::from(good.abs_diff(bad)) > self.max_concession(good).max(self.max_concession(bad)) {
+            return false;
+        }
+        if self.goal() == Goal::Prove {
+            return passing.noise > 0.0 && -passing.excess <= CLOSE_ENOUGH * passing.noise;
+        }
+        self.oracle.reading(bad).is_some_and(|failing| {
+            let noise = passing.noise.max(failing.noise);
+            noise > 0.0 && failing.excess - passing.excess <= 2.0 * noise
+        })
+    }
+
+    fn max_concession(&self, value: i64) -> u128 {
+        if self.options.precision_percent == 0 {
+            return 0;
+        }
+        u128::from(value.unsigned_abs()) * MAX_CONCESSION_PERCENT / 100
     }
 
     /// The requested precision at `value` as a distance, and at least 1.
@@ -151,50 +324,86 @@ impl<O: Oracle> Search<'_, O> {
         (u128::from(value.unsigned_abs()) * u128::from(self.options.precision_percent) / 100).max(1)
     }
 
-    /// Tests the widest untested gap on each side of the boundary, because bisection alone never notices a
-    /// result that is not monotonic.
+    /// Tests one more value on the passing side, because narrowing alone never notices a failure there. That
+    /// is the end of the range if it is untested, and otherwise the middle of the widest gap.
     fn spot_check(&mut self) -> Result<(), O::Error> {
         let Some(Boundary { good, bad }) = self.verdicts.boundary() else { return Ok(()) };
-        let (below, above): (Vec<i64>, Vec<i64>) =
-            self.verdicts.passed_by_value.keys().partition(|value| **value <= good.min(bad));
-        let widest_gap = |side: Vec<i64>| {
-            let gap = side.windows(2).max_by_key(|gap| gap[0].abs_diff(gap[1]))?;
-            Some(midpoint(gap[0], gap[1]))
+        let mut passing_side = Vec::from_iter(self.verdicts.passed_by_value.keys().copied());
+        passing_side.retain(|value| if good < bad { *value <= good } else { *value >= good });
+        let value = match passing_side.windows(2).max_by_key(|gap| gap[0].abs_diff(gap[1])) {
+            _ if bad < good && !passing_side.contains(&self.high) => self.high,
+            Some(gap) => midpoint(gap[0], gap[1]),
+            None => return Ok(()),
         };
-        let values: Vec<i64> = [below, above].into_iter().filter_map(widest_gap).collect();
-        self.test(&values)?;
-        self.bisect()
+        if self.skips_to_confirmation() {
+            return Ok(());
+        }
+        self.test(&[value], self.goal())?;
+        self.narrow()
     }
 
-    /// Starts the confirmation phase, which tests the passing side of the `searched` boundary again.
-    fn confirm(&mut self, searched: &Verdicts) -> Result<(), O::Error> {
+    /// Starts the confirmation phase, which tests the passing side of the boundary again.
+    fn confirm(&mut self) -> Result<(), O::Error> {
+        let searched = std::mem::take(&mut self.verdicts);
         self.phase = Phase::Confirm;
-        self.verdicts = Verdicts::default();
         match searched.boundary() {
-            Some(Boundary { good, bad }) => {
+            Some(boundary) => {
                 // The failing value is not tested again. The confirmation's longer run could dilute the cause
                 // of the failure, such as one outage, and so move the answer to the unsafe side.
-                self.verdicts.passed_by_value.insert(bad, false);
-                self.retreat(Boundary { good, bad })
+                self.verdicts.passed_by_value.insert(boundary.bad, false);
+                let good = self.provable_value(boundary).unwrap_or(boundary.good);
+                self.retreat(Boundary { good, ..boundary })
             }
             // Every value passed, so confirm both ends.
             None if searched.passed(self.low) => {
-                self.test(&[self.low, self.high])?;
-                self.bisect()
+                self.test(&[self.low, self.high], Goal::Prove)?;
+                self.narrow()
             }
             None => Ok(()),
         }
     }
 
+    /// Predicts the hardest value that a confirmation can prove. `None` if that is the boundary's good value,
+    /// or cannot be predicted.
+    fn provable_value(&self, boundary: Boundary) -> Option<i64> {
+        let Boundary { good, bad } = boundary;
+        let passing = self.oracle.reading(good)?;
+        let noise =
+            self.oracle.reading(bad).map_or(passing.noise, |failing| failing.noise.max(passing.noise));
+        if passing.excess + noise <= 0.0 {
+            return None;
+        }
+        let safe_side = -boundary.direction();
+        let is_safer = |value: &i64| (i128::from(*value) - i128::from(good)) * safe_side > 0;
+        let point = |value| Some((value, self.oracle.reading(value)?.excess + noise));
+        let provable_points =
+            self.tested().filter(is_safer).filter_map(point).filter(|(_, miss)| *miss <= 0.0);
+        let nearest_provable = provable_points.min_by_key(|(value, _)| value.abs_diff(good));
+        let root = model::root_of_line(nearest_provable.or_else(|| point(bad))?, point(good)?);
+        let distance = (root - good as f64) * safe_side as f64;
+        // The noise of a few seeds is a rough estimate, and a proof that fails is cheaper than a second one
+        // that passes. So concede less than the search would accept.
+        let distance = (distance as u128).min(self.max_concession(good) / 2);
+        (distance >= self.tolerance(good)).then(|| self.step_within(good, safe_side, distance))
+    }
+
     /// Moves `distance` from `start` in the direction of `sign` (1 or -1), and on to the next round number.
     /// Stops at the end of the range.
     fn step_from(&self, start: i64, sign: i128, distance: u128) -> i64 {
+        self.step(start, sign, distance, sign)
+    }
+
+    /// Like [`Self::step_from`], but stops at the last round number within `distance`.
+    fn step_within(&self, start: i64, sign: i128, distance: u128) -> i64 {
+        self.step(start, sign, distance, -sign)
+    }
+
+    fn step(&self, start: i64, sign: i128, distance: u128, rounding_sign: i128) -> i64 {
         // Round to the largest power of ten that exceeds neither the distance nor the precision.
         let round_to = 10_i128.pow(distance.clamp(1, self.tolerance(start)).ilog10());
         let exact = i128::from(start) + sign * distance as i128;
-        // The distance from `exact` to the next multiple of `round_to` in the direction of `sign`.
-        let to_next_multiple = (-sign * exact).rem_euclid(round_to);
-        let rounded = exact + sign * to_next_multiple;
+        let to_next_multiple = (-rounding_sign * exact).rem_euclid(round_to);
+        let rounded = exact + rounding_sign * to_next_multiple;
         rounded.clamp(self.low.into(), self.high.into()) as i64
     }
 
@@ -203,59 +412,15 @@ impl<O: Oracle> Search<'_, O> {
         let mut value = boundary.good;
         let mut distance = u128::from(value.abs_diff(boundary.bad)).max(self.tolerance(value));
         loop {
-            self.test(&[value])?;
-            let next = self.step_from(value, -boundary.direction(), distance);
+            self.test(&[value], Goal::Prove)?;
+            let next = self.step_within(value, -boundary.direction(), distance);
             let is_at_end_of_range = next == value;
             if self.verdicts.passed(value) || is_at_end_of_range {
-                return self.bisect();
+                return self.narrow();
             }
             value = next;
             distance *= STEP_GROWTH;
         }
-    }
-
-    /// Steps away from the boundary on its bad side, and returns the first value that fails beyond doubt.
-    /// Returns `None` if it reaches the end of the range first.
-    fn find_clear_failure(&mut self, boundary: Boundary) -> Result<Option<i64>, O::Error> {
-        let mut value = boundary.bad;
-        let mut distance = self.tolerance(value);
-        while !self.oracle.fails_clearly(value, self.phase)? {
-            let next = self.step_from(value, boundary.direction(), distance);
-            if next == value {
-                return Ok(None);
-            }
-            value = next;
-            // Double the step, so that a wide uncertain interval needs few trials.
-            distance *= 2;
-        }
-        Ok(Some(value))
-    }
-
-    /// Moves the answer away from a failure that only some seeds show, because nearby values probably fail
-    /// too, only more rarely.
-    fn keep_margin(&mut self, boundary: Boundary, clearly_bad: Option<i64>) -> Result<(), O::Error> {
-        let Some(seeds) = self.oracle.worst_case_seeds(boundary) else { return Ok(()) };
-        let margin = self.safety_margin(boundary, clearly_bad, seeds);
-        let good = self.step_from(boundary.good, -boundary.direction(), margin);
-        // Forget the passes inside the margin, so that the boundary moves to `good`.
-        let skipped = good.min(boundary.bad) + 1..good.max(boundary.bad);
-        self.verdicts.passed_by_value.retain(|value, _| !skipped.contains(value));
-        self.test(&[good])?;
-        // If the moved answer fails as well, continue from it towards the safe end of the range.
-        if self.verdicts.passed(good) { Ok(()) } else { self.retreat(Boundary { good, ..boundary }) }
-    }
-
-    /// How far to move the answer back from a good value that passed in this number of `seeds`.
-    fn safety_margin(&self, boundary: Boundary, clearly_bad: Option<i64>, seeds: u64) -> u128 {
-        let bad_end = if boundary.direction() > 0 { self.high } else { self.low };
-        let uncertain_width = u128::from(clearly_bad.unwrap_or(bad_end).abs_diff(boundary.bad));
-        let mut margin = (uncertain_width * MARGIN_FACTOR).div_ceil(seeds.into());
-        if self.oracle.has_faults(boundary.good) {
-            // With faults, keep a margin even at a sharp boundary. A fault can strike while one more message
-            // is in flight than in any tested seed.
-            margin = margin.max(self.tolerance(boundary.good));
-        }
-        margin
     }
 }
 

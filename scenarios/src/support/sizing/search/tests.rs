@@ -1,10 +1,12 @@
 //! Tests the search of `groundhog size` against a fake oracle, which asks a closure instead of simulating.
 
-use super::{Boundary, Finding, Options, Oracle, Phase, search};
+use super::{Boundary, Finding, Goal, Options, Oracle, Phase, Reading, WorstCase, search};
 use std::ops::RangeInclusive;
 
 struct FakeOracle<F> {
     passes: F,
+    /// The excess that each value measures, if any.
+    excess: Option<fn(f64) -> f64>,
     /// If the varied key is a limit: the peak use of that limit, which every trial reports.
     peak: Option<i64>,
     /// The lowest value whose failure is clear. With `None`, every failure is clear, so the margin is 0.
@@ -14,26 +16,25 @@ struct FakeOracle<F> {
 impl<F: Fn(i64, Phase) -> bool> Oracle for FakeOracle<F> {
     type Error = std::convert::Infallible;
 
-    fn test(&mut self, values: &[i64], phase: Phase) -> Result<Vec<bool>, Self::Error> {
+    fn test(&mut self, values: &[i64], phase: Phase, _: Goal) -> Result<Vec<bool>, Self::Error> {
         Ok(values.iter().map(|value| (self.passes)(*value, phase)).collect())
+    }
+
+    fn reading(&self, value: i64) -> Option<Reading> {
+        self.excess.map(|excess| Reading { excess: excess(value as f64), noise: 0.0 })
     }
 
     fn peak_use(&self, _: i64) -> Option<i64> {
         self.peak
     }
 
-    fn fails_clearly(&mut self, value: i64, _: Phase) -> Result<bool, Self::Error> {
-        Ok(self.fails_clearly_from.is_none_or(|from| value >= from))
+    fn fails_clearly(&self, value: i64) -> bool {
+        self.fails_clearly_from.is_none_or(|from| value >= from)
     }
 
     /// One bad seed violates the requirement, and the good value has passed 32 seeds.
-    fn worst_case_seeds(&self, _: Boundary) -> Option<u64> {
-        Some(32)
-    }
-
-    /// With faults, the search would keep a margin even if every failure is clear.
-    fn has_faults(&self, _: i64) -> bool {
-        false
+    fn worst_case(&self, _: Boundary) -> Option<WorstCase> {
+        Some(WorstCase { seeds: 32, has_few_seeds: false, has_faults: false })
     }
 }
 
@@ -44,8 +45,8 @@ const ONE_PERCENT: u8 = 1;
 /// Searches `range` and confirms the result, with an oracle whose failures are all clear.
 fn find(range: RangeInclusive<i64>, precision_percent: u8, passes: impl Fn(i64, Phase) -> bool) -> Finding {
     let options = Options { precision_percent, confirm: true };
-    let mut oracle = FakeOracle { passes, peak: None, fails_clearly_from: None };
-    let Ok(finding) = search(&mut oracle, *range.start(), *range.end(), options);
+    let mut oracle = FakeOracle { passes, excess: None, peak: None, fails_clearly_from: None };
+    let (finding, Ok(())) = search(&mut oracle, *range.start(), *range.end(), options);
     finding
 }
 
@@ -66,8 +67,8 @@ fn a_wide_range_is_bisected_to_one_percent_in_few_trials() {
     let finding = find(1..=1_000_000, ONE_PERCENT, |value, _| value <= 45_678);
     let Boundary { good, bad } = finding.confirmed.boundary().expect("it is bracketed");
     assert!((good..bad).contains(&45_678) && (bad - good) * 100 <= good, "{finding:?}");
-    // The two ends and the spot checks take 4 trials. Geometric bisection to 1 % takes about 11 more.
-    assert!(finding.searched.passed_by_value.len() <= 16, "{finding:?}");
+    // The low end and the spot check take 2 trials. Geometric bisection to 1 % takes about 11 more.
+    assert!(finding.searched.passed_by_value.len() <= 14, "{finding:?}");
 }
 
 #[test]
@@ -84,9 +85,13 @@ fn the_confirmation_moves_the_answer_only_to_the_safe_side() {
 
 #[test]
 fn a_failure_that_few_seeds_show_gets_a_margin() {
-    let mut oracle =
-        FakeOracle { passes: |value, _| value <= 500, peak: None, fails_clearly_from: Some(560) };
-    let Ok(finding) = search(&mut oracle, 1, 1_000, Options { precision_percent: 0, confirm: true });
+    let mut oracle = FakeOracle {
+        passes: |value, _| value <= 500,
+        excess: None,
+        peak: None,
+        fails_clearly_from: Some(560),
+    };
+    let (finding, Ok(())) = search(&mut oracle, 1, 1_000, Options { precision_percent: 0, confirm: true });
     // The first failure is at 501. Doubling steps then test 502, 504, 508, 516, 532 and 564, and only the
     // last of these fails clearly.
     assert_eq!(finding.clearly_bad, Some(564));
@@ -97,9 +102,13 @@ fn a_failure_that_few_seeds_show_gets_a_margin() {
 
 #[test]
 fn a_margin_has_no_digits_beyond_the_precision() {
-    let mut oracle =
-        FakeOracle { passes: |value, _| value <= 4_900_000, peak: None, fails_clearly_from: Some(5_600_000) };
-    let Ok(finding) =
+    let mut oracle = FakeOracle {
+        passes: |value, _| value <= 4_900_000,
+        excess: None,
+        peak: None,
+        fails_clearly_from: Some(5_600_000),
+    };
+    let (finding, Ok(())) =
         search(&mut oracle, 1_000_000, 10_000_000, Options { precision_percent: 2, confirm: true });
     let good = finding.decisive().boundary().expect("it is bracketed").good;
     // The margin moves the answer well below 4,900,000. Values are rounded to the largest power of ten
@@ -129,10 +138,75 @@ fn peak_use_gives_an_exact_answer_and_a_wrong_peak_does_no_harm() {
     // The search first tries the peak use as the limit. The smallest sufficient limit is 90,050, and with a
     // wrong peak, bisection still gets within 1 % of it.
     for (peak, highest_answer) in [(90_050, 90_050), (20_000, 90_950), (150_000, 90_950)] {
-        let mut oracle =
-            FakeOracle { passes: |value, _| value >= 90_050, peak: Some(peak), fails_clearly_from: None };
-        let Ok(finding) = search(&mut oracle, 10_000, 200_000, options);
+        let mut oracle = FakeOracle {
+            passes: |value, _| value >= 90_050,
+            excess: None,
+            peak: Some(peak),
+            fails_clearly_from: None,
+        };
+        let (finding, Ok(())) = search(&mut oracle, 10_000, 200_000, options);
         let boundary = finding.decisive().boundary().expect("it is bracketed");
         assert!((90_050..=highest_answer).contains(&boundary.good), "{finding:?}");
     }
+}
+
+#[test]
+fn measured_values_save_trials_and_misleading_ones_cost_few() {
+    let proportional: fn(f64) -> f64 = |value| (value / 45_678.5).ln();
+    let cliff: fn(f64) -> f64 = |value| if value < 45_678.5 { -0.01 } else { 9.0 };
+    for (excess, max_trials) in [(proportional, 6), (cliff, 17)] {
+        let passes = |value, _| value <= 45_678;
+        let mut oracle = FakeOracle { passes, excess: Some(excess), peak: None, fails_clearly_from: None };
+        let (finding, Ok(())) =
+            search(&mut oracle, 1, 1_000_000, Options { precision_percent: 1, confirm: true });
+        let Boundary { good, bad } = finding.confirmed.boundary().expect("it is bracketed");
+        assert!((good..bad).contains(&45_678) && (bad - good) * 100 <= good, "{finding:?}");
+        assert!(finding.searched.passed_by_value.len() <= max_trials, "{finding:?}");
+    }
+}
+
+/// Passes up to 500. It is short of time from the start, and has none left after a number of calls.
+struct HurriedOracle {
+    calls_left: u32,
+}
+
+impl Oracle for HurriedOracle {
+    type Error = ();
+
+    fn test(&mut self, values: &[i64], _: Phase, _: Goal) -> Result<Vec<bool>, ()> {
+        self.calls_left = self.calls_left.checked_sub(1).ok_or(())?;
+        Ok(values.iter().map(|value| *value <= 500).collect())
+    }
+
+    fn reading(&self, _: i64) -> Option<Reading> {
+        None
+    }
+
+    fn peak_use(&self, _: i64) -> Option<i64> {
+        None
+    }
+
+    fn fails_clearly(&self, value: i64) -> bool {
+        value > 500
+    }
+
+    fn worst_case(&self, _: Boundary) -> Option<WorstCase> {
+        None
+    }
+
+    fn must_hurry(&self) -> bool {
+        true
+    }
+}
+
+#[test]
+fn a_search_that_is_short_of_time_confirms_its_first_bracket() {
+    let options = Options { precision_percent: 1, confirm: true };
+    let stopped_after = |calls_left| search(&mut HurriedOracle { calls_left }, 100, 10_000, options);
+    // The first call tests 100 and 1,000, and the second confirms 100.
+    let (finding, result) = stopped_after(1);
+    assert_eq!((finding.confirmed.boundary(), result), (None, Err(())));
+    let (finding, result) = stopped_after(2);
+    assert_eq!((finding.confirmed.boundary(), result), (Some(Boundary { good: 100, bad: 1_000 }), Err(())));
+    assert!(finding.was_hurried && finding.clearly_bad == Some(1_000), "{finding:?}");
 }

@@ -63,6 +63,8 @@ pub struct Finding {
     pub confirmed: Verdicts,
     /// The value nearest to the boundary that fails beyond doubt, if the range has one.
     pub clearly_bad: Option<i64>,
+    /// Whether trials were skipped for lack of time.
+    pub was_hurried: bool,
 }
 
 impl Finding {

@@ -1,0 +1,79 @@
+//! Describes what a search of `size` had found when it was interrupted or ran out of time.
+
+use super::Analysis;
+use crate::cli::size::objections;
+use crate::support::sizing::requirement::Check;
+use crate::support::sizing::search::{Boundary, Finding};
+use groundhog_reports::counted;
+
+/// The state of a stopped search that had found a passing and a failing value.
+#[derive(Clone, Copy)]
+pub struct SoFar {
+    /// The value nearest to the failing ones that passed a confirmation.
+    pub safe: Option<i64>,
+    /// The passing and the failing value nearest to each other, confirmed or not.
+    pub bracket: Boundary,
+}
+
+impl SoFar {
+    pub fn safe_boundary(self) -> Option<Boundary> {
+        self.safe.map(|good| Boundary { good, ..self.bracket })
+    }
+}
+
+impl Analysis<'_> {
+    pub(super) fn so_far(&self) -> Option<SoFar> {
+        let finding = self.search.partial_finding.as_ref()?;
+        if let Some(bracket) = finding.confirmed.boundary() {
+            let is_sound = objections::find(self.experiment, self.search, finding).is_none();
+            return Some(SoFar { safe: is_sound.then_some(bracket.good), bracket });
+        }
+        // A confirmation that has failed replaces the pass of the search.
+        let mut verdicts = finding.searched.clone();
+        verdicts.passed_by_value.extend(&finding.confirmed.passed_by_value);
+        Some(SoFar { safe: None, bracket: verdicts.boundary()? })
+    }
+
+    pub(super) fn partial_sentence(&self, so_far: SoFar) -> String {
+        let key = self.experiment.varied.path();
+        let required = self.requirements();
+        let Boundary { good, bad } = so_far.bracket;
+        let extreme = if good < bad { "highest" } else { "lowest" };
+        let bad_outcome = if self.certainly_fails(bad) { "fails" } else { "may fail" };
+        let [good, bad] = [good, bad].map(|value| self.readable(value));
+        if so_far.safe.is_some() {
+            return format!(
+                "the search was stopped early. So far, the {extreme} {key} that meets {required} is {good}; {bad} \
+                 {bad_outcome}."
+            );
+        }
+        let confirmed =
+            self.search.partial_finding.as_ref().filter(|finding| finding.confirmed.boundary().is_some());
+        match confirmed.and_then(|finding| objections::find(self.experiment, self.search, finding)) {
+            Some(objection) => format!("the search was stopped early, and there is no answer: {objection}."),
+            None => format!(
+                "the search was stopped before it had a safe answer. For {key}, {good} met {required} but is not \
+                 confirmed; {bad} {bad_outcome}."
+            ),
+        }
+    }
+
+    /// Describes the interval that a finished search would have narrowed.
+    pub(super) fn partial_interval(&self, boundary: Boundary, finding: &Finding) -> String {
+        let Boundary { good, bad } = boundary;
+        if self.search.is_random() && self.checks.iter().any(Check::is_worst_case) {
+            let [low, high] = [good.min(bad), good.max(bad)].map(|value| self.readable(value));
+            let seeds = counted(self.search.passing_trial(good).seeds, "seed");
+            return format!(
+                "{low} to {high}. The answer held in each of {seeds}, but may lack its safety margin."
+            );
+        }
+        self.interval(boundary, finding.clearly_bad).unwrap_or_else(|| {
+            format!(
+                "{} to {}. The answer is the safe end.",
+                self.readable(good.min(bad)),
+                self.readable(good.max(bad))
+            )
+        })
+    }
+}

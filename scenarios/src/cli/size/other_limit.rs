@@ -1,0 +1,91 @@
+//! Recognises that a search of `size` cannot succeed, because a limit other than the varied key refuses messages.
+
+use super::experiment::key_of;
+use super::trials::{SearchTrials, Trial, Verdict};
+use crate::support::sizing::metrics::Metric;
+use crate::support::sizing::requirement::Check;
+
+/// The reasons for a refusal that a limit causes, and the keys of that limit in any protection.
+const LIMIT_KEYS: [(&str, &[&str]); 14] = [
+    ("full", &["registry.max_entries", "guard.max_peers"]),
+    ("old-certificate", &["registry.certificate_messages"]),
+    ("expired", &["registry.valid_for_s"]),
+    ("too-far", &["registry.max_lifetime_s"]),
+    ("stale", &["guard.max_age_ms"]),
+    ("future", &["guard.max_skew_ms"]),
+    ("waits-full", &["receipts.waits"]),
+    ("deferred-queue-full", &["receipts.deferred_capacity"]),
+    ("held-too-long", &["receipts.deferred_ceiling_ms"]),
+    ("introduction-rate-exhausted", &["receipts.introductions_per_s", "receipts.introduction_burst"]),
+    ("message-rate-exhausted", &["config.quota_messages_per_s", "config.quota_message_burst"]),
+    ("byte-rate-exhausted", &["config.quota_bytes_per_s", "config.quota_byte_burst"]),
+    ("quota-table-capacity-exhausted", &["config.quota_records"]),
+    ("stream-capacity-exceeded", &["config.stream_capacity", "config.slot_floor", "config.slot_pool"]),
+];
+
+/// The metrics that count refused messages.
+const LOSS_METRICS: [&str; 5] = ["refused", "refused-messages", "undelivered", "delivered", "losses"];
+
+/// A limit that refuses messages at every value of the varied key.
+pub struct OtherLimit {
+    pub reason: &'static str,
+    pub keys: Vec<&'static str>,
+}
+
+/// The limit that makes both ends of the tested values fail, unless it is the `varied` key's own.
+pub fn find(varied: &str, checks: &[Check], search: &SearchTrials) -> Option<OtherLimit> {
+    let values = || search.trials.iter().map(|trial| trial.value);
+    let low = search.last_trial(values().min()?)?;
+    let high = search.last_trial(values().max()?)?;
+    if low.verdict() != Verdict::Fail || high.verdict() != Verdict::Fail {
+        return None;
+    }
+    let is_limit_with_room = search.peak_use(high).is_some_and(|peak| peak < high.value);
+    let is_high_better = is_limit_with_room || refused_share(high, "refused") < refused_share(low, "refused");
+    let (better, worse) = if is_high_better { (high, low) } else { (low, high) };
+    let share_of = |trial: &Trial, reason: &str| refused_share(trial, &format!("refused-messages.{reason}"));
+    let is_main_reason = |reason: &str| 2.0 * share_of(better, reason) > refused_share(better, "undelivered");
+    let (reason, keys) = LIMIT_KEYS.into_iter().find(|(reason, _)| is_main_reason(reason))?;
+    // If the ends fail for different reasons, a value between them may pass.
+    let binds_everywhere = is_limit_with_room || share_of(worse, reason) > 0.0;
+    if keys.contains(&varied) || !binds_everywhere || !fails_by_losses(better, checks) {
+        return None;
+    }
+    let keys = Vec::from_iter(keys.iter().copied().filter(|key| key_of(&better.scenario, key).is_some()));
+    (!keys.is_empty()).then_some(OtherLimit { reason, keys })
+}
+
+/// A count as a fraction of the offered messages.
+fn refused_share(trial: &Trial, metric: &str) -> f64 {
+    match trial.metrics.get(metric) {
+        Some(Metric::Count { count, messages, .. }) if messages > 0.0 => count / messages,
+        _ => 0.0,
+    }
+}
+
+/// Whether a trial misses a requirement because messages did not arrive.
+fn fails_by_losses(trial: &Trial, checks: &[Check]) -> bool {
+    checks.iter().filter(|check| !check.holds(&trial.metrics)).any(|check| {
+        let is_infinitely_late = check.column.value(&trial.metrics).is_some_and(f64::is_infinite);
+        is_infinitely_late || LOSS_METRICS.contains(&check.column.name.as_str())
+    })
+}
+
+#[cfg(all(test, feature = "builtin"))]
+mod tests {
+    use super::*;
+    use crate::support::names;
+
+    #[test]
+    fn every_reason_and_key_exists() {
+        let terms = names::all_terms();
+        let protections = groundhog_sim::protections::built_in();
+        for (reason, keys) in LIMIT_KEYS {
+            assert!(terms.iter().any(|term| term.name == reason), "{reason}");
+            for path in keys {
+                let mut known = protections.iter().flat_map(|protection| protection.vocabulary().keys());
+                assert!(known.any(|key| key.path == *path), "{path}");
+            }
+        }
+    }
+}

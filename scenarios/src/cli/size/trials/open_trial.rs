@@ -1,0 +1,214 @@
+//! A trial that can take more seeds, with the results of those that it has run.
+
+use super::Trial;
+use crate::cli::size::confirmation;
+use crate::cli::size::experiment::{Experiment, scenario_of};
+use crate::cli::size::runs::run_command;
+use crate::cli::size::sampling::Randomness;
+use crate::runner::campaign::tally::TargetResults;
+use crate::support::Result;
+use crate::support::invocation::passed_options;
+use crate::support::scenario_file::Setting;
+use crate::support::sizing::batches::{BATCHES, Batch};
+use crate::support::sizing::confidence::{Assessment, Method, Sample};
+use crate::support::sizing::evidence::Looks;
+use crate::support::sizing::metrics::Metrics;
+use crate::support::sizing::requirement::Check;
+use crate::support::sizing::search::Phase;
+use crate::support::sizing::sequential::{Goal, MAJORITY_SEEDS, SeedRange, Standing, Workload};
+use crate::support::target::Target;
+
+/// The metrics that are meaningful for an overloaded system. An overloaded trial can pass only if every
+/// requirement is on one of these.
+const OVERLOAD_METRICS: [&str; 3] = ["offered", "goodput", "backlog"];
+
+pub struct OpenTrial {
+    pub trial: Trial,
+    pub settings: Vec<Setting>,
+    pub target: Target,
+    /// The results of its seeds so far.
+    pub pooled: Option<TargetResults>,
+    /// For each requirement, what each seed measured.
+    samples: Vec<Vec<Sample>>,
+}
+
+impl OpenTrial {
+    /// Creates a trial that has not run any seed yet.
+    pub fn new(
+        experiment: &Experiment<'_>,
+        by_settings: &[Setting],
+        checks: &[Check],
+        value: i64,
+        phase: Phase,
+    ) -> Result<Self> {
+        let mut settings = by_settings.to_vec();
+        settings.push(experiment.varied.setting(value));
+        let mut target = experiment.target(&settings)?;
+        let scenario = scenario_of(&target).clone();
+        let mut length_settings = Vec::new();
+        if phase == Phase::Confirm {
+            // A confirmation overrides the keys that set the length of the run.
+            length_settings = confirmation::length_settings(&scenario, &settings, checks);
+            settings.extend_from_slice(&length_settings);
+            target = experiment.target(&settings)?;
+        }
+        let trial = Trial {
+            value,
+            phase,
+            seeds: 0,
+            randomness: Randomness::of(&scenario, target.swarm),
+            scenario,
+            length_settings,
+            metrics: Metrics::default(),
+            assessments: Vec::new(),
+            adjustments: Vec::new(),
+            violated: None,
+            violating_seeds: 0,
+            is_overloaded: false,
+            bottleneck: None,
+            repeat: String::new(),
+        };
+        let samples = vec![Vec::new(); experiment.requirements.len()];
+        Ok(Self { trial, settings, target, pooled: None, samples })
+    }
+
+    /// Takes over the seeds of an earlier trial with the same settings.
+    pub fn continue_from(&mut self, earlier: Self) {
+        self.trial = Trial { phase: self.trial.phase, ..earlier.trial };
+        self.pooled = earlier.pooled;
+        self.samples = earlier.samples;
+    }
+
+    pub fn add_results(&mut self, results_of_seed: TargetResults) {
+        match &mut self.pooled {
+            Some(pooled) => pooled.add(results_of_seed),
+            None => self.pooled = Some(results_of_seed),
+        }
+    }
+
+    pub fn add_samples(
+        &mut self,
+        checks: &[Check],
+        metrics_of_seed: &Metrics,
+        batches: Option<[Batch; BATCHES]>,
+    ) {
+        for (samples, check) in self.samples.iter_mut().zip(checks) {
+            samples.extend(Sample::of(check, metrics_of_seed, batches));
+        }
+    }
+
+    /// Updates the trial's metrics, if it has new seeds.
+    pub fn measure(&mut self, experiment: &Experiment<'_>, checks: &[Check]) -> Result<()> {
+        let trial = &mut self.trial;
+        let totals = &self.pooled.as_ref().expect("every trial runs at least one seed").totals;
+        if totals.seeds == trial.seeds {
+            return Ok(());
+        }
+        trial.seeds = totals.seeds;
+        trial.metrics = Metrics::of(totals);
+        trial.adjustments = totals.adjustments();
+        trial.violated = totals.causes.keys().next().copied();
+        trial.violating_seeds = totals.causes.values().map(|cause| cause.seeds).sum();
+        trial.is_overloaded = trial.metrics.is_overloaded
+            && checks.iter().any(|check| !OVERLOAD_METRICS.contains(&check.column.name.as_str()));
+        let seed_options = format!("{} --seeds {}", passed_options(&["from"]), trial.seeds);
+        trial.repeat = run_command(experiment.name, &self.settings, &seed_options);
+        for check in checks {
+            confirmation::check_undiluted(&trial.scenario, check)
+                .map_err(|why| format!("--require {why}"))?;
+        }
+        Ok(())
+    }
+
+    /// Judges the seeds so far. `others` are the finished trials of the search.
+    pub fn assess(&mut self, experiment: &Experiment<'_>, checks: &[Check], goal: Goal, others: &[Trial]) {
+        let Trial { phase, randomness, value, .. } = self.trial;
+        let is_fixed = experiment.sampling.fixed_seeds(phase).is_some();
+        let looks = if is_fixed { Looks::One } else { Looks::Repeated };
+        // The assessments tell how many seeds a small share needs, which in turn affects them. So if the
+        // first pass changes that number, a second one follows.
+        for _ in 0..2 {
+            let max_seeds = self.seed_range(experiment, checks, phase, goal).max;
+            let proof = self.seed_range(experiment, checks, experiment.decisive_phase(), Goal::Prove);
+            let method = Method {
+                variation: randomness.variation(),
+                has_faults: randomness.has_faults,
+                is_stationary: randomness.is_stationary(),
+                looks: experiment.is_decisive(phase).then_some(looks),
+                max_seeds,
+                planned_seeds: proof.planned(),
+            };
+            let assess = |(index, (check, samples)): (usize, (&Check, &Vec<Sample>))| {
+                Assessment::new(
+                    check,
+                    &self.trial.metrics,
+                    samples,
+                    method,
+                    nearby_cluster(others, value, index),
+                )
+            };
+            self.trial.assessments = checks.iter().zip(&self.samples).enumerate().map(assess).collect();
+            if self.seed_range(experiment, checks, phase, goal).max == max_seeds {
+                break;
+            }
+        }
+    }
+
+    /// The numbers of seeds for a trial of this size.
+    pub fn seed_range(
+        &self,
+        experiment: &Experiment<'_>,
+        checks: &[Check],
+        phase: Phase,
+        goal: Goal,
+    ) -> SeedRange {
+        if experiment.requirements.is_empty() {
+            // The trial only measures.
+            let default = if self.trial.randomness.is_random() { MAJORITY_SEEDS } else { 1 };
+            return SeedRange::exactly(experiment.sampling.fixed_seeds(phase).unwrap_or(default));
+        }
+        experiment.sampling.range(phase, goal, workload(&self.trial, checks))
+    }
+
+    pub fn standing(&self) -> Standing {
+        let trial = &self.trial;
+        let assessments = || trial.assessments.iter();
+        let is_broken = trial.violated.is_some() || trial.is_overloaded;
+        let misses_clearly = assessments().any(|assessment| assessment.fails_clearly);
+        // One random seed cannot tell a limit from a rare bug, or overload from a passing surge.
+        let is_exception = is_broken
+            && trial.randomness.is_random()
+            && trial.seeds < MAJORITY_SEEDS
+            && (trial.violated.is_some() || !misses_clearly);
+        Standing {
+            seeds: trial.seeds,
+            passes: trial.passed(),
+            is_settled: assessments().all(|assessment| assessment.is_settled),
+            fails_clearly: trial.fails_clearly() && !is_exception,
+            may_pass: is_exception || assessments().all(|assessment| assessment.may_hold),
+            may_fail: is_exception || assessments().any(|assessment| assessment.may_fail),
+        }
+    }
+}
+
+fn workload(trial: &Trial, checks: &[Check]) -> Workload {
+    Workload {
+        variation: trial.randomness.variation(),
+        messages: trial.metrics.messages,
+        has_worst_case: checks.iter().any(Check::is_worst_case),
+        has_mean: !checks.iter().all(Check::is_worst_case),
+        seeds_for_share: trial
+            .assessments
+            .iter()
+            .map(|assessment| assessment.seeds_for_share)
+            .max()
+            .unwrap_or(0),
+    }
+}
+
+/// The cluster size for one requirement, from the trial with the most seeds that measured it at another value.
+fn nearby_cluster(trials: &[Trial], value: i64, requirement: usize) -> f64 {
+    let cluster = |trial: &Trial| trial.assessments[requirement].cluster;
+    let measured = trials.iter().filter(|trial| trial.value != value && cluster(trial) > 0.0);
+    measured.max_by_key(|trial| trial.seeds).map_or(0.0, cluster)
+}
