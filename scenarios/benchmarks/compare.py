@@ -7,7 +7,10 @@ import argparse
 import json
 import math
 import os
+import resource
 import shlex
+import signal
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -16,6 +19,8 @@ import tomllib
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+
+import exact_questions
 
 HERE = Path(__file__).resolve().parent
 
@@ -26,6 +31,30 @@ PEER_MESSAGES = {"madsim": MESSAGES, "turmoil": 10_000}
 REDIS_RACE_GOAL_SECONDS = 30
 REDIS_PASS_GOAL_SECONDS = 60
 
+# Each question has its scenario, the search, and the expected answer, at which a plain run is timed.
+SIZING_QUESTIONS = {
+    "quota burst": (
+        "steady-streams --set traffic.senders=400 --set traffic.sender_rate_per_s=5 --set traffic.arrivals=poisson",
+        "--vary config.quota_message_burst=1..32 --require refused<=0.1%",
+        "config.quota_message_burst=8",
+    ),
+    "guard rate": (
+        "steady-guard --profile laptop-ssd --set traffic.senders=500 --set traffic.arrivals=poisson",
+        "--vary traffic.rate_per_s=500..6000 --require p99<150ms",
+        "traffic.rate_per_s=1400",
+    ),
+    # The last setting lets a baseline whose scenario changes certificates reach the answer too.
+    "registry entries": (
+        "steady-registry --set traffic.rate_per_s=1000 --set traffic.senders=200 --set registry.valid_for_s=2m"
+        " --set traffic.warmup_ms=125s --set traffic.duration_ms=20s --set load.bursts=1 --set load.messages=20000"
+        " --set load.every_us=100 --set registry.certificate_messages=1000000",
+        "--vary registry.max_entries=100k..200k --require refused==0",
+        "registry.max_entries=141000",
+    ),
+}
+
+CONFIDENCE_SEARCHES = 200
+
 
 @dataclass(frozen=True)
 class Measurement:
@@ -33,27 +62,31 @@ class Measurement:
     real_seconds: float
     peak_mib: int
     output: str
+    was_stopped: bool
 
 
 # A label, the measured value, and optionally that of the baseline or of another simulator.
 Row = tuple[str, list[float]]
 
 
-def measure(binary: Path, *arguments: object, exit_code: int = 0) -> Measurement:
-    """Runs a command in an empty folder, and raises an error unless it exits with `exit_code`."""
+def measure(binary: Path, *arguments: object, exit_code: int | None = 0, max_cpu_seconds: int | None = None) -> Measurement:
+    """Runs a command in an empty folder, and raises an error if it ends with another exit code than the given one."""
     command = [str(word) for word in (binary, *arguments)]
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile("w+") as output:
         started = time.monotonic()
         process = subprocess.Popen(command, cwd=folder, stdout=output)
+        if max_cpu_seconds is not None:
+            resource.prlimit(process.pid, resource.RLIMIT_CPU, (max_cpu_seconds, max_cpu_seconds))
         _, status, usage = os.wait4(process.pid, 0)
         process.returncode = os.waitstatus_to_exitcode(status)
-        if process.returncode != exit_code:
+        was_stopped = max_cpu_seconds is not None and process.returncode == -signal.SIGKILL
+        if exit_code not in (None, process.returncode) and not was_stopped:
             raise subprocess.CalledProcessError(process.returncode, shlex.join(command))
         output.seek(0)
         real_seconds = time.monotonic() - started
         cpu_seconds = usage.ru_utime + usage.ru_stime
         peak_mib = usage.ru_maxrss // 1024  # Linux reports KiB.
-        return Measurement(cpu_seconds, real_seconds, peak_mib, output.read())
+        return Measurement(cpu_seconds, real_seconds, peak_mib, output.read(), was_stopped)
 
 
 def benchmark_seed(options: argparse.Namespace) -> Iterator[Row]:
@@ -128,6 +161,44 @@ def benchmark_redis(options: argparse.Namespace) -> Iterator[Row]:
     yield "20 passing Redis seeds, real s", [passing.real_seconds, REDIS_PASS_GOAL_SECONDS]
 
 
+def benchmark_sizing(options: argparse.Namespace) -> Iterator[Row]:
+    """The cost of three questions at production scale, in plain runs of their scenarios and beside the baseline."""
+    ratios = []
+    any_stopped = False
+    for name, (scenario, search, answer) in SIZING_QUESTIONS.items():
+        plain = measure(options.binary, "run", *scenario.split(), "--set", answer, "--json")
+        command = ("size", *scenario.split(), *search.split(), "--json")
+        sized = measure(options.binary, *command)
+        yield f"{name}, answer", [json.loads(sized.output)["last_good"]]
+        yield f"{name}, plain runs", [sized.cpu_seconds / plain.cpu_seconds]
+        if not options.baseline:
+            yield f"{name}, s", [sized.cpu_seconds]
+            continue
+        baseline = measure(options.baseline, *command, max_cpu_seconds=options.baseline_seconds)
+        note = " (other stopped)" if baseline.was_stopped else ""
+        yield f"{name}, s{note}", [sized.cpu_seconds, baseline.cpu_seconds]
+        ratios.append(sized.cpu_seconds / baseline.cpu_seconds)
+        any_stopped |= baseline.was_stopped
+    if ratios:
+        bound = ", at most" if any_stopped else ""
+        yield f"sizing, geometric mean in % of other{bound}", [100 * statistics.geometric_mean(ratios)]
+
+
+def benchmark_confidence(options: argparse.Namespace) -> Iterator[Row]:
+    """Repeats questions with an exact answer from different seeds. The second column of an answer is the exact one."""
+    for question in exact_questions.all_questions():
+        answers = []
+        for index in range(CONFIDENCE_SEARCHES):
+            command = ("size", *question.command.split(), "--from", 1000 * index, "--jobs", 1, "--json")
+            answers.append(json.loads(measure(options.binary, *command, exit_code=None).output)["last_good"])
+        given = [answer for answer in answers if answer is not None]
+        yield f"{question.name}, searches", [len(answers)]
+        yield f"{question.name}, unsafe answers", [sum(not question.is_safe(answer) for answer in given)]
+        yield f"{question.name}, no answer", [len(answers) - len(given)]
+        if given:
+            yield f"{question.name}, median answer", [statistics.median(given), question.exact]
+
+
 BENCHMARKS = {
     "seed": benchmark_seed,
     "catalogue": benchmark_catalogue,
@@ -136,10 +207,12 @@ BENCHMARKS = {
     "scale": benchmark_scale,
     "self-test": benchmark_self_test,
     "redis": benchmark_redis,
+    "sizing": benchmark_sizing,
+    "confidence": benchmark_confidence,
 }
 
-# These need other programs, so they run only on request.
-OPTIONAL = {"redis"}
+# These need other programs or many minutes, so they run only on request.
+OPTIONAL = {"redis", "sizing", "confidence"}
 
 
 def existing_path(text: str) -> Path:
@@ -153,6 +226,12 @@ def main() -> None:
     add = parser.add_argument
     add("binary", type=existing_path, help="the groundhog binary to measure")
     add("--baseline", type=existing_path, help="an earlier binary")
+    add(
+        "--baseline-seconds",
+        type=int,
+        default=150,
+        help="CPU time after which a search of the baseline is stopped, which makes its ratio an upper bound",
+    )
     add("--only", action="append", choices=BENCHMARKS, help="run only this benchmark; repeatable")
     add(
         "--catalogue",
@@ -169,7 +248,7 @@ def main() -> None:
     for name in options.only or [name for name in BENCHMARKS if name not in OPTIONAL]:
         for label, values in BENCHMARKS[name](options):
             ratio = f"{values[0] / values[1]:7.2f}x" if len(values) == 2 and values[1] else ""
-            print(f"{label:44}" + "".join(f"{value:13,.1f}" for value in values) + ratio, flush=True)
+            print(f"{label:44}" + "".join(f"{value:13,.{1 if value >= 10 else 2}f}" for value in values) + ratio, flush=True)
 
 
 if __name__ == "__main__":
