@@ -304,7 +304,11 @@ impl<O: Oracle> Search<'_, O> {
             return false;
         }
         if self.goal() == Goal::Prove {
-            return passing.noise > 0.0 && -passing.excess <= CLOSE_ENOUGH * passing.noise;
+            // Next to a value that is unsure, another proof would probably end unsure too.
+            let is_next_to_doubt = !self.oracle.fails_clearly(bad)
+                && u128::from(good.abs_diff(bad)) <= self.max_concession(good) / 2;
+            return passing.noise > 0.0
+                && (is_next_to_doubt || -passing.excess <= CLOSE_ENOUGH * passing.noise);
         }
         self.oracle.reading(bad).is_some_and(|failing| {
             let noise = passing.noise.max(failing.noise);
@@ -413,6 +417,9 @@ impl<O: Oracle> Search<'_, O> {
         let mut distance = u128::from(value.abs_diff(boundary.bad)).max(self.tolerance(value));
         loop {
             self.test(&[value], Goal::Prove)?;
+            // The failed proof has measured the noise better than the search did.
+            let predicted = self.provable_value(Boundary { good: value, ..boundary }).unwrap_or(value);
+            distance = distance.max(value.abs_diff(predicted).into());
             let next = self.step_within(value, -boundary.direction(), distance);
             let is_at_end_of_range = next == value;
             if self.verdicts.passed(value) || is_at_end_of_range {
