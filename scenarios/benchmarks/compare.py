@@ -69,7 +69,9 @@ class Measurement:
 Row = tuple[str, list[float]]
 
 
-def measure(binary: Path, *arguments: object, exit_code: int | None = 0, max_cpu_seconds: int | None = None) -> Measurement:
+def measure(
+    binary: Path, *arguments: object, exit_code: int | None = 0, max_cpu_seconds: int | None = None
+) -> Measurement:
     """Runs a command in an empty folder, and raises an error if it ends with another exit code than the given one."""
     command = [str(word) for word in (binary, *arguments)]
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile("w+") as output:
@@ -248,7 +250,8 @@ def main() -> None:
     for name in options.only or [name for name in BENCHMARKS if name not in OPTIONAL]:
         for label, values in BENCHMARKS[name](options):
             ratio = f"{values[0] / values[1]:7.2f}x" if len(values) == 2 and values[1] else ""
-            print(f"{label:44}" + "".join(f"{value:13,.{1 if value >= 10 else 2}f}" for value in values) + ratio, flush=True)
+            cells = "".join(f"{value:13,.{1 if value >= 10 else 2}f}" for value in values)
+            print(f"{label:44}{cells}{ratio}", flush=True)
 
 
 if __name__ == "__main__":

@@ -24,6 +24,9 @@ const MESSAGES_TO_REFUTE: f64 = 60_000.0;
 const MESSAGES_TO_PASS: f64 = 100_000.0;
 const MAX_MESSAGES: f64 = 400_000.0;
 
+/// A run with more messages than this is large: its trial has fewer than [`MAX_SEEDS`].
+pub const LARGE_RUN_MESSAGES: f64 = MAX_MESSAGES / MAX_SEEDS as f64;
+
 /// The purpose of a trial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {

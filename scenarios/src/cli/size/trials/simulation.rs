@@ -14,7 +14,7 @@ use crate::cli::size::runs::{Runner, out_of_time_failure};
 use crate::runner::campaign::tally::TargetResults;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, WorstCase};
-use crate::support::sizing::sequential::{Goal, MAX_SEEDS};
+use crate::support::sizing::sequential::{Goal, LARGE_RUN_MESSAGES, MAX_SEEDS};
 use crate::support::{CallError, Result};
 use groundhog_reports::{Exit, Failure};
 use std::ops::Range;
@@ -313,6 +313,10 @@ impl Oracle for Simulation<'_> {
 
     fn is_bound_by_other_limit(&self) -> bool {
         other_limit::find(self.experiment.varied.path(), &self.measurements.checks, &self.search).is_some()
+    }
+
+    fn has_large_runs(&self, value: i64) -> bool {
+        self.search.last_trial(value).is_some_and(|trial| trial.metrics.messages > LARGE_RUN_MESSAGES)
     }
 
     fn must_hurry(&self) -> bool {

@@ -76,6 +76,11 @@ pub trait Oracle {
         false
     }
 
+    /// Whether the runs of `value` are so large that another proof is not worth a small gain.
+    fn has_large_runs(&self, _value: i64) -> bool {
+        false
+    }
+
     /// Whether time is so short that the search should confirm what it has.
     fn must_hurry(&self) -> bool {
         false
@@ -305,7 +310,8 @@ impl<O: Oracle> Search<'_, O> {
         }
         if self.goal() == Goal::Prove {
             // Next to a value that is unsure, another proof would probably end unsure too.
-            let is_next_to_doubt = !self.oracle.fails_clearly(bad)
+            let is_next_to_doubt = self.oracle.has_large_runs(good)
+                && !self.oracle.fails_clearly(bad)
                 && u128::from(good.abs_diff(bad)) <= self.max_concession(good) / 2;
             return passing.noise > 0.0
                 && (is_next_to_doubt || -passing.excess <= CLOSE_ENOUGH * passing.noise);
