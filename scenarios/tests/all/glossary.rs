@@ -141,20 +141,24 @@ fn every_word_of_real_outputs_is_explained() {
     }
     words.extend(golden::QUICK_RUNS.iter().flat_map(|run| summary_terms(&run.summary)));
 
-    // Terminal output: passing runs, a failure, runs that end early, and a sweep.
+    // Terminal output: passing runs, a small failure that is shrunk, a large one, runs that end early, and a
+    // sweep.
+    let failing = ["run", "crash-mid-batch", "--seed", "0", "--bug", "early-release"];
     for arguments in [
         &["run", "mail-flood", "-v"][..],
         &["run", "crash-mid-batch", "--seeds", "4", "-v", "--swarm"],
-        &["run", "crash-mid-batch", "--seed", "0", "--bug", "early-release"],
+        &[&failing[..], &["--set", "nodes=8", "--set", "load.bursts=40", "--set", "crypto=keyed-hash"]]
+            .concat(),
+        &[&failing[..], &["--no-shrink"]].concat(),
         &["run", "crash-mid-batch", "--seed", "0", "--max-polls", "50"],
         &["run", "crash-mid-batch", "--seed", "0", "--watchdog", "1ms"],
-        &["sweep", "group-commit", "--depth", "0"],
+        &["sweep", "group-commit", "--depth", "0", "--until", "0.001"],
     ] {
         let printed = stdout(&run(arguments));
         words.extend(labels(&printed).chain(headings_and_early_ends(&printed)));
     }
 
-    // The events of the failing run above. The text of a `step` event starts with the step's name.
+    // The events of the large failure. The text of a `step` event starts with the step's name.
     let replayed = stdout(&run(&["replay", "out/crash-mid-batch-0/plan.json", "--all", "--json"]));
     for event in replayed.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON")) {
         // The last line is about the whole run.

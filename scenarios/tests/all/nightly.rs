@@ -67,18 +67,30 @@ fn nightly_until(
 #[test]
 fn an_injected_bug_is_found_and_shrunk_but_not_offered_for_the_corpus() {
     let folder = tempfile::tempdir().expect("a folder");
+    let options = [SMALL_SCENARIO, "--bug", "no-registry", "--seeds", "2"];
+    assert_bug_was_shrunk(folder.path(), &groundhog_in(folder.path(), &[NIGHTLY, &options].concat()));
+}
+
+#[test]
+#[ignore = "exhaustive: runs seeds for 20 s until the first shrinking pass"]
+fn exhaustive_a_run_with_a_time_limit_shrinks_a_failure_long_before_its_end() {
+    let folder = tempfile::tempdir().expect("a folder");
     let options = [SMALL_SCENARIO, "--bug", "no-registry", "--random-runs", "0"];
     let output = nightly_until(folder.path(), "out/nightly", &options, |summary| {
         summary["failures"][0]["details"]["smallest_case"].is_string()
     });
-    assert_verdict(folder.path(), &output, exit::FAILED, "FAILED");
-    let text = stdout(&output);
+    assert_bug_was_shrunk(folder.path(), &output);
+}
+
+fn assert_bug_was_shrunk(folder: &Path, output: &Output) {
+    assert_verdict(folder, output, exit::FAILED, "FAILED");
+    let text = stdout(output);
     assert!(text.contains("\n  minimal case    "), "{text}");
     assert!(text.contains("\nreport   out/nightly/report.html\n"), "{text}");
     assert!(!text.contains("corpus add"), "an injected bug must not be offered for the corpus: {text}");
     let line = repeat_command(&text);
     assert!(line.contains(" replay out/nightly/"), "{line}");
-    let again = run_in_shell_at(folder.path(), line);
+    let again = run_in_shell_at(folder, line);
     assert_eq!(again.status.code(), Some(exit::FAILED), "{line}: {}", stderr(&again));
 }
 
