@@ -5,8 +5,7 @@
 //! [`Diagnosis::lost`].
 //!
 //! A [`Loss`] is one kind of change to one file that did not survive. It is *mapped* if the change went
-//! through a memory mapping that is never flushed. It is *unavoidable* if no program could have prevented it,
-//! as with a restored backup.
+//! through a memory mapping that is never flushed.
 //!
 //! Many violations are a repeated action, such as accepting a message twice. Of the two requests to the
 //! external program that performed it, the earlier one is the *first request*. A lost write of that request

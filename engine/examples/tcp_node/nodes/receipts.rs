@@ -1,8 +1,7 @@
 //! The receipts example: the server acknowledges each message at once, although its handler is very slow.
 //!
-//! The two devices first perform an *introduction*. The client sends an *opening*, an invitation with a
-//! one-time number, and the server replies with a signed document that contains this number. The client
-//! checks the reply and then sends its texts as ordinary messages.
+//! The two devices first perform an introduction, in which the client invites the server. The client then
+//! sends its texts as ordinary messages.
 //!
 //! Both sides are a [`Node`]: the receipts engine, and a [`TcpDevice`] through which it sends and handles
 //! messages.

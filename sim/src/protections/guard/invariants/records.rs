@@ -1,10 +1,7 @@
 //! The records of a guard's store, and what faults did to them.
 //!
 //! The invariants use [`GuardRecord`] to decide whether a fault excuses a violation, and to explain those
-//! that remain.
-//!
-//! An effect is *unavoidable* if even a correct guard loses data to it, as with a lying flush or a restored
-//! backup. Only such an effect excuses a violation. A power failure or a reported disk error does not.
+//! that remain. Only an unavoidable effect excuses one.
 
 use crate::accounts::account;
 use crate::invariants::{Effect, EffectKind, FileId, RecordImage, View};

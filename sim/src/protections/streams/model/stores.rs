@@ -5,9 +5,8 @@
 //! models therefore ignore changes to the disk until the next open. Then they reload the records that a fault
 //! has touched from what that open really read, which the [`View`] provides as the image of each file.
 //!
-//! A record that cannot be restored is bad. An invariant may excuse it if an [`Effect`] explains it: a change
-//! that a fault made to its file. Only an *unavoidable* effect counts, which is one that makes even a correct
-//! program lose data. A power failure or a reported disk error is avoidable.
+//! A record that cannot be restored is bad. An invariant may excuse it if an unavoidable [`Effect`]
+//! explains it.
 
 use super::prelude::*;
 use crate::invariants::{Effect, EffectKind, FileId, LoadedRecord};

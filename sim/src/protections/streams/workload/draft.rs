@@ -1,11 +1,5 @@
 //! Generates the streams-specific parts of a plan. [`generate`] is the entry point, and a [`Draft`] is the
 //! plan under construction.
-//!
-//! Each generator samples from its own `Dice`, a random stream that is derived from the seed and a purpose
-//! string. Omitting one generator therefore does not change what the others sample.
-//!
-//! The *fault period* is the start of the run, up to `chaos_us`. *Steady traffic* is the constant load of the
-//! `[traffic]` section, at which bursts and faults can be aimed.
 
 use self::prelude::*;
 use super::lost_mail::LostMail;

@@ -1,8 +1,8 @@
 //! Generates honest traffic: bursts, key rotations, and the bursts that must arrive after all faults have
 //! ended.
 //!
-//! Most bursts run between a *hub* and one of its neighbours, its *spokes*. They start in *waves*, so that
-//! the hub commits many streams in one batch.
+//! Most bursts run between a hub and one of its spokes. They start in *waves*, so that the hub commits many
+//! streams in one batch.
 //!
 //! If the scenario also has steady traffic, then each burst's start time, and possibly its sender, are chosen
 //! in advance. `dice.aim` holds them.
