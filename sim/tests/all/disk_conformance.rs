@@ -5,16 +5,18 @@
 //! directory. Engines do none of these.
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use groundhog_engine::host::disk::{
     DiskAnswer, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle, FileRequest, OpenOptions,
 };
+use groundhog_engine::host::Machine;
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::host::native::NativeMachine;
-use groundhog_engine::host::{Host, Machine};
 use groundhog_sim::plan::DiskProfile;
 use groundhog_sim::world::disk::{Disk, DiskConfig};
 use proptest::prelude::*;
 use std::sync::Arc;
+use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 /// Paths chosen to conflict: files, a directory, and names below a directory, a missing directory and a file.
@@ -60,9 +62,9 @@ enum Operation {
 }
 
 /// Generates a request of the file API. Its handle is a placeholder, which [`with_handle`] replaces.
-fn file_request(paths: &'static [&'static str]) -> impl Strategy<Value = FileRequest> {
+fn file_request() -> impl Strategy<Value = FileRequest> {
     let file = FileHandle(0);
-    let open = (prop::sample::select(paths), any::<[bool; 4]>()).prop_map(
+    let open = (prop::sample::select(&PATHS[..]), any::<[bool; 4]>()).prop_map(
         |(path, [create, new, truncate, dsync])| {
             let options = OpenOptions::new().create(create).create_new(new).truncate(truncate).dsync(dsync);
             FileRequest::OpenWith { path: DiskPath::new(path), options }
@@ -106,16 +108,6 @@ fn with_handle(request: &FileRequest, handle: FileHandle) -> FileRequest {
     request
 }
 
-/// Runs requests on a host and returns every answer. Both machines number their handles from 1.
-async fn run_requests(host: Host, requests: &[(u64, FileRequest)]) -> Vec<Result<DiskAnswer, DiskErrorKind>> {
-    let mut answers = Vec::new();
-    for (handle, request) in requests {
-        let answer = host.file_operation(with_handle(request, FileHandle(*handle))).await;
-        answers.push(answer.map_err(|error| error.kind));
-    }
-    answers
-}
-
 /// Generates any operation. Offsets and lengths favour 0 and the sector size of 512 bytes.
 fn operation() -> impl Strategy<Value = Operation> {
     let path = 0..PATHS.len();
@@ -138,16 +130,55 @@ fn operation() -> impl Strategy<Value = Operation> {
         3 => path.clone().prop_map(Operation::List),
         1 => path.clone().prop_map(Operation::FlushDirectory),
         2 => path.prop_map(Operation::Lock),
-        30 => (file.clone(), file_request(&PATHS)).prop_map(|(file, request)| Operation::File { file, request }),
+        30 => (file.clone(), file_request()).prop_map(|(file, request)| Operation::File { file, request }),
         1 => file.prop_map(Operation::Unlock),
     ]
+}
+
+/// A disk that imitates the real one.
+enum Imitation {
+    Simulated(Box<Disk>),
+    InMemory(Arc<MemoryMachine>),
+}
+
+type Answer = Result<DiskAnswer, DiskErrorKind>;
+
+impl Imitation {
+    fn simulated(profile: DiskProfile) -> Self {
+        let config = DiskConfig { profile, capacity_bytes: None, directories: Vec::new(), tag: |_| None };
+        Self::Simulated(Box::new(Disk::new(config)))
+    }
+
+    fn apply(&mut self, request: DiskRequest) -> Answer {
+        let answer = match self {
+            Self::Simulated(disk) => disk.apply(&request, None),
+            Self::InMemory(machine) => machine.disk(request).now_or_never().expect("it never waits"),
+        };
+        answer.map_err(|error| error.kind)
+    }
+
+    fn apply_file(&mut self, request: FileRequest) -> Answer {
+        let answer = match self {
+            Self::Simulated(disk) => disk.apply_file(&request, None),
+            Self::InMemory(machine) => machine.file_operation(request).now_or_never().expect("it never waits"),
+        };
+        answer.map_err(|error| error.kind)
+    }
+
+    fn close(&mut self, file: FileHandle) {
+        match self {
+            Self::Simulated(disk) => disk.close(file),
+            Self::InMemory(machine) => machine.close(file),
+        }
+    }
 }
 
 /// A real and a simulated disk, and the handles opened on each.
 struct DiskPair {
     runtime: Runtime,
+    base: TempDir,
     real: Arc<NativeMachine>,
-    simulated: Disk,
+    simulated: Imitation,
     files: Vec<HandlePair>,
     locks: Vec<HandlePair>,
 }
@@ -156,7 +187,7 @@ struct DiskPair {
 type HandlePair = (FileHandle, FileHandle);
 
 /// The real answer and the simulated answer to the same request.
-type Answers = (Result<DiskAnswer, DiskErrorKind>, Result<DiskAnswer, DiskErrorKind>);
+type Answers = (Answer, Answer);
 
 #[derive(Clone, Copy)]
 enum HandleKind {
@@ -165,11 +196,21 @@ enum HandleKind {
 }
 
 impl DiskPair {
-    fn new(base: &std::path::Path, profile: DiskProfile) -> Self {
+    fn new(simulated: Imitation) -> Self {
+        let base = tempfile::tempdir().expect("a temporary directory");
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
-        let real = runtime.block_on(async { NativeMachine::new(base).expect("a machine") });
-        let config = DiskConfig { profile, capacity_bytes: None, directories: Vec::new(), tag: |_| None };
-        Self { runtime, real, simulated: Disk::new(config), files: Vec::new(), locks: Vec::new() }
+        let real = runtime.block_on(async { NativeMachine::new(base.path()).expect("a machine") });
+        Self { runtime, base, real, simulated, files: Vec::new(), locks: Vec::new() }
+    }
+
+    /// Compares the answer to each operation, and finally all files.
+    fn compare(mut self, operations: &[Operation]) -> Result<(), TestCaseError> {
+        for (index, operation) in operations.iter().enumerate() {
+            if let Some((real, simulated)) = self.apply(operation) {
+                prop_assert_eq!(real, simulated, "act {}: {:?}", index, operation);
+            }
+        }
+        self.compare_trees(&DiskPath::root())
     }
 
     /// The handles at an index, which wraps around. Returns invalid handles for `None`, or if no file was
@@ -183,8 +224,7 @@ impl DiskPair {
     fn send(&mut self, file: Option<usize>, request: impl Fn(FileHandle) -> DiskRequest) -> Answers {
         let (real, simulated) = self.handles(file);
         let real_answer = self.runtime.block_on(self.real.disk(request(real)));
-        let simulated_answer = self.simulated.apply(&request(simulated), None);
-        (real_answer.map_err(|error| error.kind), simulated_answer.map_err(|error| error.kind))
+        (real_answer.map_err(|error| error.kind), self.simulated.apply(request(simulated)))
     }
 
     /// Sends both disks the same request for one path.
@@ -192,19 +232,13 @@ impl DiskPair {
         self.send(None, |_| request(DiskPath::new(PATHS[index])))
     }
 
-    fn is_directory(&self, path: &DiskPath) -> bool {
-        let Some(parent) = path.parent() else { return true };
-        let mut names = self.simulated.visible_names(&parent);
-        names.any(|(name, kind)| name == path && kind == EntryKind::Directory)
-    }
-
     /// Whether the result differs between real file systems, and so must not be compared.
     fn is_unspecified(&self, operation: &Operation) -> bool {
-        let directory = |index: usize| self.is_directory(&DiskPath::new(PATHS[index]));
+        let real_path = |index: usize| self.base.path().join(PATHS[index]);
         match *operation {
-            Operation::Open(path) => directory(path),
-            Operation::Rename { from, to } => directory(from) || PATHS[to].is_empty(),
-            Operation::FlushDirectory(path) => self.simulated.visible(&DiskPath::new(PATHS[path])).is_some(),
+            Operation::Open(path) => real_path(path).is_dir(),
+            Operation::Rename { from, to } => real_path(from).is_dir() || PATHS[to].is_empty(),
+            Operation::FlushDirectory(path) => real_path(path).is_file(),
             _ => false,
         }
     }
@@ -243,8 +277,8 @@ impl DiskPair {
             Operation::File { file, ref request } => {
                 let (real, simulated) = self.handles(Some(file));
                 let real = self.runtime.block_on(self.real.file_operation(with_handle(request, real)));
-                let simulated = self.simulated.apply_file(&with_handle(request, simulated), None);
-                (real.map_err(|error| error.kind), simulated.map_err(|error| error.kind))
+                let simulated = self.simulated.apply_file(with_handle(request, simulated));
+                (real.map_err(|error| error.kind), simulated)
             }
             Operation::Close(file) => return self.close(self.files.get(file).copied()),
             Operation::Unlock(lock) => return self.close(self.locks.get(lock).copied()),
@@ -310,25 +344,13 @@ proptest! {
         ordered in any::<bool>(),
         operations in prop::collection::vec(operation(), 1..100),
     ) {
-        let base = tempfile::tempdir().expect("a temporary directory");
         let profile = if ordered { DiskProfile::Ordered } else { DiskProfile::Strict };
-        let mut disks = DiskPair::new(base.path(), profile);
-        for (index, operation) in operations.iter().enumerate() {
-            if let Some((real, simulated)) = disks.apply(operation) {
-                prop_assert_eq!(real, simulated, "act {}: {:?}", index, operation);
-            }
-        }
-        disks.compare_trees(&DiskPath::root())?;
+        DiskPair::new(Imitation::simulated(profile)).compare(&operations)?;
     }
 
     #[test]
-    fn the_in_memory_disk_answers_as_a_real_one(
-        requests in prop::collection::vec((1_u64..4, file_request(&["", "a", "b", "missing/z"])), 1..60),
-    ) {
-        let base = tempfile::tempdir().expect("a temporary directory");
-        let DiskPair { runtime, real, .. } = DiskPair::new(base.path(), DiskProfile::Strict);
-        let expected = runtime.block_on(run_requests(real.host(), &requests));
-        prop_assert_eq!(runtime.block_on(run_requests(MemoryMachine::new().host(), &requests)), expected);
+    fn the_in_memory_disk_answers_as_a_real_one(operations in prop::collection::vec(operation(), 1..100)) {
+        DiskPair::new(Imitation::InMemory(MemoryMachine::new())).compare(&operations)?;
     }
 }
 

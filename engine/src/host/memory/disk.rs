@@ -14,15 +14,20 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-/// The `dsync` flag of a handle that was opened without [`OpenOptions`].
-const NO_DSYNC: bool = false;
-
-/// An open file or a directory lock. Access modes are not enforced.
+/// An open file or a directory lock.
 struct OpenHandle {
     path: DiskPath,
     target: Inode,
+    access: Access,
     /// Whether each write is durable immediately (`O_DSYNC`).
     dsync: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Access {
+    Read,
+    Write,
+    ReadAndWrite,
 }
 
 type OperationResult = Result<DiskAnswer, DiskErrorKind>;
@@ -162,8 +167,15 @@ impl Disk {
         }
     }
 
-    /// Durably replaces a file, or removes it with `None`, bypassing injected failures.
+    /// Durably replaces a file, or removes it with `None`, bypassing injected failures. A new file also gets
+    /// its missing ancestors.
     pub fn put(&mut self, path: &DiskPath, content: Option<Bytes>) {
+        if content.is_some() {
+            let ancestors = std::iter::successors(path.parent(), DiskPath::parent);
+            for ancestor in ancestors.filter(|ancestor| *ancestor != DiskPath::root()) {
+                self.entries.entry(ancestor).or_insert(Inode::Directory);
+            }
+        }
         self.unflushed.remove(path);
         self.set_entry(path.clone(), content.map(Inode::file));
     }
@@ -191,16 +203,45 @@ impl Disk {
         *path == DiskPath::root() || matches!(self.entries.get(path), Some(Inode::Directory))
     }
 
-    /// Fails with `NotFound` unless `path` is a directory.
-    fn require_directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
-        if self.is_directory(path) { Ok(()) } else { Err(DiskErrorKind::NotFound) }
+    /// What `path` refers to, if anything. Fails with `NotFound` if its directory is missing, and with
+    /// `WrongKind` if an ancestor is a file.
+    fn look_up(&self, path: &DiskPath) -> Result<Option<&Inode>, DiskErrorKind> {
+        let Some(parent) = path.parent() else { return Ok(Some(&Inode::Directory)) };
+        self.require_directory(&parent)?;
+        Ok(self.entries.get(path))
     }
 
-    /// Opens a new handle to `target`, and returns it as the answer to a request.
-    fn open_handle(&mut self, path: DiskPath, target: Inode, dsync: bool) -> DiskAnswer {
+    /// Like [`Self::look_up`], but fails with `WrongKind` if `path` is a directory.
+    fn look_up_file(&self, path: &DiskPath) -> Result<Option<Inode>, DiskErrorKind> {
+        match self.look_up(path)? {
+            Some(Inode::Directory) => Err(DiskErrorKind::WrongKind),
+            file => Ok(file.cloned()),
+        }
+    }
+
+    fn require_file(&self, path: &DiskPath) -> Result<Inode, DiskErrorKind> {
+        self.look_up_file(path)?.ok_or(DiskErrorKind::NotFound)
+    }
+
+    fn require_directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
+        match self.look_up(path)? {
+            Some(Inode::Directory) => Ok(()),
+            Some(Inode::File(_)) => Err(DiskErrorKind::WrongKind),
+            None => Err(DiskErrorKind::NotFound),
+        }
+    }
+
+    /// Registers a new handle, and returns it as the answer to a request.
+    fn open_handle(&mut self, handle: OpenHandle) -> DiskAnswer {
         self.last_handle += 1;
-        self.handles.insert(self.last_handle, OpenHandle { path, target, dsync });
+        self.handles.insert(self.last_handle, handle);
         DiskAnswer::File(FileHandle(self.last_handle))
+    }
+
+    /// Fails unless the handle is open for `access`, with the error that the native disk reports.
+    fn require_access(&self, file: FileHandle, access: Access) -> Result<(), DiskErrorKind> {
+        let allowed = self.handles.get(&file.0).ok_or(DiskErrorKind::BadHandle)?.access;
+        if allowed == access || allowed == Access::ReadAndWrite { Ok(()) } else { Err(DiskErrorKind::Io) }
     }
 
     /// Calls `action` with the content of an open file.
@@ -216,31 +257,32 @@ impl Disk {
     }
 
     /// Opens a file, and first creates or truncates it if `options` ask for that.
-    fn open_with(&mut self, path: DiskPath, options: OpenOptions) -> OperationResult {
-        // `is_directory` covers the root, which exists but is not in `entries`.
-        if options.create_new && (self.entries.contains_key(&path) || self.is_directory(&path)) {
+    fn open_with(&mut self, path: DiskPath, options: OpenOptions, access: Access) -> OperationResult {
+        if options.create_new && self.look_up(&path)?.is_some() {
             return Err(DiskErrorKind::AlreadyExists);
         }
-        let file = match self.entries.get(&path) {
-            Some(file @ Inode::File(content)) => {
-                if options.truncate {
-                    locked(content).set_len(0)?;
-                }
-                file.clone()
-            }
-            _ if self.is_directory(&path) => return Err(DiskErrorKind::WrongKind),
-            _ if !options.may_create() => return Err(DiskErrorKind::NotFound),
-            _ => {
-                self.require_directory(&path.parent().expect("a file has a directory"))?;
+        let target = match self.look_up_file(&path)? {
+            Some(file) => file,
+            None if options.may_create() => {
                 let file = Inode::file(Bytes::new());
                 self.change_entry(path.clone(), Some(file.clone()));
                 file
             }
+            None => return Err(DiskErrorKind::NotFound),
         };
-        Ok(self.open_handle(path, file, options.dsync))
+        if options.truncate
+            && let Inode::File(content) = &target
+        {
+            locked(content).set_len(0)?;
+        }
+        Ok(self.open_handle(OpenHandle { path, target, access, dsync: options.dsync }))
     }
 
     fn write(&self, file: FileHandle, offset: u64, bytes: Bytes) -> Result<(), DiskErrorKind> {
+        // The native disk makes no system call for an empty write.
+        if !bytes.is_empty() {
+            self.require_access(file, Access::Write)?;
+        }
         let dsync = self.handles.get(&file.0).is_some_and(|handle| handle.dsync);
         self.with_content(file, |content| content.write(offset, bytes, dsync))?
     }
@@ -248,7 +290,7 @@ impl Disk {
     /// Executes a [`FileRequest`], ignoring injected failures.
     fn execute_file_request(&mut self, request: FileRequest) -> OperationResult {
         match request {
-            FileRequest::OpenWith { path, options } => self.open_with(path, options),
+            FileRequest::OpenWith { path, options } => self.open_with(path, options, Access::ReadAndWrite),
             FileRequest::Append { file, bytes } => {
                 let end = self.with_content(file, |content| content.len())?;
                 self.write(file, end, bytes)?;
@@ -256,9 +298,11 @@ impl Disk {
                 self.execute(DiskRequest::Length { file })
             }
             FileRequest::ReadAt { file, offset, length } => {
+                self.require_access(file, Access::Read)?;
                 self.with_content(file, |content| DiskAnswer::Bytes(content.read_at(offset, length)))
             }
             FileRequest::SetLen { file, length } => {
+                self.require_access(file, Access::Write)?;
                 self.with_content(file, |content| content.set_len(length))?.map(|()| DiskAnswer::Done)
             }
             FileRequest::FlushData { file } => self.execute(DiskRequest::Flush { file }),
@@ -269,14 +313,15 @@ impl Disk {
     fn execute(&mut self, request: DiskRequest) -> OperationResult {
         match request {
             DiskRequest::Create { path } => {
-                self.open_with(path, OpenOptions::new().create(true).truncate(true))
+                self.open_with(path, OpenOptions::new().create(true).truncate(true), Access::Write)
             }
-            DiskRequest::Open { path } => self.open_existing(path),
+            DiskRequest::Open { path } => self.open_with(path, OpenOptions::new(), Access::Read),
             DiskRequest::Write { file, offset, bytes } => {
                 self.write(file, offset, bytes).map(|()| DiskAnswer::Done)
             }
             DiskRequest::Flush { file } => self.with_content(file, Content::flush).map(|()| DiskAnswer::Done),
             DiskRequest::Read { file } => {
+                self.require_access(file, Access::Read)?;
                 self.with_content(file, |content| DiskAnswer::Bytes(content.cached.clone()))
             }
             DiskRequest::Length { file } => {
@@ -292,30 +337,26 @@ impl Disk {
         }
     }
 
-    fn open_existing(&mut self, path: DiskPath) -> OperationResult {
-        match self.entries.get(&path).cloned() {
-            Some(file @ Inode::File(_)) => Ok(self.open_handle(path, file, NO_DSYNC)),
-            _ => Err(DiskErrorKind::NotFound),
-        }
-    }
-
+    /// Renames a file. Directories cannot be renamed.
     fn rename(&mut self, from: DiskPath, to: DiskPath) -> OperationResult {
-        let inode = self.entries.get(&from).cloned().ok_or(DiskErrorKind::NotFound)?;
+        // Errors about either directory take precedence over a missing source.
+        self.look_up(&from)?;
+        self.look_up(&to)?;
+        let file = self.require_file(&from)?;
+        self.look_up_file(&to)?;
         self.change_entry(from, None);
-        self.change_entry(to, Some(inode));
+        self.change_entry(to, Some(file));
         Ok(DiskAnswer::Done)
     }
 
     fn remove(&mut self, path: DiskPath) -> OperationResult {
-        if !self.entries.contains_key(&path) {
-            return Err(DiskErrorKind::NotFound);
-        }
+        self.require_file(&path)?;
         self.change_entry(path, None);
         Ok(DiskAnswer::Done)
     }
 
     fn create_directory(&mut self, path: DiskPath) -> OperationResult {
-        if path == DiskPath::root() || self.entries.contains_key(&path) {
+        if self.look_up(&path)?.is_some() {
             return Err(DiskErrorKind::AlreadyExists);
         }
         self.change_entry(path, Some(Inode::Directory));
@@ -339,7 +380,8 @@ impl Disk {
         if self.lock_holders.contains_key(&path) {
             return Err(DiskErrorKind::Locked);
         }
-        let answer = self.open_handle(path.clone(), Inode::Directory, NO_DSYNC);
+        let lock = OpenHandle { path: path.clone(), target: Inode::Directory, access: Access::Read, dsync: false };
+        let answer = self.open_handle(lock);
         self.lock_holders.insert(path, self.last_handle);
         Ok(answer)
     }
