@@ -5,9 +5,11 @@
 
 use super::signing::{Crypto, KeyPair, PublicKey, Purpose, Signature, Statement};
 use super::{Did, NetworkId};
+use crate::locked;
 use crate::units::WallMs;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
+use std::sync::{Arc, Mutex};
 
 /// How far apart two honest clocks may be, in milliseconds.
 pub const CLOCK_TOLERANCE_MS: u64 = 3_000;
@@ -129,13 +131,41 @@ impl Signer {
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct VerifiedDelegations {
+    /// Locked only to look up and to insert, so that threads verify signatures in parallel.
+    cache: Arc<Mutex<Cache>>,
+}
+
+#[derive(Debug, Default)]
+struct Cache {
     /// Each verified delegation, with its delegator's DID.
     known: IndexMap<Delegation, Did, FxBuildHasher>,
     /// The index in `known` of the next entry to evict.
     next_eviction: usize,
 }
 
+impl Cache {
+    fn insert(&mut self, delegation: Delegation, delegator: Did) {
+        // Another thread may have verified the same delegation meanwhile.
+        if self.known.contains_key(&delegation) {
+            return;
+        }
+        if self.known.len() == VERIFIED_DELEGATIONS_MAX {
+            // `swap_remove_index` moves the newest entry into the freed index. Advance past it, or it would
+            // be the next to be evicted.
+            self.known.swap_remove_index(self.next_eviction);
+            self.next_eviction = (self.next_eviction + 1) % VERIFIED_DELEGATIONS_MAX;
+        }
+        self.known.insert(delegation, delegator);
+        assert!(self.known.len() <= VERIFIED_DELEGATIONS_MAX);
+    }
+}
+
 impl VerifiedDelegations {
+    /// Another handle to the same cache.
+    pub(crate) fn share(&self) -> Self {
+        Self { cache: Arc::clone(&self.cache) }
+    }
+
     /// Checks a delegation at `now`. The validity period is always checked, and the signature only on a cache
     /// miss.
     ///
@@ -154,28 +184,21 @@ impl VerifiedDelegations {
         if let Err(error) = delegation.covers(now) {
             return (false, Err(error));
         }
-        if let Some(delegator) = self.known.get(delegation) {
+        if let Some(delegator) = locked(&self.cache).known.get(delegation) {
             return (false, Ok(*delegator));
         }
         if !delegation.is_signed(network_id, crypto) {
             return (true, Err(DelegationError::BadSignature));
         }
         let delegator = delegation.delegator.did();
-        if self.known.len() == VERIFIED_DELEGATIONS_MAX {
-            // `swap_remove_index` moves the newest entry into the freed index. Advance past it, or it would
-            // be the next to be evicted.
-            self.known.swap_remove_index(self.next_eviction);
-            self.next_eviction = (self.next_eviction + 1) % VERIFIED_DELEGATIONS_MAX;
-        }
-        self.known.insert(*delegation, delegator);
-        assert!(self.known.len() <= VERIFIED_DELEGATIONS_MAX);
+        locked(&self.cache).insert(*delegation, delegator);
         (true, Ok(delegator))
     }
 
     /// The number of cached delegations.
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
-        self.known.len()
+        locked(&self.cache).known.len()
     }
 }
 
@@ -238,6 +261,15 @@ mod tests {
         let verdict = cache.check(&forged, WallMs(1), NETWORK, Crypto::KeyedHash);
         assert_eq!(verdict, (true, Err(DelegationError::BadSignature)));
         assert_eq!(cache.len(), 1);
+    }
+
+    #[test]
+    fn handles_share_one_cache() {
+        let delegation = delegation_valid_between(WallMs(0), WallMs(100));
+        let cache = VerifiedDelegations::default();
+        let is_cache_miss = || cache.share().check(&delegation, WallMs(1), NETWORK, Crypto::KeyedHash).0;
+        assert!(is_cache_miss());
+        assert!(!is_cache_miss());
     }
 
     #[test]

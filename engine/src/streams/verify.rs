@@ -134,6 +134,11 @@ impl Verifier {
         Self { network_id, crypto, bugs, delegations: VerifiedDelegations::default(), work: Work::default() }
     }
 
+    /// Another verifier with the same cache and its own count of work. The two can run in parallel.
+    pub(super) fn share(&self) -> Self {
+        Self { delegations: self.delegations.share(), work: Work::default(), ..*self }
+    }
+
     /// Verifies both proofs of `payload` at time `now`. The cheap checks run first.
     ///
     /// # Errors

@@ -38,7 +38,8 @@ impl Node {
     /// Processes frames from `peer` until the transport closes and every frame has been released.
     ///
     /// Messages are admitted and dispatched in arrival order. Run one lane per peer and traffic class, so
-    /// that a slow handler delays only its own class.
+    /// that a slow handler delays only its own class. A lane verifies and dispatches within one task, so it
+    /// uses one core. Lanes in separate tasks run in parallel.
     ///
     /// Dropping the future loses the messages that are admitted but not yet dispatched, as a crash does.
     /// Their tags are dropped without being released.
@@ -201,6 +202,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             reassembly: &reassembly,
         };
         self.application.observe(tag, step);
+        // Opening a complete message takes time in proportion to its length, so other lanes must not wait.
+        drop(reassembly);
         match result? {
             Reassembled::Complete(bytes) => Ok(Some(envelope.open(bytes)?)),
             Reassembled::Waits | Reassembled::Duplicate | Reassembled::AlreadyComplete => Ok(None),

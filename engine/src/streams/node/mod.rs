@@ -31,7 +31,6 @@ use crate::bugs::Bug;
 use crate::host::Work;
 use crate::identity::Did;
 use crate::identity::delegation::Signer;
-use crate::locked;
 use crate::units::WallMs;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -42,7 +41,7 @@ pub struct Node {
     streams: Streams,
     /// Returns the account's current delegated key.
     signer: Box<dyn Fn() -> Arc<Signer> + Send + Sync>,
-    verifier: Mutex<Verifier>,
+    verifier: Verifier,
     /// Outgoing payloads that are longer than this are split into chunks. `None` splits nothing.
     chunk_bytes: Option<usize>,
     reassembly: Mutex<Reassembly>,
@@ -63,7 +62,7 @@ impl Node {
         Self {
             streams,
             signer: Box::new(signer),
-            verifier: Mutex::new(Verifier::new(network_id, crypto, bugs)),
+            verifier: Verifier::new(network_id, crypto, bugs),
             chunk_bytes: None,
             reassembly: Mutex::default(),
             untaken_mail: Mutex::default(),
@@ -96,15 +95,12 @@ impl Node {
         self.streams.config.bugs.has(bug)
     }
 
-    /// Runs `check` with the verifier locked. Then charges the host for `work` plus the verifier's work,
-    /// which lets a simulated host account for the processor time.
+    /// Runs `check`, in parallel with the checks of other tasks. Then charges the host for `work` plus the
+    /// verifier's work, which lets a simulated host account for the processor time.
     async fn with_verifier<T>(&self, mut work: Work, check: impl FnOnce(&mut Verifier) -> T) -> T {
-        let result = {
-            let mut verifier = locked(&self.verifier);
-            let result = check(&mut verifier);
-            add_work(&mut work, verifier.take_work());
-            result
-        };
+        let mut verifier = self.verifier.share();
+        let result = check(&mut verifier);
+        add_work(&mut work, verifier.take_work());
         self.streams.host.charge(work).await;
         result
     }
