@@ -6,10 +6,10 @@
 
 use bytes::Bytes;
 use futures_util::FutureExt;
+use groundhog_engine::host::Machine;
 use groundhog_engine::host::disk::{
     DiskAnswer, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle, FileRequest, OpenOptions,
 };
-use groundhog_engine::host::Machine;
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::host::native::NativeMachine;
 use groundhog_sim::plan::DiskProfile;
@@ -160,7 +160,9 @@ impl Imitation {
     fn apply_file(&mut self, request: FileRequest) -> Answer {
         let answer = match self {
             Self::Simulated(disk) => disk.apply_file(&request, None),
-            Self::InMemory(machine) => machine.file_operation(request).now_or_never().expect("it never waits"),
+            Self::InMemory(machine) => {
+                machine.file_operation(request).now_or_never().expect("it never waits")
+            }
         };
         answer.map_err(|error| error.kind)
     }

@@ -380,7 +380,8 @@ impl Disk {
         if self.lock_holders.contains_key(&path) {
             return Err(DiskErrorKind::Locked);
         }
-        let lock = OpenHandle { path: path.clone(), target: Inode::Directory, access: Access::Read, dsync: false };
+        let lock =
+            OpenHandle { path: path.clone(), target: Inode::Directory, access: Access::Read, dsync: false };
         let answer = self.open_handle(lock);
         self.lock_holders.insert(path, self.last_handle);
         Ok(answer)

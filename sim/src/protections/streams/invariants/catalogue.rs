@@ -214,7 +214,7 @@ invariants! {
     audited::Defaults, Mechanism, "streams/defaults",
         "The engine's default configuration and its fixed limits have their documented values.";
     cost::Cost, Mechanism, "commit/cost",
-        "A batch writes only changed records, each with one write and one flush, up to 32 at a time, and flushes the directory \
+        "A batch writes only changed records, each with one write and one flush, up to 32 at a time by default, and flushes the directory \
          once. It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \
          nothing. A call is refused as overloaded exactly when its batch has 65,536 entries. \
          On a healthy disk, a batch fails only if it exceeds the store's budget.";

@@ -11,6 +11,7 @@ use super::prelude::*;
 use crate::plan::DiskOperation;
 use crate::protections::streams::model::specified::{BATCH_LIMIT, CONCURRENT_FILES, MAX_RECORD_BYTES};
 use groundhog_engine::streams::events::{CustodyChange, Decision};
+use groundhog_engine::streams::window::Digest;
 
 /// The engine's reason for refusing a call because the gathering batch is full.
 const OVERLOADED: &str = "overloaded";
@@ -31,8 +32,23 @@ struct Gathering {
     /// When it got its first record.
     first_record_at: Option<SimTime>,
     records: FxHashSet<RecordName>,
-    /// The number of transitions, including those that wait only for the batch in flight.
+    /// The number of transitions that wait for it.
     transitions: u32,
+    /// An upper bound on the records that it takes over from failed batches.
+    repairs: usize,
+}
+
+impl Gathering {
+    /// Counts a transition. While there is nothing to write, a transition does not wait for this batch.
+    fn join(&mut self) {
+        if !self.records.is_empty() || self.repairs > 0 {
+            self.transitions += 1;
+        }
+    }
+
+    fn is_full(&self) -> bool {
+        self.transitions >= BATCH_LIMIT || self.records.len() + self.repairs >= BATCH_LIMIT as usize
+    }
 }
 
 /// The batches of one incarnation, and the disk operations that they may still use.
@@ -42,8 +58,8 @@ pub struct NodeCost {
     is_ready: bool,
     /// After a disk error, cleaning up and repairing markers may create, rename and remove more files.
     had_disk_error: bool,
-    /// Whether each record that this incarnation has written or removed exists now.
-    record_exists: FxHashMap<RecordName, bool>,
+    /// The records that are known to exist with their markers.
+    existing: FxHashSet<RecordName>,
     gathering: Gathering,
     /// The records of the batch in flight and of failed batches. After a failure, the next batch may write
     /// them again.
@@ -55,14 +71,17 @@ pub struct NodeCost {
     /// One more than the highest number of a completed disk operation. Operations are numbered as they start,
     /// so when a batch closes on an idle disk, this is the number of the batch's first operation.
     next_operation: u64,
-    /// Operations with a number below this must be creates. A batch writes its first `CONCURRENT_FILES` files
+    /// Operations with a number below this must be creates. A batch writes its first files
     /// concurrently, so it must start all their creates before any write.
     only_creates_below: u64,
     /// When the latest disk operation completed.
     last_disk_answer_at: SimTime,
-    /// Whether any batch of this boot may have reached its limit. From then on, the node may refuse calls as
-    /// overloaded.
-    was_full: bool,
+    /// When a full batch last stopped gathering.
+    full_until: Option<SimTime>,
+    /// The number of unanswered arrivals that found the gathering batch full, by digest.
+    arrived_while_full: FxHashMap<Digest, u32>,
+    /// When each unanswered reservation was requested. No event shows when it reaches the engine.
+    reserving_since: FxHashMap<MessageId, SimTime>,
     /// Checks that a batch fails without a disk error only if it may exceed the store's byte budget.
     budget_refusals: BudgetRefusals,
 }
@@ -77,6 +96,46 @@ impl NodeCost {
         self.gathering.records.insert(record);
     }
 
+    /// Ends the gathering batch, because it has closed or was rolled back.
+    fn take_gathering(&mut self, at: SimTime) -> Gathering {
+        if self.gathering.is_full() {
+            self.full_until = Some(at);
+        }
+        std::mem::take(&mut self.gathering)
+    }
+
+    /// Follows admissions and reservations, and checks that one which is refused as overloaded has met a full
+    /// batch.
+    fn check_call(&mut self, event: &Observed, findings: &mut Found) -> Result<(), String> {
+        let (is_overloaded, met_full_batch) = match *event {
+            Observed::Arrived { transaction, .. } if self.gathering.is_full() => {
+                *self.arrived_while_full.entry(transaction.digest).or_default() += 1;
+                return Ok(());
+            }
+            Observed::Answered { transaction, answer: Answer::Refused(OVERLOADED), .. } => {
+                let arrivals = self.arrived_while_full.entry(transaction.digest).or_default();
+                let met_full_batch = *arrivals > 0;
+                *arrivals = arrivals.saturating_sub(1);
+                (true, met_full_batch)
+            }
+            Observed::ReserveAnswered { message, refusal, .. } => {
+                let since = self.reserving_since.remove(&message).unwrap_or(SimTime(0));
+                let was_full_meanwhile = self.full_until.is_some_and(|until| until >= since);
+                (refusal == Some(OVERLOADED), was_full_meanwhile || self.gathering.is_full())
+            }
+            _ => return Ok(()),
+        };
+        if is_overloaded {
+            findings.checked();
+            if !met_full_batch {
+                return Err(format!(
+                    "refused a call as overloaded before its batch had {BATCH_LIMIT} entries"
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// Tracks the gathering batch, and checks that only a call that changes something writes a record.
     fn check_engine(&mut self, event: &EngineEvent, at: SimTime) -> Result<(), String> {
         match *event {
@@ -86,20 +145,17 @@ impl NodeCost {
                 self.gathering.records.insert(record_name_of(Table::Receiver, &stream));
             }
             EngineEvent::Transition { record, staged, decision, .. } => {
-                self.gathering.transitions += 1;
                 if staged.is_some() {
                     self.stage(record, at);
-                    if changes_nothing(decision) {
-                        return Err(format!("wrote a record for a call that changed nothing: {decision}"));
-                    }
+                }
+                self.gathering.join();
+                if staged.is_some() && changes_nothing(decision) {
+                    return Err(format!("wrote a record for a call that changed nothing: {decision}"));
                 }
             }
-            EngineEvent::LinkLocal { .. } => self.gathering.transitions += 1,
+            EngineEvent::LinkLocal { .. } => self.gathering.join(),
             _ => {}
         }
-        // The unsettled records count too, because the next batch may have to write them again.
-        let record_count = self.gathering.records.len() + self.unsettled.len();
-        self.was_full |= self.gathering.transitions >= BATCH_LIMIT || record_count >= BATCH_LIMIT as usize;
         Ok(())
     }
 
@@ -112,23 +168,19 @@ impl NodeCost {
         transitions: u32,
         now: &Now<'_>,
     ) -> Result<(), String> {
-        let mut gathering = std::mem::take(&mut self.gathering);
+        let mut gathering = self.take_gathering(now.at);
         let mut unchanged_record = None;
         let mut allowance = Allowance { directory_flushes: 1, ..Allowance::default() };
         for &(record, bytes) in records {
             if !gathering.records.remove(&record) && !self.unsettled.contains(&record) {
                 unchanged_record = Some(record);
             }
-            // A record that this boot has not changed yet exists if the boot restored it from the store.
-            let was_restored =
-                || now.store(node).is_some_and(|store| store.open.restored.contains_key(&record));
-            let will_exist = bytes.is_some();
-            let existed = self.record_exists.insert(record, will_exist).unwrap_or_else(was_restored);
-            if will_exist {
+            if bytes.is_some() {
                 // A new record also gets a marker.
-                allowance.creates += if existed { 1 } else { 2 };
+                allowance.creates += if self.existing.insert(record) { 2 } else { 1 };
                 allowance.writes += 1;
             } else {
+                self.existing.remove(&record);
                 // The record and its marker.
                 allowance.removes += 2;
             }
@@ -136,7 +188,7 @@ impl NodeCost {
         allowance.flushes = allowance.writes;
         allowance.renames = allowance.writes;
         // The batch must open its first files together, so it begins with one create for each of them.
-        self.only_creates_below = self.next_operation + allowance.writes.min(CONCURRENT_FILES);
+        self.only_creates_below = self.next_operation + allowance.writes.min(concurrent_files(&now.plan));
         self.allowance = allowance;
         self.unsettled.extend(records.iter().map(|(record, _)| *record));
 
@@ -196,7 +248,12 @@ impl NodeCost {
     ) -> Result<(), String> {
         match *event {
             Event::World(World::Booted { .. }) => *self = Self::default(),
-            Event::World(World::Ready { .. }) => self.is_ready = true,
+            Event::World(World::Ready { .. }) => {
+                self.is_ready = true;
+                self.existing
+                    .extend(now.store(node).into_iter().flat_map(|store| store.open.restored.keys()));
+            }
+            Event::World(World::Intended { message, .. }) => _ = self.reserving_since.insert(message, now.at),
             Event::World(World::DiskAnswered { number, operation, error, .. }) => {
                 self.next_operation = self.next_operation.max(number + 1);
                 self.last_disk_answer_at = now.at;
@@ -229,30 +286,29 @@ impl NodeCost {
                     }
                 }
                 CommitEvent::BatchFailed { .. } => {
-                    self.gathering = Gathering::default();
+                    self.take_gathering(now.at);
+                    self.gathering.repairs = self.unsettled.len();
                     self.has_flushed_directory = false;
                     // It is unknown which of these records and their markers exist. Treating them as new
                     // allows the next batch to create their markers.
-                    self.record_exists.extend(self.unsettled.iter().map(|record| (*record, false)));
+                    for record in &self.unsettled {
+                        self.existing.remove(record);
+                    }
                     self.budget_refusals.batch_failed(node, now)?;
                 }
                 _ => {}
             },
-            Event::Seen(
-                Observed::Answered { answer: Answer::Refused(OVERLOADED), .. }
-                | Observed::ReserveAnswered { refusal: Some(OVERLOADED), .. },
-            ) => {
-                findings.checked();
-                if !self.was_full {
-                    return Err(format!(
-                        "refused a call as overloaded before a batch had {BATCH_LIMIT} entries"
-                    ));
-                }
-            }
+            Event::Seen(ref event) => self.check_call(event, findings)?,
             _ => {}
         }
         Ok(())
     }
+}
+
+/// The number of files that the plan's machines let a batch write at once.
+fn concurrent_files(plan: &Plan) -> u64 {
+    let configured = plan.disk_model().and_then(|model| model.concurrent_files);
+    configured.map_or(CONCURRENT_FILES, |files| files.get() as u64)
 }
 
 const fn changes_nothing(decision: Decision) -> bool {
@@ -265,8 +321,8 @@ const fn changes_nothing(decision: Decision) -> bool {
 
 impl Monitor for Cost {
     reads!(
-        World { Booted Ready DiskAnswered }
-        Seen { Answered ReserveAnswered }
+        World { Booted Ready DiskAnswered Intended }
+        Seen { Arrived Answered ReserveAnswered }
         Engine { Transition LinkLocal Retired Custody }
         Commit { BatchClosed BatchDurable BatchFailed }
     );
@@ -274,7 +330,8 @@ impl Monitor for Cost {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let node = match *event {
             Event::World(World::Booted { node, .. } | World::Ready { node, .. }) => node,
-            Event::World(World::DiskAnswered { node, .. }) => node,
+            Event::World(World::DiskAnswered { node, .. } | World::Intended { node, .. }) => node,
+            Event::Seen(Observed::Arrived { node, .. }) => node,
             Event::Seen(Observed::Answered { node, .. } | Observed::ReserveAnswered { node, .. }) => node,
             Event::Engine { node, .. } => node,
             _ => return,
@@ -286,63 +343,5 @@ impl Monitor for Cost {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::protections::streams::invariants::fake::{
-        Ledger, RECEIVER, RETRANSMITTED, SENDER, first_admission, first_transaction, receiver_record,
-    };
-    use DiskOperation::{Create, Flush, FlushDirectory, Read, Rename, Write};
-
-    /// The violations of one batch with a new record, which starts after `delay_us` and performs
-    /// `operations`.
-    fn violations_of_batch(delay_us: u64, operations: &[DiskOperation]) -> Vec<String> {
-        let node = NodeId(RECEIVER);
-        let life = Life(0);
-        let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
-        ledger.event(&Event::World(World::Ready { node, life }));
-        // The admission gives batch 1 its first record, so the batch is due at once.
-        ledger.engine_reported(RECEIVER, first_admission());
-        // By default, each event advances the fake ledger's time, which would count as a delay.
-        ledger.stop_time();
-        ledger.wait_us(delay_us);
-        let records = &[(receiver_record(SENDER, RECEIVER), Some(100))];
-        ledger.engine_reported(
-            RECEIVER,
-            Report::Commit(CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records }),
-        );
-        for (number, &operation) in (0..).zip(operations) {
-            let answer =
-                World::DiskAnswered { node, life, number, operation, bytes: 0, error: None, injected: false };
-            ledger.event(&Event::World(answer));
-            if operation == FlushDirectory {
-                ledger.batch_durable(RECEIVER, BatchNumber(1));
-            }
-        }
-        ledger.finish()
-    }
-
-    #[test]
-    fn a_batch_may_not_use_more_operations_than_it_needs() {
-        // A new record's marker is created last, once the directory flush has made the record durable.
-        let needed = [Create, Write, Flush, Rename, FlushDirectory, Create];
-        assert_eq!(violations_of_batch(0, &needed), Vec::<String>::new());
-        for extra in [Create, Write, Flush, Rename, FlushDirectory, Read] {
-            let violations = violations_of_batch(0, &[&needed[..], &[extra]].concat());
-            assert!(violations.len() == 1 && violations[0].contains("did one more"), "{violations:?}");
-        }
-    }
-
-    #[test]
-    fn a_batch_may_not_wait_while_the_disk_is_idle() {
-        let delay_us = 1;
-        assert!(violations_of_batch(delay_us, &[])[0].contains("left its disk idle"));
-    }
-
-    #[test]
-    fn only_a_full_batch_justifies_an_overloaded_refusal() {
-        let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
-        // No batch has any entry yet. How the transaction arrived is irrelevant.
-        ledger.answered(RECEIVER, &first_transaction(), RETRANSMITTED, Answer::Refused(OVERLOADED));
-        assert_eq!(ledger.finish(), ["node 3 refused a call as overloaded before a batch had 65536 entries"]);
-    }
-}
+#[path = "cost_tests.rs"]
+mod tests;

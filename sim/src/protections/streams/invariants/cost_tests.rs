@@ -1,0 +1,73 @@
+//! Tests of `commit/cost`.
+
+use super::*;
+use crate::protections::streams::invariants::fake::{
+    Ledger, RECEIVER, RETRANSMITTED, SENDER, first_admission, first_transaction, receiver_record,
+};
+use DiskOperation::{Create, Flush, FlushDirectory, Read, Rename, Write};
+
+/// The violations of one batch with a new record, which starts after `delay_us` and performs
+/// `operations`.
+fn violations_of_batch(delay_us: u64, operations: &[DiskOperation]) -> Vec<String> {
+    let node = NodeId(RECEIVER);
+    let life = Life(0);
+    let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
+    ledger.event(&Event::World(World::Ready { node, life }));
+    // The admission gives batch 1 its first record, so the batch is due at once.
+    ledger.engine_reported(RECEIVER, first_admission());
+    // By default, each event advances the fake ledger's time, which would count as a delay.
+    ledger.stop_time();
+    ledger.wait_us(delay_us);
+    let records = &[(receiver_record(SENDER, RECEIVER), Some(100))];
+    ledger.engine_reported(
+        RECEIVER,
+        Report::Commit(CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records }),
+    );
+    for (number, &operation) in (0..).zip(operations) {
+        let answer =
+            World::DiskAnswered { node, life, number, operation, bytes: 0, error: None, injected: false };
+        ledger.event(&Event::World(answer));
+        if operation == FlushDirectory {
+            ledger.batch_durable(RECEIVER, BatchNumber(1));
+        }
+    }
+    ledger.finish()
+}
+
+#[test]
+fn a_batch_may_not_use_more_operations_than_it_needs() {
+    // A new record's marker is created last, once the directory flush has made the record durable.
+    let needed = [Create, Write, Flush, Rename, FlushDirectory, Create];
+    assert_eq!(violations_of_batch(0, &needed), Vec::<String>::new());
+    for extra in [Create, Write, Flush, Rename, FlushDirectory, Read] {
+        let violations = violations_of_batch(0, &[&needed[..], &[extra]].concat());
+        assert!(violations.len() == 1 && violations[0].contains("did one more"), "{violations:?}");
+    }
+}
+
+#[test]
+fn a_batch_may_not_wait_while_the_disk_is_idle() {
+    let delay_us = 1;
+    assert!(violations_of_batch(delay_us, &[])[0].contains("left its disk idle"));
+}
+
+#[test]
+fn only_a_call_that_met_a_full_batch_may_be_refused_as_overloaded() {
+    // How the transaction arrived is irrelevant.
+    let refuse = |ledger: &mut Ledger| {
+        ledger.answered(RECEIVER, &first_transaction(), RETRANSMITTED, Answer::Refused(OVERLOADED));
+    };
+    let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
+    ledger.stop_time();
+    for _ in 0..BATCH_LIMIT {
+        ledger.engine_reported(RECEIVER, first_admission());
+    }
+    ledger.arrived(RECEIVER, &first_transaction(), RETRANSMITTED);
+    ledger.batch_closed(RECEIVER, BatchNumber(1));
+    // The answer may come after the full batch has closed.
+    refuse(&mut ledger);
+    // The next call finds an empty batch.
+    ledger.arrived(RECEIVER, &first_transaction(), RETRANSMITTED);
+    refuse(&mut ledger);
+    assert_eq!(ledger.finish(), ["node 3 refused a call as overloaded before its batch had 65536 entries"]);
+}
