@@ -6,6 +6,7 @@
 
 use crate::support::scenario_file::{Setting, conflict};
 use groundhog_sim::plan::keys::TIME;
+use groundhog_sim::plan::generator::generate_within;
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 use groundhog_sim::protection::Vocabulary;
@@ -29,6 +30,10 @@ const MAX_ADDED_WORK: u64 = 1_500;
 /// The most faults of one kind that a setting may request. Generating a fault takes time even if the plan has
 /// no room for it, so the plan does not show that work.
 const MAX_REQUESTED_FAULTS: i64 = 400;
+
+/// The steps that generating a plan may take for each message of its budget. This stops a setting whose plan
+/// is far too large before that plan is complete.
+const GENERATION_STEPS_PER_MESSAGE: u64 = 64;
 
 /// Payload bytes that cost about as much as one more message.
 const BYTES_PER_MESSAGE: u64 = 8_192;
@@ -81,7 +86,7 @@ fn apply_steps(
         changed.draws.insert(key.path, Draw::Fixed(value));
         // The setting is in the list while it is tried, so that it is reported if the generator panics.
         settings.push(setting(key.path, key.format(value)));
-        let fits = conflict(&changed).is_none() && estimate_work(&generate(&changed, seed)) <= budget;
+        let fits = conflict(&changed).is_none() && is_within_budget(&changed, seed, budget);
         settings.pop();
         if !fits {
             break;
@@ -90,6 +95,11 @@ fn apply_steps(
         accepted = Some(setting(key.path, key.format(value)));
     }
     settings.extend(accepted);
+}
+
+fn is_within_budget(scenario: &Scenario, seed: u64, budget: u64) -> bool {
+    let max_steps = budget.saturating_mul(GENERATION_STEPS_PER_MESSAGE);
+    generate_within(scenario, seed, max_steps).is_some_and(|plan| estimate_work(&plan) <= budget)
 }
 
 /// Whether `key` is a number of faults. No flag marks such keys, but they all have a swarm `kind` and this

@@ -10,6 +10,7 @@
 //! In a scenario with steady traffic, each fault and burst is *aimed*: its time and target are chosen in
 //! advance, so that it affects the measured traffic, and are stored in its stream as `dice.aim`.
 
+use super::work_limit::WorkLimit;
 use crate::plan::crash_model::Trigger;
 use crate::plan::keys::TIME;
 use crate::plan::series::Steady;
@@ -75,6 +76,7 @@ pub struct Draft {
     /// The time at the end of the fault period that is reserved for the last crashed node to restart. It is
     /// set only with `time.fit_faults`, which lengthens the fault period so that no fault is cut short.
     pub(in crate::plan) restart_margin_us: Option<u64>,
+    pub(crate) work_limit: WorkLimit,
 }
 
 /// A node that many others talk to.
@@ -102,6 +104,7 @@ pub struct Span {
 impl Draft {
     /// The random stream for one purpose. `index` distinguishes streams of the same purpose.
     pub fn dice(&self, purpose: &str, index: u64) -> Dice {
+        self.work_limit.spend(1);
         Dice::new(self.seed, purpose, index)
     }
 
@@ -120,7 +123,9 @@ impl Draft {
     pub fn count(&self, key: &Key, purpose: &str) -> u64 {
         let sampled = self.roll(key, &mut self.dice(purpose, COUNT_STREAM_INDEX));
         let scaled_to_nodes = self.scale_to_nodes(key, sampled);
-        self.count_per_run(key, scaled_to_nodes)
+        let count = self.count_per_run(key, scaled_to_nodes);
+        self.work_limit.spend(count);
+        count
     }
 
     /// Returns `count` random streams for one purpose.

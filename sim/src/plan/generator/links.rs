@@ -113,6 +113,18 @@ impl Draft {
         }
     }
 
+    /// Like [`Self::link`] for each pair, but sorts the links only once.
+    #[cfg(feature = "streams")]
+    pub(crate) fn link_all(&mut self, pairs: impl IntoIterator<Item = (NodeId, NodeId)>) {
+        let mut ends: Vec<_> = pairs.into_iter().map(|(one, other)| sorted_ends(one, other)).collect();
+        ends.sort_unstable();
+        ends.dedup();
+        ends.retain(|&(a, b)| !self.are_linked(a, b));
+        let new_links: Vec<LinkPlan> = ends.into_iter().map(|ends| self.sample_link(ends)).collect();
+        self.links.extend(new_links);
+        self.links.sort_by_key(|link| (link.a, link.b));
+    }
+
     pub(crate) fn are_linked(&self, one: NodeId, other: NodeId) -> bool {
         self.links.binary_search_by_key(&sorted_ends(one, other), |link| (link.a, link.b)).is_ok()
     }

@@ -22,6 +22,7 @@ mod draft;
 pub mod links;
 pub mod machines;
 mod network;
+mod work_limit;
 
 pub use draft::{Draft, Hub, Span};
 
@@ -34,6 +35,7 @@ use super::{Action, Dice, Entry, Extensions, Fault, Plan, Scenario, When};
 use crate::plan::keys;
 use crate::units::ActionId;
 use std::sync::{Mutex, PoisonError};
+use work_limit::WorkLimit;
 
 impl Draft {
     /// Adds crashes, disk faults and link faults. They target existing links, traffic and hubs, so generate
@@ -62,6 +64,16 @@ pub fn generate_swarm(scenario: &Scenario, seed: u64) -> Plan {
     generate_with_levels(scenario, seed, |scenario| swarm::levels(scenario, seed))
 }
 
+/// Like [`generate`], but returns `None` as soon as that has taken more than `max_steps`. Each action or fault
+/// takes a few steps.
+///
+/// # Panics
+/// As [`generate`].
+#[doc(hidden)]
+pub fn generate_within(scenario: &Scenario, seed: u64, max_steps: u64) -> Option<Plan> {
+    WorkLimit::enforce(max_steps, |limit| generate_with_limit(scenario, seed, |_| Levels::default(), limit))
+}
+
 /// Generates a plan with the given swarm levels, which set each kind of fault to off, light or heavy.
 /// `levels` receives the scenario after the protection has adapted it to the seed.
 pub(crate) fn generate_with_levels(
@@ -69,11 +81,21 @@ pub(crate) fn generate_with_levels(
     seed: u64,
     levels: impl FnOnce(&Scenario) -> Levels,
 ) -> Plan {
+    generate_with_limit(scenario, seed, levels, WorkLimit::none())
+}
+
+fn generate_with_limit(
+    scenario: &Scenario,
+    seed: u64,
+    levels: impl FnOnce(&Scenario) -> Levels,
+    work_limit: WorkLimit,
+) -> Plan {
     assert!((2..=super::MAX_NODES as u32).contains(&scenario.nodes), "{} nodes", scenario.nodes);
     let protection = scenario.protection;
     // The protection may replace some keys for this seed.
     let adapted = protection.scenario(scenario, seed);
     let mut draft = empty_draft(adapted, seed, levels);
+    draft.work_limit = work_limit;
     draft.report_replaced_keys(scenario);
     // If `time.fit_faults` is set, lengthen the run for faults that would otherwise be cut short.
     draft.apply_fit_faults_key();
@@ -107,6 +129,7 @@ fn empty_draft(scenario: Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> 
         steady: None,
         server: None,
         restart_margin_us: None,
+        work_limit: WorkLimit::none(),
     }
 }
 

@@ -90,6 +90,7 @@ impl PlannedBurst {
 impl Draft<'_> {
     /// Adds an action. Its id is a placeholder until the plan is complete.
     pub fn add_action(&mut self, at_us: u64, node: NodeId, act: Act) {
+        self.work_limit.spend(1);
         if let Act::Send(_) = act {
             // Faults strike the nodes in `busy` more often than others.
             self.busy.push(node);

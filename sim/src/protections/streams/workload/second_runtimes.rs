@@ -27,25 +27,45 @@ const REPEAT_JITTER_US: u64 = 5_000;
 
 pub(crate) fn generate(draft: &mut Draft<'_>) {
     let count = draft.fault_count(&ADVERSARIES.second_runtimes, "second-runtimes");
-    for mut dice in draft.random_streams(count, "second-runtime") {
-        add_second_runtime(draft, &mut dice);
+    if count == 0 {
+        return;
     }
+    // Second runtimes copy only what was planned before the first of them. If they also copied each other's
+    // traffic, the plan would grow with the cube of their number.
+    let bursts = copyable_bursts(draft);
+    let is_rotation = |action: &&Action| matches!(action.act, Act::RotateDelegatee {});
+    let rotations: Vec<Action> = draft.typed_actions.iter().filter(is_rotation).cloned().collect();
+    let first_added_action = draft.typed_actions.len();
+    for index in 0..count {
+        let mut dice = draft.dice("second-runtime", index);
+        if let Err(remedy) = add_second_runtime(draft, &mut dice, &bursts, &rotations) {
+            draft.report_unused(&[ADVERSARIES.second_runtimes.path], remedy);
+            break;
+        }
+    }
+    let ends_of_burst = |action: &Action| match &action.act {
+        Act::Send(burst) => Some((action.node, burst.to)),
+        _ => None,
+    };
+    let pairs: Vec<_> = draft.typed_actions[first_added_action..].iter().filter_map(ends_of_burst).collect();
+    draft.link_all(pairs);
 }
 
-fn add_second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
+/// Adds a second runtime and its traffic, without links. An error is the remedy for the user.
+fn add_second_runtime(
+    draft: &mut Draft<'_>,
+    dice: &mut Dice,
+    bursts: &[PlannedBurst],
+    rotations: &[Action],
+) -> Result<(), &'static str> {
     // The first runtime is the sender of a random burst.
-    let bursts = copyable_bursts(draft);
-    let Some(PlannedBurst { from: first, burst: shared_burst, .. }) = dice.pick(&bursts).cloned() else {
-        let remedy = "it copies a direct sender; set load.bursts, without a ring";
-        return draft.report_unused(&[ADVERSARIES.second_runtimes.path], remedy);
-    };
-    let Some(second) = add_copy_of_node(draft, first) else {
-        return draft.report_unused(&[ADVERSARIES.second_runtimes.path], "lower nodes");
-    };
-    let runtimes = Runtimes::start_second(draft, dice, first, second);
-    runtimes.copy_key_rotations(draft);
-    runtimes.compete_on_stream(draft, dice, &shared_burst);
+    let shared = dice.pick(bursts).ok_or("it copies a direct sender; set load.bursts, without a ring")?;
+    let second = add_copy_of_node(draft, shared.from).ok_or("lower nodes")?;
+    let runtimes = Runtimes::start_second(draft, dice, shared.from, second);
+    runtimes.copy_key_rotations(draft, rotations);
+    runtimes.compete_on_stream(draft, dice, &shared.burst);
     runtimes.repeat_some_bursts(draft, dice, bursts);
+    Ok(())
 }
 
 /// The bursts that go over one link, use no namespace, and are not sent by an extra node. The ids of extra
@@ -92,14 +112,10 @@ impl Runtimes {
     }
 
     /// Rotates the second runtime's key whenever the first runtime rotates its own.
-    fn copy_key_rotations(&self, draft: &mut Draft<'_>) {
-        let is_rotation =
-            |action: &&Action| action.node == self.first && matches!(action.act, Act::RotateDelegatee {});
-        let rotations_us: Vec<u64> =
-            draft.typed_actions.iter().filter(is_rotation).map(|action| action.at_us).collect();
-        for at_us in rotations_us {
-            if self.overlap_us.contains(&at_us) {
-                draft.add_key_rotation(at_us, self.second);
+    fn copy_key_rotations(&self, draft: &mut Draft<'_>, rotations: &[Action]) {
+        for rotation in rotations {
+            if rotation.node == self.first && self.overlap_us.contains(&rotation.at_us) {
+                draft.add_key_rotation(rotation.at_us, self.second);
             }
         }
     }
@@ -107,7 +123,6 @@ impl Runtimes {
     /// Makes both runtimes send on the stream of `shared_burst` at about the same time, each beyond its
     /// lease.
     fn compete_on_stream(&self, draft: &mut Draft<'_>, dice: &mut Dice, shared_burst: &Burst) {
-        draft.link(self.second, shared_burst.to);
         let begin_us = self.overlap_us.start;
         let available_us = self.overlap_us.end.min(draft.chaos_us) - begin_us;
         // The delay gives the second engine time to open.
@@ -121,20 +136,18 @@ impl Runtimes {
     }
 
     /// Makes the second runtime also receive and send some of the first runtime's bursts.
-    fn repeat_some_bursts(&self, draft: &mut Draft<'_>, dice: &mut Dice, bursts: Vec<PlannedBurst>) {
+    fn repeat_some_bursts(&self, draft: &mut Draft<'_>, dice: &mut Dice, bursts: &[PlannedBurst]) {
         let &Self { first, second, .. } = self;
-        for PlannedBurst { at_us, from, burst } in bursts {
+        for &PlannedBurst { at_us, from, ref burst } in bursts {
             let at_us = at_us + dice.below(REPEAT_JITTER_US);
             if !self.overlap_us.contains(&at_us) {
                 continue;
             }
             if burst.to == first && dice.per_mille(ALSO_RECEIVED_PER_MILLE) {
-                draft.link(from, second);
                 draft.add_action(at_us, from, Act::Send(Burst { to: second, ..burst.clone() }));
             }
             if from == first && dice.per_mille(ALSO_SENT_PER_MILLE) {
-                draft.link(second, burst.to);
-                draft.add_action(at_us, second, Act::Send(burst));
+                draft.add_action(at_us, second, Act::Send(burst.clone()));
             }
         }
     }
