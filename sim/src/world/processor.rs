@@ -30,6 +30,13 @@ pub struct Processor {
     slowed_work: Vec<SlowedWork>,
 }
 
+/// The core that some work runs on, and when it ends. The default has always ended.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct PlacedWork {
+    pub core: usize,
+    pub ends_at: SimTime,
+}
+
 /// Work that may finish earlier once the slowdowns end.
 #[derive(Clone, Copy, Debug)]
 struct SlowedWork {
@@ -79,18 +86,33 @@ impl Processor {
     /// Queues work on the first core to become free, preferring the lowest index, and returns its completion
     /// time.
     pub fn occupy(&mut self, timer: SlotKey, now: SimTime, cost_ns: u64) -> SimTime {
+        self.occupy_after(PlacedWork::default(), timer, now, cost_ns).ends_at
+    }
+
+    /// Like [`Self::occupy`], but if `previous` has not ended, queues the work behind it on its core.
+    pub(super) fn occupy_after(
+        &mut self,
+        previous: PlacedWork,
+        timer: SlotKey,
+        now: SimTime,
+        cost_ns: u64,
+    ) -> PlacedWork {
         let factor = self.slowdown_factor();
-        let cores = self.busy_until.iter_mut().enumerate();
-        let (core, first_free) = cores.min_by_key(|(_, free)| **free).expect("a node has at least one core");
-        let starts_at = (*first_free).max(now);
+        let core = if previous.ends_at > now {
+            previous.core
+        } else {
+            let cores = 0..self.busy_until.len();
+            cores.min_by_key(|core| self.busy_until[*core]).expect("a node has at least one core")
+        };
+        let starts_at = self.busy_until[core].max(now);
         let ends_at = starts_at.plus_ns(cost_ns.saturating_mul(factor));
-        *first_free = ends_at;
+        self.busy_until[core] = ends_at;
         // At quiescence, `heal_all` reschedules slowed work and any work that may be queued behind it.
         if factor > 1 || !self.slowed_work.is_empty() {
             self.slowed_work.retain(|work| work.ends_at > now);
             self.slowed_work.push(SlowedWork { timer, core, cost_ns, starts_at, ends_at });
         }
-        ends_at
+        PlacedWork { core, ends_at }
     }
 
     /// Discards all work after a crash. Slowdowns remain active.
@@ -188,6 +210,15 @@ mod tests {
         assert_eq!(completion_time(&mut processor, now, verification_ns), SimTime(51_000));
         assert_eq!(completion_time(&mut processor, now, verification_ns), SimTime(101_000));
         assert_eq!(completion_time(&mut processor, SimTime(500_000), verification_ns), SimTime(550_000));
+    }
+
+    #[test]
+    fn the_work_of_one_task_is_serial_although_a_core_is_idle() {
+        let mut processor = Processor::new(2);
+        let timer = SlotKey::default();
+        let first = processor.occupy_after(PlacedWork::default(), timer, SimTime(0), 100);
+        assert_eq!(processor.occupy_after(first, timer, SimTime(10), 100).ends_at, SimTime(200));
+        assert_eq!(completion_time(&mut processor, SimTime(10), 100), SimTime(110));
     }
 
     #[test]

@@ -4,16 +4,17 @@
 use super::Shared;
 use super::machine::SimMachine;
 use super::panics::last_panic;
+use super::processor::PlacedWork;
 use super::ready_tasks::ReadyTasks;
 use crate::ledger::actor::{Actor, Task};
 use crate::outcome::LastPoll;
-use crate::units::{Life, NodeId};
+use crate::units::{Life, NodeId, SimTime};
 use futures_util::future::BoxFuture;
 use futures_util::task::AtomicWaker;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
 /// The state that an incarnation's tasks share with the world.
@@ -24,6 +25,9 @@ pub struct IncarnationState {
     /// The number of the next poll that triggers a fault, or `u64::MAX` for none.
     fault_poll: AtomicU64,
     engine_tasks: AtomicU64,
+    /// The fields of [`Self::latest_work`].
+    work_core: AtomicUsize,
+    work_ends_at: AtomicU64,
 }
 
 impl IncarnationState {
@@ -50,6 +54,17 @@ impl IncarnationState {
     /// The number of tasks that the engine has spawned and that have not finished.
     pub(super) fn engine_tasks(&self) -> u64 {
         self.engine_tasks.load(Ordering::Relaxed)
+    }
+
+    /// The latest processor work of the task that is being polled.
+    pub(super) fn latest_work(&self) -> PlacedWork {
+        let core = self.work_core.load(Ordering::Relaxed);
+        PlacedWork { core, ends_at: SimTime(self.work_ends_at.load(Ordering::Relaxed)) }
+    }
+
+    pub(super) fn set_latest_work(&self, work: PlacedWork) {
+        self.work_core.store(work.core, Ordering::Relaxed);
+        self.work_ends_at.store(work.ends_at.0, Ordering::Relaxed);
     }
 
     /// Sets the next poll that triggers a fault, or `u64::MAX` for none.
@@ -94,6 +109,7 @@ pub struct NodeTask {
     task_waker: Arc<TaskWaker>,
     /// `task_waker` as a [`Waker`], built once instead of for each poll.
     waker: Waker,
+    latest_work: PlacedWork,
 }
 
 impl NodeTask {
@@ -121,6 +137,7 @@ impl NodeTask {
             incarnation,
             task_waker,
             waker,
+            latest_work: PlacedWork::default(),
         }
     }
 
@@ -176,7 +193,9 @@ impl Future for NodeTask {
             let actor = Actor::Task { node: self.node, life: self.life, task: self.task };
             self.shared.with(|world| std::mem::replace(&mut world.actor, actor))
         });
+        self.incarnation.set_latest_work(self.latest_work);
         let poll = self.poll_future();
+        self.latest_work = self.incarnation.latest_work();
         if poll.is_ready() {
             self.future = None;
             if let Task::Engine(_) = self.task {

@@ -8,6 +8,7 @@
 
 use super::World;
 use super::completions::SlotKey;
+use super::processor::PlacedWork;
 use super::timeline::QueueEntry;
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::units::{MonotonicNs, WallMs};
@@ -78,7 +79,16 @@ impl World {
             return Some(key);
         }
         let state = &mut self.nodes[node.index()];
-        let ends_at = state.processor.occupy(key, self.timeline.now(), cost_ns);
+        // A real task runs on one core at a time, which matters if capacity is measured. Other runs let its
+        // work overlap, because the stored cases of releases depend on that timing.
+        let previous = if self.capacity.has_steady_traffic() {
+            state.incarnation.latest_work()
+        } else {
+            PlacedWork::default()
+        };
+        let work = state.processor.occupy_after(previous, key, self.timeline.now(), cost_ns);
+        state.incarnation.set_latest_work(work);
+        let ends_at = work.ends_at;
         // The work may queue for a core first. Only the time on the core counts for the capacity metrics.
         let slowed_ns = cost_ns.saturating_mul(state.processor.slowdown_factor());
         let starts_at = SimTime(ends_at.0.saturating_sub(slowed_ns));

@@ -75,6 +75,10 @@ impl CapacityMeter {
         Self { restarts: Restarts::default(), steady: steady.map(Box::new) }
     }
 
+    pub const fn has_steady_traffic(&self) -> bool {
+        self.steady.is_some()
+    }
+
     /// `clock_difference_ms` returns how far apart the wall clocks of two nodes are now.
     #[inline]
     pub fn event(
