@@ -2,11 +2,11 @@
 //! run.
 //!
 //! A message is checked if its sender, its destination and any relay are ready when it is sent. It may still
-//! be lost for a cause that is not a fault: a link that always loses some frames, a cancelled request, a
-//! refusal with a stated reason or, on a relayed route, a window that other transactions of its stream have
-//! advanced. `is_permitted` has the full list.
+//! be lost for a cause that is not a fault: a lossy link that dropped its frame, a cancelled request, a
+//! refusal with a stated reason, or later messages that overtook it. `is_permitted` has the full list.
 
 mod doomed_batches;
+mod overtaking;
 mod rejections;
 
 use super::excuses;
@@ -14,6 +14,7 @@ use super::prelude::*;
 use crate::protections::streams::model::deliveries::{DeliveryStatus, STILL_HELD};
 use crate::sorted::{SortedMap, SortedSet};
 use doomed_batches::DoomedBatches;
+use overtaking::Overtaking;
 use rejections::Rejection;
 
 /// The tolerated deviation for a valid message or delegation that a wrong clock made look expired or not yet
@@ -50,10 +51,18 @@ pub struct Delivered {
     reused_sequences: SortedMap<MessageId, &'static str>,
     /// The latest rejection of each message by verification or reassembly.
     rejections: SortedMap<MessageId, Rejection>,
+    overtaking: Overtaking,
+    /// The ends of the link that the latest frame was sent on. A link loses a frame as it is sent.
+    latest_link: (NodeId, NodeId),
+    /// Messages of which a lossy link has dropped a frame.
+    dropped_by_lossy_link: SortedSet<MessageId>,
 }
 
 impl Monitor for Delivered {
-    reads!(World { Quiesced Intended Booted DiskAnswered NotSent } Seen { Unverified Answered ReserveAnswered });
+    reads!(
+        World { Quiesced Intended Booted DiskAnswered NotSent FrameSent FrameLost }
+        Seen { Relayed Unverified Arrived Answered ReserveAnswered }
+    );
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         self.doomed_batches.observe(event, now);
@@ -61,7 +70,14 @@ impl Monitor for Delivered {
             self.settled_at = Some(now.at.plus_ns(settling_time_ns(&now.plan)));
         }
         let Some(settled_at) = self.settled_at else { return };
+        self.overtaking.observe(event, now);
         match event {
+            Event::World(World::FrameSent { from, to, .. }) => self.latest_link = (*from, *to),
+            Event::World(World::FrameLost {
+                message: Some(message), cause: LossCause::LINK_LOSS, ..
+            }) if is_lossy(self.latest_link, &now.plan) => {
+                self.dropped_by_lossy_link.insert(*message);
+            }
             Event::World(World::Intended { .. }) if now.at < settled_at => findings.skipped(),
             Event::World(World::Intended { message, node, to, lane }) => {
                 let relay = now.burst(*message).and_then(|(_, burst)| burst.via);
@@ -154,7 +170,18 @@ impl Delivered {
             findings.tolerated(deviation);
             return true;
         }
-        is_permitted(due, cause, &now.plan)
+        self.is_permitted(due.message, cause, &now.plan)
+    }
+
+    /// Whether the protection is allowed to lose the message for this cause.
+    fn is_permitted(&self, message: MessageId, cause: LossCause, plan: &Plan) -> bool {
+        match cause {
+            // The caller gave up, or the message was refused with a reason or for lack of room in its lane.
+            LossCause::CALLER_GONE | LossCause::REFUSED | LossCause::LANE_FULL => true,
+            LossCause::LINK_LOSS => self.dropped_by_lossy_link.contains(&message),
+            LossCause::VERDICT => self.overtaking.explains_refusal_of(message),
+            _ => is_limit_set(cause, plan),
+        }
     }
 }
 
@@ -165,26 +192,22 @@ fn settling_time_ns(plan: &Plan) -> u64 {
     SETTLING_NS.max(view_refresh_ns)
 }
 
-/// Whether the settings allow the protection to lose a message for this cause.
-fn is_permitted(due: &DueMessage, cause: LossCause, plan: &Plan) -> bool {
-    let (from, to, _) = due.ends;
-    let is_end = |node: NodeId| [from, to].contains(&node);
+/// Whether the link between two nodes loses frames without any fault.
+fn is_lossy((from, to): (NodeId, NodeId), plan: &Plan) -> bool {
+    let ends = (from.min(to), from.max(to));
+    match plan.links.iter().find(|link| (link.a, link.b) == ends) {
+        Some(link) => link.loss_per_mille > 0,
+        None => {
+            plan.ring.as_ref().is_some_and(|ring| ring.links.link(plan.seed, from, to).loss_per_mille > 0)
+        }
+    }
+}
+
+/// Whether a limit in the plan's settings can lose a message for this cause.
+fn is_limit_set(cause: LossCause, plan: &Plan) -> bool {
     match cause {
-        // The caller gave up, or the message was refused with a reason or for lack of room in its lane.
-        LossCause::CALLER_GONE | LossCause::REFUSED | LossCause::LANE_FULL => true,
         // A handler's bounded mailbox drops messages when it is full.
         LossCause::DROP_AFTER_ADMISSION => plan.config.links.mailbox_messages > 0,
-        // The message may have been relayed, so any lossy link of either end counts.
-        LossCause::LINK_LOSS => {
-            let mut links = plan.links.iter().filter(|link| is_end(link.a) || is_end(link.b));
-            let is_ring_lossy = plan.ring.as_ref().is_some_and(|ring| ring.links.loss_per_mille > 0);
-            is_ring_lossy || links.any(|link| link.loss_per_mille > 0)
-        }
-        // A relayed route does not keep a stream in order, so its window may move past a message.
-        LossCause::VERDICT => plan.actions.iter().any(|action| match &action.act {
-            Act::Send(burst) => (action.node, burst.to, burst.class) == due.ends && burst.is_relayed(),
-            _ => false,
-        }),
         // Greedy routing visits each member at most once, so a budget of one hop per other member is always
         // enough.
         LossCause::HOP_BUDGET => {
