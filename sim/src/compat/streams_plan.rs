@@ -11,6 +11,7 @@ use crate::plan::{Entry, FaultKind, Plan, PlanError};
 use crate::protections::streams::workload::fault::{ParsedFault, StoreEdit};
 use crate::protections::streams::workload::hostile::{HostileBurst, Hostility};
 use crate::protections::streams::workload::rewrites::Rewrite;
+use crate::protections::streams::workload::shutdowns::Shutdown;
 use crate::protections::streams::{self, Act, Action, Config, Flood, OwnFault, ParsedAct, StoreAct};
 use crate::sorted::SortedMap;
 use crate::units::{ActionId, FaultId};
@@ -84,6 +85,9 @@ impl From<HostileBurst> for Entry {
 
 impl ParsedFault {
     pub(crate) fn read(entry: &Entry) -> Result<Self, String> {
+        if Shutdown::is_kind_of(entry) {
+            return entry.read().map(Self::Shutdown).map_err(|error| error.to_string());
+        }
         let fault = entry.read_cached().map_err(|error| error.to_string())?;
         let options = entry.options().map_err(|error| format!("options: {error}"))?;
         let Some(FaultOptions { rewrite }) = options else {
@@ -118,6 +122,7 @@ impl ParsedFault {
 impl From<ParsedFault> for FaultKind {
     fn from(fault: ParsedFault) -> Self {
         match fault {
+            ParsedFault::Shutdown(shutdown) => Self::Own(Entry::of(&shutdown)),
             ParsedFault::StallHandler { node, class } => OwnFault::StallHandler { node, class }.into(),
             ParsedFault::Store { node, edit: StoreEdit::Act(act), stopped_us } => {
                 OwnFault::Store { node, act, stopped_us }.into()

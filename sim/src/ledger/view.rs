@@ -53,6 +53,10 @@ pub trait View {
     fn visible_records(&self, node: NodeId) -> Vec<(RecordName, bool)>;
     /// Markers that a reader sees without a record.
     fn visible_orphan_markers(&self, node: NodeId) -> Vec<RecordName>;
+    /// The names of the store's temporary files that a reader sees now.
+    fn visible_temporaries(&self, _node: NodeId) -> Vec<String> {
+        Vec::new()
+    }
     /// The current size of the store.
     fn store_use(&self, node: NodeId) -> StoreUse;
     /// The state that the node publishes with

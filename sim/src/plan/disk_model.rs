@@ -47,6 +47,9 @@ pub(crate) struct DiskModel {
     /// The number of record files that a store reads or writes at once, if not the engine's default.
     #[serde(skip_serializing_if = "is_default")]
     pub concurrent_files: Option<NonZeroUsize>,
+    /// The share of injected errors that are followed by another one, per 1,000.
+    #[serde(skip_serializing_if = "is_default")]
+    pub second_error_per_mille: u32,
 }
 
 /// When the pages of a failed flush leave the page cache.
@@ -82,6 +85,7 @@ impl DiskModel {
         ] {
             ensure_in_range(format_args!("disk model, {field}"), ns, 0, MAX_WAIT_NS)?;
         }
+        ensure_in_range("disk model, second_error_per_mille", self.second_error_per_mille.into(), 0, 1_000)?;
         self.flush.check("flush", latency.flush_ns)?;
         self.flush_directory.check("flush_directory", latency.flush_directory_ns)
     }

@@ -60,6 +60,12 @@ impl World {
         self.end_incarnation(crash_kind, down_us, self.survival(fault_index, node));
     }
 
+    /// Records that a fault holds up the node's work until it next crashes or exits.
+    #[cfg(feature = "streams")]
+    pub(crate) fn delay_until_crash(&mut self, node: NodeId) {
+        self.nodes[node.index()].fault_record.delays.start_operation();
+    }
+
     /// Sets the index of the fault that ends when the node next boots, replacing any earlier one.
     pub fn end_fault_at_boot(&mut self, node: NodeId, fault_index: Option<usize>) {
         self.nodes[node.index()].fault_ended_by_boot = fault_index;

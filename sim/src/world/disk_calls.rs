@@ -64,8 +64,8 @@ impl DiskCallMeta {
         }
     }
 
-    /// The error with which the operation fails if a stuck disk gives up on it.
-    fn error_after_hang(&self) -> DiskFault {
+    /// The fault that makes this operation fail with an input/output error.
+    pub(super) fn plain_error(&self) -> DiskFault {
         match self.queue_class() {
             DiskOperation::Flush => DiskFault::FailedFlush,
             DiskOperation::FlushDirectory => DiskFault::FailedDirectoryFlush { read_only: false },
@@ -96,6 +96,7 @@ impl World {
             return None;
         }
         self.apply_disk_faults(&mut call);
+        self.apply_second_error(&mut call);
         if call.struck_by.is_some() {
             // Invariants count the node as delayed by a fault until this operation ends.
             self.node(node).fault_record.delays.start_operation();
@@ -163,7 +164,7 @@ impl World {
         // Execute the operation, and record what it read and what its fault did.
         let answer = self.execute_recorded(key);
         let call = self.disk_calls.meta(key).expect("the slot is open");
-        let DiskCallMeta { life, number, abandoned, .. } = *call;
+        let DiskCallMeta { life, number, abandoned, struck_by, .. } = *call;
         let injected = call.effect.fault.is_some();
         let bytes = call.request.payload().map_or(0, |(_, bytes)| bytes.len());
         let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");
@@ -174,6 +175,12 @@ impl World {
             return;
         }
         self.record(&Event::DiskAnswered { node, life, number, operation, bytes, error, injected });
+        if injected
+            && error.is_some()
+            && let Some(fault) = struck_by
+        {
+            self.aim_second_error(node, life, number, fault);
+        }
         if abandoned {
             self.disk_calls.free(key);
         } else {
@@ -214,7 +221,7 @@ impl World {
             let Some(call) = self.disk_calls.meta(key) else { continue };
             call.effect.held_by_fault = None;
             if fails {
-                call.effect.fault = Some(call.error_after_hang().into());
+                call.effect.fault = Some(call.plain_error().into());
             }
             if self.node(node).clock.is_paused() {
                 // A paused machine gets the result when it resumes.

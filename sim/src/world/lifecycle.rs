@@ -9,6 +9,7 @@ use super::machine::SimMachine;
 use super::panics::Panic;
 use super::processor::Processor;
 use super::record::NodeRecord;
+use super::second_errors::SecondError;
 use super::survival::Survival;
 use super::tasks::IncarnationState;
 use super::timeline::QueueEntry;
@@ -69,6 +70,7 @@ pub struct NodeState {
     /// The number of engine tasks that the leak check allows. It starts as the number that existed when the
     /// node became ready, and grows by one for each task that calls a handler which will never return.
     pub(super) expected_engine_tasks: u64,
+    pub(super) second_error: Option<SecondError>,
     /// What faults have done to the node.
     pub(super) fault_record: NodeRecord,
 }
@@ -92,6 +94,7 @@ impl NodeState {
             fault_ended_by_boot: None,
             state_provider: None,
             expected_engine_tasks: 0,
+            second_error: None,
             fault_record: NodeRecord::new(&Clock::new(plan.clock)),
         }
     }

@@ -42,6 +42,7 @@ mod ready_tasks;
 pub(crate) mod recently_accepted;
 mod record;
 mod resources;
+mod second_errors;
 mod setup;
 mod shared;
 pub(crate) mod slab;

@@ -2,6 +2,7 @@
 //! than when the node became ready.
 //!
 //! The check runs when the faults end and when the run ends. Nodes that are busy at that moment are skipped.
+//! An engine that has closed, or has failed to open, must not even hold a lock or a task.
 
 use super::World;
 use crate::cases::{self, CaseCounts};
@@ -72,6 +73,23 @@ impl World {
             }
         }
         self.resource_audit = Some(audit);
+    }
+
+    /// Checks that the node's engine holds nothing, so that the same process could open it again. `state`
+    /// continues a sentence that starts with the node's name.
+    #[cfg(feature = "streams")]
+    pub(crate) fn audit_closed_engine(&mut self, node: NodeId, state: &str) {
+        let at = self.now();
+        let Some(audit) = &mut self.resource_audit else { return };
+        audit.counts.count(true);
+        let tasks = self.nodes[node.index()].incarnation.engine_tasks();
+        let leak = match self.disks[node.index()].open_files_and_locks().next() {
+            Some(path) => format!("holds {path}"),
+            None if tasks > 0 => format!("runs {}", counted(tasks, "engine task")),
+            None => return,
+        };
+        let saw = format!("{node} {state}, but still {leak}");
+        audit.violations.push(Violation { invariant: RESOURCES.id, at, node: Some(node), saw });
     }
 
     /// Describes what an idle node has leaked, if anything. `sleeps` is the number of its pending sleeps.

@@ -121,6 +121,11 @@ impl View for DiskView<'_> {
         markers
     }
 
+    fn visible_temporaries(&self, node: NodeId) -> Vec<String> {
+        let names = self.disk(node).visible_names(self.root).map(|(path, _)| path.name());
+        names.filter(|name| name.ends_with(".tmp")).map(str::to_owned).collect()
+    }
+
     fn store_use(&self, node: NodeId) -> StoreUse {
         let (records, bytes) = self.disk(node).counted_files();
         StoreUse { records, bytes }

@@ -40,6 +40,7 @@ pub use workload::store_acts::{RecordOf, StoreAct};
 
 use self::workload::fault::ParsedFault;
 use self::workload::hostile::HostileBurst;
+use self::workload::shutdowns::Shutdown;
 use crate::plan::fault::check_fault_kind;
 use crate::plan::scenario::merge_sections;
 use crate::plan::series::keys::with_series_keys;
@@ -165,7 +166,8 @@ impl Plan {
         })
     }
 
-    /// The content of a streams-specific fault, or `None` for a fault that all protections share.
+    /// The content of a streams-specific fault, or `None` for a shutdown or a fault that all protections
+    /// share.
     pub fn own(&self, fault: &Fault) -> Option<&OwnFault> {
         self.own_faults.get(&fault.id)
     }
@@ -189,12 +191,16 @@ fn parse_actions(plan: &crate::plan::Plan) -> Result<Vec<Action>, PlanError> {
     actions.collect()
 }
 
-/// Parses the faults that are specific to streams, and skips those that all protections share.
+/// Parses the faults that an [`OwnFault`] can hold, and skips the others.
 fn parse_own_faults(plan: &crate::plan::Plan) -> Result<SortedMap<FaultId, OwnFault>, PlanError> {
     let own_faults = plan.faults.iter().filter_map(|fault| {
         let FaultKind::Own(entry) = &fault.kind else { return None };
+        if Shutdown::is_kind_of(entry) {
+            return None;
+        }
+        let kinds = [&OwnFault::KINDS[..], &[Shutdown::KIND]].concat();
         // If parsing fails because the kind is unknown, report that instead, with the list of valid kinds.
-        let to_plan_error = |error| match check_fault_kind(fault.id, entry, &OwnFault::KINDS) {
+        let to_plan_error = |error| match check_fault_kind(fault.id, entry, &kinds) {
             Ok(()) => PlanError::wrong(format_args!("fault {}", fault.id.0), error),
             Err(unknown_kind) => unknown_kind,
         };

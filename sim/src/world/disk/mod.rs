@@ -244,6 +244,11 @@ impl Disk {
         self.handles.values().filter(|open| open.access != Access::Lock).map(|open| &open.path)
     }
 
+    #[cfg(feature = "streams")]
+    pub(crate) fn open_files_and_locks(&self) -> impl Iterator<Item = &DiskPath> {
+        self.handles.values().map(|open| &open.path)
+    }
+
     /// Prepares for a new boot: closes old handles and locks, and remounts a read-only file system as
     /// writable.
     pub fn prepare_boot(&mut self) {

@@ -213,6 +213,9 @@ invariants! {
          deletes exactly the mail that can never be delivered. An idle node has finished every pass and every take.";
     audited::Defaults, Mechanism, "streams/defaults",
         "The engine's default configuration and its fixed limits have their documented values.";
+    directory::Directory, Mechanism, "store/directory",
+        "After a durable batch without disk errors, the directory holds exactly the records that durable batches wrote, each in its \
+         latest version and with its marker. Nothing of a failed batch remains. A clean shutdown writes every pending change.";
     cost::Cost, Mechanism, "commit/cost",
         "A batch writes only changed records, each with one write and one flush, up to 32 at a time by default, and flushes the directory \
          once. It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \

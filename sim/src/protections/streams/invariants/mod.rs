@@ -18,6 +18,7 @@ mod cost;
 pub mod counters;
 pub mod delivered;
 pub mod deviations;
+mod directory;
 mod excuses;
 pub mod honest;
 pub mod lease;

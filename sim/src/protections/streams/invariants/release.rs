@@ -3,7 +3,8 @@
 //! There is one exception: a record may be absent if the engine has reported that a later batch removes it.
 //!
 //! With each result, the engine reports the records that it depends on and the batch that wrote each. Every
-//! version that a power failure could leave must have at least that batch's number as its generation.
+//! version that a power failure could leave must have at least that batch's number as its generation. It
+//! must not be from a batch that failed before the transition ran, because that version was undone.
 
 use super::excuses;
 use super::prelude::*;
@@ -16,6 +17,21 @@ pub struct Release {
     surviving_generations: Vec<Option<u64>>,
     /// For each record retired in the node's current incarnation, the batch that removes it.
     retired: PerNode<FxHashMap<RecordName, BatchNumber>>,
+    failures: PerNode<Failures>,
+}
+
+/// The failed batches of one incarnation.
+#[derive(Default)]
+struct Failures {
+    next_transition: u64,
+    /// For each failed batch, the first transition that ran after its rollback.
+    undone_from: FxHashMap<u64, u64>,
+}
+
+impl Failures {
+    fn is_undone_for(&self, generation: u64, transition: TransitionNumber) -> bool {
+        self.undone_from.get(&generation).is_some_and(|first| transition.0 >= *first)
+    }
 }
 
 impl Release {
@@ -31,7 +47,7 @@ impl Release {
         findings: &mut Found,
     ) {
         findings.checked();
-        let Some(consequence) = self.possible_loss(node, record, batch, now) else { return };
+        let Some(consequence) = self.possible_loss(node, transition, record, batch, now) else { return };
         let description = format!(
             "{node} returned the result of transition {} before batch {batch} of {} was durable: a power failure now could {consequence}",
             transition.0,
@@ -42,8 +58,11 @@ impl Release {
         // this result, which the closure tests.
         let subject = Subject::in_current_boot(node, record, now);
         let is_removed_later = self.is_removed_after(node, record, batch);
+        let failures = self.failures.at(node);
         let excuse = excuses::lost_evidence(subject, now, |image| match image {
-            RecordImage::Whole { generation, .. } => *generation >= batch,
+            RecordImage::Whole { generation, .. } => {
+                *generation >= batch && !failures.is_undone_for(*generation, transition)
+            }
             RecordImage::Absent => is_removed_later,
             RecordImage::Torn => false,
         });
@@ -60,6 +79,7 @@ impl Release {
     fn possible_loss(
         &mut self,
         node: NodeId,
+        transition: TransitionNumber,
         record: RecordName,
         batch: u64,
         now: &Now<'_>,
@@ -67,8 +87,9 @@ impl Release {
         self.surviving_generations.clear();
         now.view.surviving_generations(node, record, &mut self.surviving_generations);
         let is_removed_later = self.is_removed_after(node, record, batch);
-        let is_too_old = |generation: &&Option<u64>| match **generation {
-            Some(generation) => generation < batch,
+        let failures = self.failures.at(node);
+        let is_wrong = |generation: &&Option<u64>| match **generation {
+            Some(generation) => generation < batch || failures.is_undone_for(generation, transition),
             // The file could be absent or incomplete.
             None => !is_removed_later,
         };
@@ -77,7 +98,10 @@ impl Release {
         if self.surviving_generations.is_empty() {
             return Some(String::from("lose it"));
         }
-        match self.surviving_generations.iter().find(is_too_old)? {
+        match self.surviving_generations.iter().find(is_wrong)? {
+            Some(generation) if *generation >= batch => {
+                Some(format!("bring back the failed batch {generation}"))
+            }
             Some(generation) => Some(format!("roll it back to batch {generation}")),
             None => Some(String::from("lose it")),
         }
@@ -85,11 +109,14 @@ impl Release {
 }
 
 impl Monitor for Release {
-    reads!(World { Booted } Engine { Retired } Commit { BatchFailed Released });
+    reads!(World { Booted } Engine { Retired Transition } Commit { BatchFailed Released });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let (node, event) = match event {
-            Event::World(World::Booted { node, .. }) => return self.retired.at(*node).clear(),
+            Event::World(World::Booted { node, .. }) => {
+                *self.failures.at(*node) = Failures::default();
+                return self.retired.at(*node).clear();
+            }
             Event::Engine { node, event, .. } => (*node, event),
             _ => return,
         };
@@ -102,7 +129,12 @@ impl Monitor for Release {
             Report::Own(EngineEvent::Retired { record, staged, .. }) => {
                 self.retired.at(node).insert(*record, *staged);
             }
+            Report::Own(EngineEvent::Transition { transition, .. }) => {
+                self.failures.at(node).next_transition = transition.0 + 1;
+            }
             Report::Commit(CommitEvent::BatchFailed { batch, .. }) => {
+                let failures = self.failures.at(node);
+                failures.undone_from.insert(batch.0, failures.next_transition);
                 // The failure rolls back the retirements of this batch and of the next.
                 self.retired.at(node).retain(|_, removed_by| *removed_by < *batch);
             }
@@ -115,7 +147,7 @@ impl Monitor for Release {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        Image, Ledger, RECEIVER, SENDER, record, record_of, short_lived,
+        Image, Ledger, RECEIVER, SENDER, first_admission, record, record_of, short_lived,
     };
 
     /// The violations if a result that depends on batch 5 is returned while a power failure could leave any
@@ -148,6 +180,21 @@ mod tests {
                 expected_violations,
                 "removed by {removed_by}, failed {failed_batch:?}"
             );
+        }
+    }
+
+    #[test]
+    fn an_undone_version_may_survive_only_for_a_result_from_before_the_failure() {
+        let Report::Own(EngineEvent::Transition { transition: earlier, .. }) = first_admission() else {
+            unreachable!("an admission is a transition");
+        };
+        for (transition, expected_violations) in [(earlier.0, 0), (earlier.0 + 1, 1)] {
+            let mut ledger = Ledger::checking(Release::ID, Ledger::plan());
+            ledger.engine_reported(RECEIVER, first_admission());
+            ledger.batch_failed(RECEIVER, BatchNumber(6), 1);
+            ledger.view.set_surviving(RECEIVER, record(1), &[Image::Generation(5), Image::Generation(6)]);
+            ledger.result_released(RECEIVER, transition, &[(record(1), 5)]);
+            assert_eq!(ledger.finish().len(), expected_violations, "transition {transition}");
         }
     }
 

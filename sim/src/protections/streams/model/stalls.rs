@@ -35,7 +35,7 @@ impl Stall {
             } => Some(Self::Channel { from, to, one_way, channel }),
             _ => match plan.parsed_faults.get(&fault.id)? {
                 ParsedFault::StallHandler { node, class } => Some(Self::Handler(*node, *class)),
-                ParsedFault::Store { .. } => None,
+                ParsedFault::Store { .. } | ParsedFault::Shutdown(_) => None,
             },
         }
     }

@@ -128,6 +128,7 @@ impl Plan {
             let entry = format_args!("fault {}", id.0);
             let (node, records) = match fault {
                 ParsedFault::StallHandler { node, .. } => (*node, Vec::new()),
+                ParsedFault::Shutdown(shutdown) => (shutdown.node, Vec::new()),
                 ParsedFault::Store { node, edit, .. } => (*node, edit.records()),
             };
             self.node_exists(node, entry)?;

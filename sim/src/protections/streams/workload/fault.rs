@@ -5,6 +5,7 @@
 
 use super::draft::prelude::*;
 use super::rewrites::Rewrite;
+use super::shutdowns::Shutdown;
 use crate::plan::keys::streams::HANDLERS;
 use crate::plan::{Entry, FaultDescription, Span};
 use crate::protections::streams::RecordOf;
@@ -39,11 +40,12 @@ impl OwnFault {
     pub(crate) const KINDS: [&str; 2] = ["stall-handler", "store"];
 }
 
-/// An [`OwnFault`] in the form in which the simulator executes it.
+/// A streams-specific fault in the form in which the simulator executes it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ParsedFault {
     StallHandler { node: NodeId, class: Class },
     Store { node: NodeId, edit: StoreEdit, stopped_us: u64 },
+    Shutdown(Shutdown),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -78,6 +80,7 @@ impl ParsedFault {
                     ..FaultDescription::lasting("stalled-handler", *node, sentence_start)
                 }
             }
+            Self::Shutdown(shutdown) => shutdown.describe(),
             Self::Store { node, edit, stopped_us } => {
                 let (kind, sentence_start) = match edit {
                     StoreEdit::Act(act) => act.kind_and_description(*node),

@@ -22,6 +22,7 @@ pub(crate) mod rewrites;
 pub(super) mod ring;
 mod second_runtimes;
 pub(crate) mod settle_time;
+pub(crate) mod shutdowns;
 pub(super) mod steady;
 pub(super) mod store_acts;
 mod store_faults;

@@ -112,8 +112,9 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     for kind in &ACT_KINDS {
         add_acts(draft, kind, &mut targeted_nodes);
     }
-    // Only acts use the key `stopped_us`, so it has no effect if none was placed.
-    if targeted_nodes.is_empty() {
+    let has_shutdowns = super::shutdowns::generate(draft);
+    // Only acts and shutdowns use the key `stopped_us`, so it has no effect if none was placed.
+    if targeted_nodes.is_empty() && !has_shutdowns {
         draft.report_unused(&[STORE.stopped_us.path], "no node is stopped; set store.records_removed");
     }
     add_removed_directories(draft, &mut targeted_nodes);

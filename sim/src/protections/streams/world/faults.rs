@@ -1,5 +1,5 @@
-//! Faults specific to streams: stalled handlers, tampering with a store, restored backups and second
-//! runtimes.
+//! Faults specific to streams: stalled handlers, shutdowns, tampering with a store, restored backups and
+//! second runtimes.
 //!
 //! Changes to a store are durable immediately, and the engine is not notified. A second runtime has its own
 //! clock, processor and connections.
@@ -24,6 +24,7 @@ impl StreamsWorld<'_> {
         let fault = &plan.faults[index];
         self.record(&Event::FaultBegan { fault: fault.id });
         let (node, edit, stopped_us) = match &plan.parsed_faults[&fault.id] {
+            ParsedFault::Shutdown(shutdown) => return self.begin_shutdown(index, shutdown.node),
             ParsedFault::Store { node, edit, stopped_us } => (*node, edit, *stopped_us),
             ParsedFault::StallHandler { node, class } => {
                 self.node_state(*node).handler_stalls[class.index()] += 1;
@@ -67,6 +68,7 @@ impl StreamsWorld<'_> {
                     }
                 }
             }
+            ParsedFault::Shutdown(shutdown) => self.end_shutdown(index, shutdown.node),
             // The fault has ended, so `None` keeps the next boot from ending it again.
             ParsedFault::Store { node, .. } => self.end_fault_at_boot(*node, None),
             ParsedFault::StallHandler { node, class } => {

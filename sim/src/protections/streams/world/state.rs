@@ -146,6 +146,8 @@ pub(super) struct VolatileState {
     /// Whether mail was waiting at the node's previous periodic maintenance of the ring. If so, the node
     /// drains its inbox once more, so that the engine is also tested with an empty inbox.
     pub had_mail_at_maintenance: bool,
+    /// The plan index of the fault for which the node is shutting down.
+    pub shutdown: Option<usize>,
 }
 
 impl RunState {

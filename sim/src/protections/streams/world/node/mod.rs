@@ -16,11 +16,13 @@ mod lane;
 mod mail;
 mod namespace;
 mod sender;
+mod shutdown;
 
 pub use identity::{Identity, SET_UP_BEFORE_MS};
 
 use self::connections::Connections;
 use self::namespace::NamespaceApplication;
+use self::shutdown::Tasks;
 use crate::ledger::actor::Task;
 use crate::protections::streams::conformance::reassembly::ReassemblyModel;
 use crate::protections::streams::conformance::verification::Oracle;
@@ -31,6 +33,7 @@ use crate::protections::streams::world::prelude::*;
 use crate::sorted::SortedSet;
 use crate::world::nondeterminism::InjectedNondeterminism;
 use crate::world::{self, DATA_DIRECTORY, StateProvider};
+use futures_util::future::BoxFuture;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::streams::node::Node as EngineNode;
 use groundhog_engine::streams::window::Digest;
@@ -94,7 +97,11 @@ impl Process {
         let mut streams = match opened {
             Ok(streams) => streams,
             Err(OpenError::Unscheduled(_)) => return Err("unscheduled"),
-            Err(OpenError::Store(error)) => return Err(error.id()),
+            Err(OpenError::Store(error)) => {
+                // A caller may retry in the same process, so the failed open must have released everything.
+                machine.alive(|world| world.audit_closed_engine(node, "has failed to open its store"));
+                return Err(error.id());
+            }
         };
         let audit = shared.with(|world| Arc::clone(&StreamsWorld(world).streams().audit));
         let mut namespace = None;
@@ -169,33 +176,40 @@ impl Process {
     }
 }
 
-/// Runs a node from one boot to its next crash.
+/// Runs a node from one boot to its next crash or shutdown.
 pub async fn run_boot(machine: world::Node) {
     let process = match Process::open(machine.clone()).await {
         Ok(process) => Arc::new(process),
         Err(reason) => return machine.open_failed(reason),
     };
-    start_tasks(&machine, &process);
+    let mut tasks = Tasks::new(machine.clone());
+    start_tasks(&mut tasks, &process);
     // Let the invariants read the engine's counters.
     let counters = process.engine.streams().watch_counters();
     let read_counters: StateProvider = Box::new(move || Some(Box::new(counters()?)));
     machine.ready(Some(read_counters));
     // Start a reader for each lane when its first frame arrives. The world queues such lanes in the node's
     // volatile state, which a crash discards.
-    loop {
-        let (peer, class) =
-            process.wait_for(|world, waker| world.volatile(process.node).new_lanes.pop(waker)).await;
+    let node = process.node;
+    let next_lane = move |world: &mut StreamsWorld<'_>, waker: &Waker| {
+        let volatile = world.volatile(node);
+        if volatile.shutdown.is_some() { Poll::Ready(None) } else { volatile.new_lanes.pop(waker).map(Some) }
+    };
+    while let Some((peer, class)) = process.wait_for(next_lane).await {
         let reader = Task::Program { does: "reader", of: class.id(), peer: Some(peer) };
-        machine.start(reader, Box::pin(lane::run(Arc::clone(&process), peer, class)));
+        tasks.start(reader, lane::run(Arc::clone(&process), peer, class));
     }
+    drop(process);
+    tasks.shut_down().await;
 }
 
 /// Starts the tasks that run for the whole boot, except for the readers of the lanes.
-fn start_tasks(machine: &world::Node, process: &Arc<Process>) {
+fn start_tasks(tasks: &mut Tasks, process: &Arc<Process>) {
     // Reports name a task by its `role` and the `traffic` that it handles. `traffic` is empty if the role
     // alone identifies the task.
-    let start =
-        |role, traffic, task| machine.start(Task::Program { does: role, of: traffic, peer: None }, task);
+    let mut start = |role, traffic, task: BoxFuture<'static, ()>| {
+        tasks.start(Task::Program { does: role, of: traffic, peer: None }, task)
+    };
     for class in Class::ALL {
         start("sender", class.id(), Box::pin(sender::run(Arc::clone(process), class)));
     }

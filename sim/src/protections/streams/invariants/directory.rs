@@ -1,0 +1,220 @@
+//! `store/directory`: an idle store holds exactly what its durable batches wrote.
+//!
+//! The store is idle when a batch closes, because one writer finishes each batch before it takes the next,
+//! and after a clean shutdown. Its files are *settled* if the latest batch became durable and met no disk
+//! error. That batch must have repaired whatever earlier failures left behind.
+
+use super::prelude::*;
+use crate::invariants::FileId;
+use crate::plan::DiskOperation;
+use crate::protections::streams::workload::fault::ParsedFault;
+use crate::sorted::SortedMap;
+use groundhog_engine::host::disk::DiskErrorKind;
+
+/// Without failures, a store is compared again once this many times its size has been written. Comparing
+/// then takes constant time per write.
+const WRITES_PER_COMPARED_RECORD: usize = 2;
+
+/// The model of one incarnation's directory.
+#[derive(Default)]
+pub struct NodeDirectory {
+    /// The generation of each record that must exist.
+    generations: SortedMap<RecordName, u64>,
+    is_settled: bool,
+    /// Whether an operation has failed since the latest batch closed.
+    batch_had_error: bool,
+    /// Whether a rename or a removal has failed. Its temporary file may stay until the next open.
+    may_have_temporaries: bool,
+    writes_until_comparison: usize,
+}
+
+/// Compares each node's directory with a model of its batches.
+pub type Directory = PerNode<NodeDirectory>;
+
+impl NodeDirectory {
+    fn opened(node: NodeId, now: &Now<'_>) -> Self {
+        let restored = now.store(node).into_iter().flat_map(|store| store.open.restored.iter());
+        let generations = restored.map(|(name, record)| (*name, record.generation)).collect();
+        Self { generations, is_settled: true, ..Self::default() }
+    }
+
+    fn note_failure(&mut self) {
+        self.batch_had_error = true;
+        self.is_settled = false;
+        self.writes_until_comparison = 0;
+    }
+
+    fn note_durable(&mut self, batch: BatchNumber, records: &[(RecordName, bool)]) {
+        for &(record, is_written) in records {
+            if is_written {
+                self.generations.insert(record, batch.0);
+            } else {
+                self.generations.remove(&record);
+            }
+        }
+        self.is_settled = !self.batch_had_error;
+        self.writes_until_comparison = self.writes_until_comparison.saturating_sub(records.len());
+    }
+
+    /// Compares the visible files with the model, if they are settled. The store must be idle.
+    fn compare(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
+        let life = now.life(node);
+        let is_changed_by_fault = |file: FileId<'_>| {
+            now.view.effects_on(node, file, life).iter().any(|effect| effect.cause.is_unavoidable())
+        };
+        if !findings.checked_if(self.is_settled && !is_changed_by_fault(FileId::Store)) {
+            return;
+        }
+        self.writes_until_comparison = WRITES_PER_COMPARED_RECORD * self.generations.len();
+        // The store keeps a bad record as it found it.
+        let is_excused = |record| {
+            now.bad_record(node, record).is_some()
+                || is_changed_by_fault(FileId::Record(record))
+                || is_changed_by_fault(FileId::Marker(record))
+        };
+        let differences = self.differences(node, now.view);
+        if let Some((record, difference)) = differences.into_iter().find(|(record, _)| !is_excused(*record)) {
+            let title = now.record_title(node, record);
+            let description = format!("the store of {node} is idle, but {title} {difference}");
+            findings.violation_unless_excused(
+                None,
+                node,
+                Subject::in_current_boot(node, record, now),
+                description,
+            );
+        } else if !self.may_have_temporaries
+            && let Some(name) = now.view.visible_temporaries(node).first()
+        {
+            findings
+                .violation(node, format!("the store of {node} is idle, but has the temporary file {name}"));
+        }
+    }
+
+    /// Each record whose files differ from the model, with the rest of a sentence about it.
+    fn differences(&self, node: NodeId, view: &dyn View) -> Vec<(RecordName, String)> {
+        let mut differences = Vec::new();
+        for (&record, &expected) in self.generations.iter() {
+            let difference = match view.visible_image(node, record) {
+                RecordImage::Whole { generation, .. } if generation == expected => continue,
+                RecordImage::Whole { generation, .. } => {
+                    format!("is from batch {generation} instead of {expected}")
+                }
+                RecordImage::Absent => "is missing".to_owned(),
+                RecordImage::Torn => "is incomplete".to_owned(),
+            };
+            differences.push((record, difference));
+        }
+        for (record, has_marker) in view.visible_records(node) {
+            if !self.generations.contains_key(&record) {
+                differences.push((record, "still has a file, although it was removed or undone".to_owned()));
+            } else if !has_marker {
+                differences.push((record, "has no marker".to_owned()));
+            }
+        }
+        let orphans = view.visible_orphan_markers(node).into_iter();
+        differences.extend(orphans.map(|record| (record, "has only a marker".to_owned())));
+        differences
+    }
+}
+
+impl Monitor for Directory {
+    reads!(World { Ready DiskAnswered Died } Commit { BatchClosed BatchDurable BatchFailed });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
+        match *event {
+            Event::World(World::Ready { node, .. }) => *self.at(node) = NodeDirectory::opened(node, now),
+            Event::World(World::DiskAnswered { node, operation, error: Some(error), .. }) => {
+                let is_already_removed =
+                    operation == DiskOperation::Remove && error == DiskErrorKind::NotFound;
+                if !is_already_removed {
+                    let directory = self.at(node);
+                    directory.note_failure();
+                    directory.may_have_temporaries |=
+                        matches!(operation, DiskOperation::Rename | DiskOperation::Remove);
+                }
+            }
+            // A shutdown is named as the fault only if the engine has had time to close.
+            Event::World(World::Died { node, fault: Some(fault), .. })
+                if matches!(now.plan.parsed_faults.get(&fault), Some(ParsedFault::Shutdown(_))) =>
+            {
+                if now.batches.unfinished_count(node) > 0 {
+                    findings.violation(node, format!("{node} shut down without writing its pending changes"));
+                } else {
+                    self.at(node).compare(node, now, findings);
+                }
+            }
+            Event::Engine { node, event: Report::Commit(event), .. } => {
+                let directory = self.at(node);
+                match event {
+                    CommitEvent::BatchClosed { .. } => {
+                        if directory.writes_until_comparison == 0 {
+                            directory.compare(node, now, findings);
+                        }
+                        directory.batch_had_error = false;
+                    }
+                    CommitEvent::BatchDurable { batch } => {
+                        directory.note_durable(batch, now.batches.records(node))
+                    }
+                    CommitEvent::BatchFailed { .. } => directory.note_failure(),
+                    _ => {}
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::invariants::EffectCause;
+    use crate::protections::streams::invariants::fake::{Image, Ledger, Marker, RECEIVER, record};
+
+    /// Batch 1 writes record 1, and batch 2 fails. The directory is as batch 1 left it.
+    fn ledger_after_a_failed_batch() -> Ledger {
+        let mut ledger = Ledger::checking(Directory::ID, Ledger::plan());
+        ledger.restarted(RECEIVER);
+        let records = &[(record(1), Some(100))];
+        let closed = CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records };
+        ledger.engine_reported(RECEIVER, Report::Commit(closed));
+        ledger.view.set_durable(RECEIVER, record(1), Image::Generation(1));
+        ledger.batch_durable(RECEIVER, BatchNumber(1));
+        ledger.batch_closed(RECEIVER, BatchNumber(2));
+        ledger.batch_failed(RECEIVER, BatchNumber(2), 1);
+        ledger
+    }
+
+    /// Batch 3 is durable without changing anything, and the store is idle when batch 4 closes.
+    fn violations_after_the_next_batch(mut ledger: Ledger) -> Vec<String> {
+        ledger.batch_closed(RECEIVER, BatchNumber(3));
+        ledger.batch_durable(RECEIVER, BatchNumber(3));
+        ledger.batch_closed(RECEIVER, BatchNumber(4));
+        ledger.finish()
+    }
+
+    #[test]
+    fn the_batch_after_a_failed_one_must_repair_the_directory() {
+        assert_eq!(violations_after_the_next_batch(ledger_after_a_failed_batch()), Vec::<String>::new());
+        for (number, image, marker, expected) in [
+            (1, Image::Generation(2), Marker::Present, "is from batch 2 instead of 1"),
+            (1, Image::Generation(1), Marker::Missing, "has no marker"),
+            (1, Image::Absent, Marker::Missing, "is missing"),
+            (2, Image::Generation(2), Marker::Missing, "removed or undone"),
+        ] {
+            let mut ledger = ledger_after_a_failed_batch();
+            ledger.view.set_visible(RECEIVER, record(number), image, marker);
+            let violations = violations_after_the_next_batch(ledger);
+            assert!(violations.len() == 1 && violations[0].ends_with(expected), "{violations:?}");
+        }
+    }
+
+    #[test]
+    fn a_fault_excuses_only_the_record_that_it_changed() {
+        for (changed, expected_violations) in [(1, 0), (2, 1)] {
+            let mut ledger = ledger_after_a_failed_batch();
+            ledger.apply_fault(RECEIVER, record(changed), EffectCause::Operator, Image::Absent);
+            ledger.view.set_visible(RECEIVER, record(1), Image::Absent, Marker::Missing);
+            assert_eq!(violations_after_the_next_batch(ledger).len(), expected_violations);
+        }
+    }
+}

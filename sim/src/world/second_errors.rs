@@ -1,0 +1,55 @@
+//! Aims another disk error at the operations that follow an injected one, which are those that repair it.
+//!
+//! The second error strikes one of the next few operations of a random kind, also after a restart. It counts
+//! as an effect of the fault that caused the first, and can itself be followed by another.
+
+use super::World;
+use super::disk_calls::DiskCallMeta;
+use crate::plan::{Dice, DiskOperation};
+use crate::units::{FaultId, Life, NodeId};
+
+const OPERATIONS: [DiskOperation; 6] = {
+    use DiskOperation::{Create, Flush, FlushDirectory, Remove, Rename, Write};
+    [Create, Write, Flush, Rename, Remove, FlushDirectory]
+};
+
+/// The most operations of the chosen kind that pass first.
+const MAX_SKIPPED: u64 = 2;
+
+/// An error that waits for its operation.
+#[derive(Debug)]
+pub(super) struct SecondError {
+    fault: FaultId,
+    operation: DiskOperation,
+    skip: u64,
+}
+
+impl World {
+    /// Called when `fault` has failed the operation with this number. An error that is already waiting stays.
+    pub(super) fn aim_second_error(&mut self, node: NodeId, life: Life, number: u64, fault: FaultId) {
+        let per_mille = self.plan.disk_model().map_or(0, |model| model.second_error_per_mille);
+        let index = (u64::from(node.0) << 48) ^ (u64::from(life.0) << 32) ^ number;
+        let mut dice = Dice::new(self.plan.seed, "second disk error", index);
+        if dice.per_mille(per_mille.into()) {
+            let operation = *dice.pick(&OPERATIONS).expect("the list is not empty");
+            let skip = dice.between(0, MAX_SKIPPED);
+            self.node(node).second_error.get_or_insert(SecondError { fault, operation, skip });
+        }
+    }
+
+    /// Fails an operation that is being submitted, if the node's second error waits for it.
+    pub(super) fn apply_second_error(&mut self, call: &mut DiskCallMeta) {
+        let waiting = &mut self.nodes[call.node.index()].second_error;
+        let Some(error) = waiting else { return };
+        if self.quiesced || call.effect.fault.is_some() || call.request.operation() != error.operation {
+            return;
+        }
+        if error.skip > 0 {
+            error.skip -= 1;
+            return;
+        }
+        call.effect.fault = Some(call.plain_error().into());
+        call.struck_by = Some(error.fault);
+        *waiting = None;
+    }
+}
