@@ -88,12 +88,13 @@ fn calibrate_writes_a_usable_profile_and_nothing_else() {
 #[test]
 fn the_laptop_profile_predicts_one_commit_every_17_5_ms() {
     let folder = tempfile::tempdir().unwrap();
-    let line = "bench admissions --dir . --predict --profile laptop-ssd --in-flight 1 --repeats 1 --seconds 0.5 --json";
+    let line = "bench admissions --dir . --predict --profile laptop-ssd --in-flight 1 --threads 1 --repeats 1 --seconds 0.5 --json";
     let row = &stdout_json(&run_expecting(folder.path(), line, exit::SUCCESS))["rows"][0];
-    // With one request in flight, each admission waits for its own commit: 1 / 17.5 ms is 57 a second.
-    assert_eq!(row["admissions_per_s"]["simulated"]["median"], 57);
+    // With one request in flight, each admission waits for its own commit of 17.5 ms, after two or
+    // three verifications of 53 us.
+    assert_eq!(row["admissions_per_s"]["simulated"]["median"], 56);
     let simulated_p50_ns = row["p50_ns"]["simulated"]["median"].as_u64().unwrap();
-    assert!((17_500_000..17_600_000).contains(&simulated_p50_ns), "{simulated_p50_ns}");
+    assert!((17_606_000..17_750_000).contains(&simulated_p50_ns), "{simulated_p50_ns}");
     assert!(row["admissions_per_s"]["measured"]["median"].is_u64());
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
 }

@@ -8,7 +8,6 @@ use super::prelude::*;
 use crate::invariants::FileId;
 use crate::plan::DiskOperation;
 use crate::protections::streams::workload::fault::ParsedFault;
-use crate::sorted::SortedMap;
 use groundhog_engine::host::disk::DiskErrorKind;
 
 /// Without failures, a store is compared again once this many times its size has been written. Comparing
@@ -19,7 +18,7 @@ const WRITES_PER_COMPARED_RECORD: usize = 2;
 #[derive(Default)]
 pub struct NodeDirectory {
     /// The generation of each record that must exist.
-    generations: SortedMap<RecordName, u64>,
+    generations: IndexMap<RecordName, u64, FxBuildHasher>,
     is_settled: bool,
     /// Whether an operation has failed since the latest batch closed.
     batch_had_error: bool,
@@ -49,7 +48,7 @@ impl NodeDirectory {
             if is_written {
                 self.generations.insert(record, batch.0);
             } else {
-                self.generations.remove(&record);
+                self.generations.swap_remove(&record);
             }
         }
         self.is_settled = !self.batch_had_error;
@@ -93,7 +92,7 @@ impl NodeDirectory {
     /// Each record whose files differ from the model, with the rest of a sentence about it.
     fn differences(&self, node: NodeId, view: &dyn View) -> Vec<(RecordName, String)> {
         let mut differences = Vec::new();
-        for (&record, &expected) in self.generations.iter() {
+        for (&record, &expected) in &self.generations {
             let difference = match view.visible_image(node, record) {
                 RecordImage::Whole { generation, .. } if generation == expected => continue,
                 RecordImage::Whole { generation, .. } => {

@@ -1,4 +1,4 @@
-//! The load of `groundhog bench admissions`, on a real or a simulated host.
+//! The load of `groundhog bench admissions`: admissions of transactions that are already verified.
 //!
 //! It is a closed loop: each of a fixed number of clients starts its next admission when its last one
 //! returns.
@@ -16,6 +16,10 @@ use std::time::Duration;
 
 /// The precision of the latency histogram.
 const SIGNIFICANT_DIGITS: u8 = 3;
+
+pub fn latency_histogram() -> Histogram<u64> {
+    Histogram::new(SIGNIFICANT_DIGITS).expect("three significant digits are supported")
+}
 
 /// `in_flight` clients that admit `transactions` in order.
 ///
@@ -51,9 +55,7 @@ impl ClosedLoop {
             started_ns: node.host.monotonic_now().0,
             node,
             next_index: Mutex::default(),
-            latency_ns: Mutex::new(
-                Histogram::new(SIGNIFICANT_DIGITS).expect("three significant digits are supported"),
-            ),
+            latency_ns: Mutex::new(latency_histogram()),
         });
         let mut clients = Vec::new();
         for _ in 0..running.load.in_flight {

@@ -5,7 +5,7 @@
 
 use super::Arguments;
 use super::closed_loop::{ClosedLoop, Timings};
-use super::node::{Node, sign_payload, signer, verify};
+use super::node::{CRYPTO, Node, sign_payload, signer, verify};
 use crate::builtin::streams::bench::per_second;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::campaign::{cores, pool};
@@ -15,9 +15,10 @@ use crate::support::print::progress::Progress;
 use crate::support::print::text::{self, wrapped};
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::host::observe::CommitEvent;
+use groundhog_engine::identity::signing::Crypto;
 use groundhog_engine::streams::key::Class;
+use groundhog_engine::streams::payload::Payload;
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
-use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::units::{Sequence, WallMs};
 use groundhog_reports::{Failure, count, counted, duration, table};
 use serde_json::json;
@@ -123,7 +124,9 @@ impl Row {
 /// returns is always empty.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     let progress = Progress::new(Some(arguments.in_flight.len() as u64), "rows");
-    let transactions = Arc::new(prepare_transactions(arguments.streams, wall_now()));
+    let now = wall_now();
+    let verified = |payload| verify(payload, Bugs::NONE, now).expect("it was just signed");
+    let transactions = Arc::new(prepare_transactions(arguments.streams, now, CRYPTO, verified));
     let mut rows = Vec::new();
     for (index, in_flight) in arguments.in_flight.iter().enumerate() {
         let store = directory.path().join(index.to_string());
@@ -156,9 +159,14 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     Ok(Vec::new())
 }
 
-/// Signs and verifies transactions, spread round-robin over `streams` streams. With `None`, each has its own
-/// stream.
-pub fn prepare_transactions(streams: Option<u32>, now: WallMs) -> Vec<Verified> {
+/// Signs transactions, spread round-robin over `streams` streams, and passes each through `convert`. With
+/// `None`, each has its own stream.
+pub fn prepare_transactions<T: Send>(
+    streams: Option<u32>,
+    now: WallMs,
+    crypto: Crypto,
+    convert: impl Fn(Payload) -> T + Sync,
+) -> Vec<T> {
     let streams = u64::from(streams.unwrap_or(STREAMS_MAX));
     let prepare = |_worker, number: &u64| {
         let stream = number % streams;
@@ -167,14 +175,13 @@ pub fn prepare_transactions(streams: Option<u32>, now: WallMs) -> Vec<Verified> 
         let classes = Class::ALL.len() as u64;
         let class = Class::ALL[(stream % classes) as usize];
         // Every account signs through its first delegated key.
-        let origin = signer(stream / classes, 0);
+        let origin = signer(stream / classes, 0, crypto);
         let transaction_id = u128::from(*number);
-        let payload = sign_payload(&origin, class, sequence, transaction_id, now);
-        verify(payload, Bugs::NONE, now).expect("it was just signed")
+        convert(sign_payload(&origin, class, sequence, transaction_id, now, crypto))
     };
     let mut transactions = Vec::new();
     // Prepare them on all cores. The results arrive in order.
-    pool::run(cores(), 0..u64::from(STREAMS_MAX), prepare, |_, verified| transactions.push(verified));
+    pool::run(cores(), 0..u64::from(STREAMS_MAX), prepare, |_, converted| transactions.push(converted));
     transactions
 }
 
@@ -185,7 +192,7 @@ pub fn wall_now() -> WallMs {
 }
 
 /// Applies the load to a new store in `directory`.
-pub fn run_on_real_disk(load: ClosedLoop, directory: &Path) -> Result<Timings> {
+fn run_on_real_disk(load: ClosedLoop, directory: &Path) -> Result<Timings> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async { load.run(Node::open(directory, Bugs::NONE, count_batch).await?).await })
 }

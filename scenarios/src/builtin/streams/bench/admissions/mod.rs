@@ -5,6 +5,7 @@
 
 mod closed_loop;
 pub mod kill;
+mod lanes;
 mod load;
 mod node;
 mod predict;
@@ -24,7 +25,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The options that do not apply to `--kill`.
-const MEASUREMENT_OPTIONS: [&str; 6] = ["in_flight", "seconds", "streams", "predict", "profile", "repeats"];
+const MEASUREMENT_OPTIONS: [&str; 7] =
+    ["in_flight", "seconds", "streams", "predict", "profile", "repeats", "threads"];
 
 /// Measure admission throughput and latency on this machine's disk.
 ///
@@ -48,7 +50,7 @@ pub struct Arguments {
     /// Spread admissions over N streams [default: a new stream per admission, which is the worst case]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=load::STREAMS_MAX as i64))]
     streams: Option<u32>,
-    /// Also simulate the same load, and print simulated beside measured throughput, p50 and p99.
+    /// Include signature verification, also simulate the same load, and print simulated beside measured throughput, p50 and p99.
     #[arg(long)]
     predict: bool,
     /// Machine profile to simulate [default: calibrate first]
@@ -58,6 +60,10 @@ pub struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 5, requires = "predict",
         value_parser = clap::value_parser!(u32).range(1..=100))]
     repeats: u32,
+    /// Numbers of threads, and of simulated cores, for --predict.
+    #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "1,2", requires = "predict",
+        value_parser = clap::value_parser!(u8).range(1..=64))]
+    threads: Vec<u8>,
     /// Test crash recovery with SIGKILL instead of measuring speed.
     ///
     /// A worker process signs and admits transactions, and is repeatedly killed and restarted on the same store. Each

@@ -1,6 +1,6 @@
 //! The receiving node of `groundhog bench admissions`, and the transactions that are sent to it.
 //!
-//! Signatures use a keyed hash, because their cost is not part of an admission.
+//! Signatures use a keyed hash unless their verification is measured.
 
 use crate::support::Result;
 use groundhog_engine::bugs::Bugs;
@@ -25,14 +25,14 @@ use std::sync::{Arc, LazyLock};
 
 const NETWORK: NetworkId = NetworkId(1);
 
-const CRYPTO: Crypto = Crypto::KeyedHash;
+pub const CRYPTO: Crypto = Crypto::KeyedHash;
 
 /// The size of a transaction's data, whose first byte is the message kind.
 const DATA_BYTES: usize = 64;
 
 /// A signer for account number `account`. An account delegates signing to another key, which the number
 /// `delegatee` selects. The keys are the same in every run.
-pub fn signer(account: u64, delegatee: u64) -> Signer {
+pub fn signer(account: u64, delegatee: u64, crypto: Crypto) -> Signer {
     let derive_key = |key_index: u64| {
         let seed = [account, key_index].map(u64::to_be_bytes).concat();
         KeyPair::from_seed(&sha256(&[b"groundhog bench", &seed]))
@@ -41,18 +41,27 @@ pub fn signer(account: u64, delegatee: u64) -> Signer {
     let account_key = derive_key(0);
     let delegatee_key = derive_key(1 + delegatee);
     let always_valid = (WallMs(0), WallMs(u64::MAX));
-    let delegation = Delegation::sign(&account_key, *delegatee_key.public(), always_valid, NETWORK, CRYPTO);
+    let delegation = Delegation::sign(&account_key, *delegatee_key.public(), always_valid, NETWORK, crypto);
     Signer::new(delegatee_key, delegation)
 }
 
 /// The receiving node's account, which differs from every origin's.
-pub static NODE: LazyLock<Arc<Signer>> = LazyLock::new(|| Arc::new(signer(u64::MAX, 0)));
+pub static NODE: LazyLock<Arc<Signer>> = LazyLock::new(|| Arc::new(signer(u64::MAX, 0, CRYPTO)));
 
 /// The account of the peer that delivers transactions to the node.
-static PEER: LazyLock<Signer> = LazyLock::new(|| signer(u64::MAX - 1, 0));
+pub static PEER: LazyLock<Signer> = LazyLock::new(|| signer(u64::MAX - 1, 0, CRYPTO));
+
+static ED25519_PEER: LazyLock<Signer> = LazyLock::new(|| signer(u64::MAX - 1, 0, Crypto::Ed25519));
 
 /// Signs a transaction to the node, and wraps it in a payload from the peer.
-pub fn sign_payload(origin: &Signer, class: Class, sequence: Sequence, id: u128, now: WallMs) -> Payload {
+pub fn sign_payload(
+    origin: &Signer,
+    class: Class,
+    sequence: Sequence,
+    id: u128,
+    now: WallMs,
+    crypto: Crypto,
+) -> Payload {
     let mut data = [0; DATA_BYTES];
     data[0] = MessageKind::plain(class) as u8;
     let draft = Draft {
@@ -64,12 +73,20 @@ pub fn sign_payload(origin: &Signer, class: Class, sequence: Sequence, id: u128,
         issued: now,
         lifetime_ms: LIFETIME_MAX_MS,
     };
-    let transaction = Transaction::sign(&draft, origin, NETWORK, CRYPTO);
-    Payload::sign(transaction.expect("a plain message within its limits"), &PEER, NETWORK, CRYPTO)
+    let transaction = Transaction::sign(&draft, origin, NETWORK, crypto);
+    let peer = if crypto == Crypto::Ed25519 { &ED25519_PEER } else { &PEER };
+    Payload::sign(transaction.expect("a plain message within its limits"), peer, NETWORK, crypto)
 }
 
 pub fn verify(payload: Payload, bugs: Bugs, now: WallMs) -> Result<Verified, VerifyError> {
     Verifier::new(NETWORK, CRYPTO, bugs).verify(payload, now)
+}
+
+/// Opens the node's store in a directory of a real or simulated host.
+pub async fn open_streams(host: &Host, directory: &DiskPath, bugs: Bugs, crypto: Crypto) -> Result<Streams> {
+    // Disable quotas, because one origin sends more here than any quota allows.
+    let config = StreamsConfig { bugs, crypto, quota: None, ..StreamsConfig::new(NETWORK, NODE.account()) };
+    Ok(Streams::open(host, directory.join("store"), config).await?)
 }
 
 /// A streams engine with open connections to the peer.
@@ -86,15 +103,8 @@ impl Node {
     pub async fn open(directory: &Path, bugs: Bugs, on_commit: fn(CommitEvent<'_>)) -> Result<Self> {
         let machine = NativeMachine::new(directory)?;
         machine.watch.get_or_init(|| on_commit);
-        Self::on_host(machine.host(), &DiskPath::root(), bugs).await
-    }
-
-    /// Opens the store in a directory of a real or simulated host.
-    pub async fn on_host(host: Host, directory: &DiskPath, bugs: Bugs) -> Result<Self> {
-        // Disable quotas, because one origin sends more here than any quota allows.
-        let defaults = StreamsConfig::new(NETWORK, NODE.account());
-        let config = StreamsConfig { bugs, crypto: CRYPTO, quota: None, ..defaults };
-        let streams = Streams::open(&host, directory.join("store"), config).await?;
+        let host = machine.host();
+        let streams = open_streams(&host, &DiskPath::root(), bugs, CRYPTO).await?;
         // Connect until no slot is free.
         let connections = std::iter::from_fn(|| streams.connected(PEER.account()).ok()).collect();
         Ok(Self { streams, host, connections, next_connection: AtomicUsize::new(0) })

@@ -1,10 +1,10 @@
 //! `bench admissions --predict` shows how well the simulator predicts a real machine. It runs the same engine
-//! and load on the simulated and on the real disk, and prints the results side by side.
+//! and load, with signature verification, on the simulated and on the real one, and prints the results side by side.
 
 use super::Arguments;
-use super::closed_loop::{ClosedLoop, Timings};
-use super::load::{prepare_transactions, run_on_real_disk, wall_now};
-use super::node::Node;
+use super::closed_loop::Timings;
+use super::lanes::LaneLoad;
+use super::load::{STREAMS_MAX, prepare_transactions, wall_now};
 use crate::builtin::streams::bench::per_second;
 use crate::runner::calibration::{
     DEFAULT_ROUNDS, SimulatedMachine, calibrate, percentile_of, warn_of_debug_build,
@@ -14,17 +14,22 @@ use crate::runner::scratch_directory::describe_location;
 use crate::support::Result;
 use crate::support::print::progress::Progress;
 use crate::support::print::text::{self, wrapped};
-use crate::support::scenario_file::profile;
-use groundhog_engine::bugs::Bugs;
+use crate::support::scenario_file::{Setting, profile};
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::native::NativeMachine;
+use groundhog_engine::identity::signing::Crypto;
+use groundhog_engine::streams::payload::Payload;
 use groundhog_engine::units::WallMs;
 use groundhog_reports::{Failure, count, counted, duration, table};
 use groundhog_sim::world::clock::EPOCH_MS;
 use serde::Serialize;
 use serde_json::json;
+use std::path::Path;
 use std::sync::Arc;
 use tempfile::TempDir;
 
-const HEADINGS: [&str; 7] = ["in flight", "metric", "simulated", "measured", "min", "max", "error"];
+const HEADINGS: [&str; 8] =
+    ["threads", "in flight", "metric", "simulated", "measured", "min", "max", "error"];
 
 const LEGEND: &str = "Simulated and measured values are medians over the runs; min and max are the spread of the real runs. \
                       Error is simulated / measured - 1. -: a run had too few samples; increase --seconds.";
@@ -40,7 +45,12 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
             (profile.settings(), Some(profile))
         }
     };
-    let rows = compare(arguments, &SimulatedMachine::new(&settings)?, directory, monitor)?;
+    let machine_with_cores = |threads: &u8| {
+        let cores = Setting { key: "machines.cores".to_owned(), value: threads.to_string() };
+        SimulatedMachine::new(&[&settings[..], &[cores]].concat())
+    };
+    let machines: Vec<_> = arguments.threads.iter().map(machine_with_cores).collect::<Result<_>>()?;
+    let rows = compare(arguments, &machines, directory, monitor)?;
     let location = describe_location(directory);
     if arguments.json {
         text::json(&json!({
@@ -67,58 +77,76 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     Ok(Vec::new())
 }
 
-/// Runs each load `--repeats` times on the real disk, and as often on the simulated `machine`.
+/// Runs each load `--repeats` times on the real machine, and as often on the simulated one. `machines` has a
+/// simulated machine for each number of `--threads`.
 fn compare(
     arguments: &Arguments,
-    machine: &SimulatedMachine,
+    machines: &[SimulatedMachine],
     directory: &TempDir,
     monitor: &Monitor,
 ) -> Result<Vec<Row>> {
-    let runs = 2 * u64::from(arguments.repeats) * arguments.in_flight.len() as u64;
+    let mut levels = Vec::new();
+    for (&threads, machine) in arguments.threads.iter().zip(machines) {
+        levels.extend(arguments.in_flight.iter().map(|&in_flight| (threads, in_flight, machine)));
+    }
+    let runs = 2 * u64::from(arguments.repeats) * levels.len() as u64;
     let progress = Progress::new(Some(runs), "runs");
-    let new_load = |transactions: &Arc<_>, in_flight| ClosedLoop {
-        transactions: Arc::clone(transactions),
-        in_flight,
+    let sign_frames = |now| {
+        let encode = |payload: Payload| payload.encoded().clone();
+        Arc::new(prepare_transactions(arguments.streams, now, Crypto::Ed25519, encode))
+    };
+    let new_load = |frames: &Arc<_>, in_flight: u32| LaneLoad {
+        frames: Arc::clone(frames),
+        streams: arguments.streams.unwrap_or(STREAMS_MAX) as usize,
+        in_flight: in_flight as usize,
         duration: arguments.seconds,
         stop: Arc::clone(&monitor.stop),
     };
 
     // Repeats are the outer loop, so that each row's runs are spread over the whole measurement, and show how
     // the disk's speed varies over time.
-    let mut measured: Vec<Vec<Timings>> = arguments.in_flight.iter().map(|_| Vec::new()).collect();
+    let mut measured: Vec<Vec<Timings>> = levels.iter().map(|_| Vec::new()).collect();
     for repeat in 0..arguments.repeats {
         if monitor.is_stopped() {
             return Err("the benchmark was interrupted".into());
         }
-        let transactions = Arc::new(prepare_transactions(arguments.streams, wall_now()));
-        for (row, in_flight) in arguments.in_flight.iter().enumerate() {
+        let frames = sign_frames(wall_now());
+        for (row, &(threads, in_flight, _)) in levels.iter().enumerate() {
             let store = directory.path().join(format!("{repeat}-{row}"));
-            measured[row].push(run_on_real_disk(new_load(&transactions, *in_flight), &store)?);
+            measured[row].push(run_on_real_machine(new_load(&frames, in_flight), threads, &store)?);
             progress.step(|| 0);
         }
     }
 
     // Simulated clocks start at `EPOCH_MS`, so these transactions must be valid then.
-    let transactions = Arc::new(prepare_transactions(arguments.streams, WallMs(EPOCH_MS)));
+    let frames = sign_frames(WallMs(EPOCH_MS));
     let mut rows = Vec::new();
-    for (in_flight, measured) in arguments.in_flight.iter().zip(measured) {
+    for ((threads, in_flight, machine), measured) in levels.into_iter().zip(measured) {
         let mut simulated = Vec::new();
         for seed in 0..arguments.repeats {
-            let load = new_load(&transactions, *in_flight);
+            let load = new_load(&frames, in_flight);
             simulated.push(machine.run(seed.into(), &monitor.stop, |host, directory| async move {
-                let node = Node::on_host(host, &directory, Bugs::NONE).await?;
-                load.run(node).await
+                load.run(host, &directory).await
             })?);
             progress.step(|| 0);
         }
-        rows.push(Row::new(*in_flight, &simulated, &measured));
+        rows.push(Row::new(threads, in_flight, &simulated, &measured));
     }
     Ok(rows)
 }
 
-/// The comparison for one number of admissions in flight.
+/// Applies the load to a new store in `directory`. Disk operations block other threads than the `threads` that
+/// run tasks.
+fn run_on_real_machine(load: LaneLoad, threads: u8, directory: &Path) -> Result<Timings> {
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(threads.into()).enable_all().build()?;
+    runtime.block_on(async { load.run(NativeMachine::new(directory)?.host(), &DiskPath::root()).await })
+}
+
+/// The comparison for one number of threads and of admissions in flight.
 #[derive(Serialize)]
 struct Row {
+    threads: u8,
     in_flight: u32,
     admissions_per_s: Prediction,
     p50_ns: Prediction,
@@ -126,13 +154,14 @@ struct Row {
 }
 
 impl Row {
-    fn new(in_flight: u32, simulated: &[Timings], measured: &[Timings]) -> Self {
+    fn new(threads: u8, in_flight: u32, simulated: &[Timings], measured: &[Timings]) -> Self {
         let predict = |metric: fn(&Timings) -> Option<u64>| {
             let simulated = Spread::from_runs(simulated.iter().map(metric));
             let measured = Spread::from_runs(measured.iter().map(metric));
             Prediction::new(simulated, measured)
         };
         Self {
+            threads,
             in_flight,
             admissions_per_s: predict(|run| Some(per_second(run.latency_ns.len(), run.elapsed))),
             p50_ns: predict(|run| run.percentile_ns("p50")),
@@ -144,6 +173,7 @@ impl Row {
     fn table_rows(&self) -> [Vec<String>; 3] {
         let table_row = |metric: &str, prediction: &Prediction, format: fn(u64) -> String| {
             let cells = [
+                Some(count(self.threads.into())),
                 Some(count(self.in_flight.into())),
                 Some(metric.to_owned()),
                 prediction.simulated.map(|spread| format(spread.median)),

@@ -4,7 +4,7 @@
 //! action before performing it, and each result afterwards, as a [`Line`] on standard output.
 
 use super::checker::{Digest, Line};
-use crate::builtin::streams::bench::admissions::node::{NODE, Node, sign_payload, signer, verify};
+use crate::builtin::streams::bench::admissions::node::{CRYPTO, NODE, Node, sign_payload, signer, verify};
 use crate::support::{Result, target};
 use clap::Args;
 use groundhog_engine::bugs::{Bug, Bugs};
@@ -91,14 +91,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 async fn send(node: &Node, bugs: Bugs, stream: usize, incarnation: u32, count: u64) -> Result<()> {
     let origin = stream / Class::ALL.len();
     let class = Class::ALL[stream % Class::ALL.len()];
-    let signer = signer(origin as u64, incarnation.into());
+    let signer = signer(origin as u64, incarnation.into(), CRYPTO);
     for number in 0..count {
         let one_sequence = NonZeroU64::MIN;
         // Every stream leads to this same node, whose account is `NODE`.
         let reserved = node.streams.reserve(&signer, NODE.account(), class, one_sequence).await?;
         // The id is unique across incarnations.
         let id = (u128::from(incarnation) << 64) | u128::from(number);
-        let payload = sign_payload(&signer, class, reserved.first, id, node.host.wall_now());
+        let payload = sign_payload(&signer, class, reserved.first, id, node.host.wall_now(), CRYPTO);
         report(&Line::Exposed {
             digest: payload.transaction.digest(),
             stream: format!("{}/{class}", signer.account()),
