@@ -78,7 +78,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "retirement", "bad-records", "operator-clear", "hard-cutover",
     "link-generations", "reference-misses", "chunked-transfers", "hostile-peers", "link-limits",
     "altered-fields", "edge-sequences", "production-defaults", "late-mail", "no-store", "failed-writes",
-    "full-batch", "tight-budget", "unflushed-markers",
+    "full-batch", "tight-budget", "unflushed-markers", "store-life",
     "custody-stall", "custody-churn", "mail-flood",
     "ring-churn", "week-of-churn",
     "custody-stall-reset",

@@ -1,6 +1,7 @@
 //! Samples the disk model from the keys of `[machines]`.
 
 use super::Draft;
+use super::disks::DISKS;
 use crate::plan::disk_model::{DiskModel, Eviction, Percentiles};
 use crate::plan::keys::MACHINES;
 use crate::plan::{Key, is_default};
@@ -40,6 +41,7 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
         // The engine's default is stored as `None`, so that it does not force a model into the plan.
         concurrent_files: NonZeroUsize::new(sample_key(&keys.concurrent_files) as usize)
             .filter(|files| files.get() != CONCURRENT_FILES),
+        second_error_per_mille: sample_key(&DISKS.second_errors_per_mille),
     };
     if is_default(&model) { None } else { Some(model) }
 }
