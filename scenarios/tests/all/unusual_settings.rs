@@ -340,3 +340,8 @@ fn relays_split_long_lookups_and_their_destination_reassembles_them() {
         peers.chunk_bytes=1024";
     assert_passes("ring-churn", "1", settings);
 }
+
+#[test]
+fn a_batch_writes_only_as_many_files_at_once_as_the_machine_allows() {
+    assert_passes("unflushed-markers", "0", "nodes=4 machines.concurrent_files=1");
+}

@@ -86,7 +86,9 @@ impl From<HostileBurst> for Entry {
 impl ParsedFault {
     pub(crate) fn read(entry: &Entry) -> Result<Self, String> {
         if Shutdown::is_kind_of(entry) {
-            return entry.read().map(Self::Shutdown).map_err(|error| error.to_string());
+            // `Entry::read` would ignore options, of which a shutdown has none.
+            let shutdown = serde_json::from_value(serde_json::Value::Object(entry.fields()));
+            return shutdown.map(Self::Shutdown).map_err(|error| error.to_string());
         }
         let fault = entry.read_cached().map_err(|error| error.to_string())?;
         let options = entry.options().map_err(|error| format!("options: {error}"))?;

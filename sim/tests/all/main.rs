@@ -30,6 +30,7 @@ mod shrink;
 mod storage_faults;
 mod store_damage;
 mod store_first_open;
+mod store_life;
 mod support;
 mod sweep;
 mod traffic;

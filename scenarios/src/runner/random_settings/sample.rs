@@ -5,8 +5,8 @@
 //! not too much work.
 
 use crate::support::scenario_file::{Setting, conflict};
-use groundhog_sim::plan::keys::TIME;
 use groundhog_sim::plan::generator::generate_within;
+use groundhog_sim::plan::keys::TIME;
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 use groundhog_sim::protection::Vocabulary;

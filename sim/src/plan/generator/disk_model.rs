@@ -1,9 +1,8 @@
 //! Samples the disk model from the keys of `[machines]`.
 
 use super::Draft;
-use super::disks::DISKS;
 use crate::plan::disk_model::{DiskModel, Eviction, Percentiles};
-use crate::plan::keys::MACHINES;
+use crate::plan::keys::{DISKS, MACHINES};
 use crate::plan::{Key, is_default};
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::num::NonZeroUsize;

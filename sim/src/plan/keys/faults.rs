@@ -84,6 +84,10 @@ declare! {
         /// Writes of which one sector lands in another file.
         misdirected = 0, COUNT => "misdirected-writes" x 2 "Writes of which one sector lands in another file.",
             aim: Node, lasts: &[Ms(lasts_ms)], exec: IfTraced;
+        /// Share of injected disk errors that are followed by another one in the next few operations, per 1,000.
+        second_errors_per_mille = 0, PER_MILLE,
+            needs: &[errors, failing_batches, lost_markers, no_space, failed_flushes, failed_directory_flushes, read_only, stuck],
+            no_swarm: DETAIL, exec: Never(NO_DISK_ERRORS);
         /// Duration of a disk fault, in milliseconds.
         lasts_ms = 200, TIME_MS, needs: &[slow], no_swarm: DETAIL;
     }

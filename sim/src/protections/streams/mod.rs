@@ -198,7 +198,7 @@ fn parse_own_faults(plan: &crate::plan::Plan) -> Result<SortedMap<FaultId, OwnFa
         if Shutdown::is_kind_of(entry) {
             return None;
         }
-        let kinds = [&OwnFault::KINDS[..], &[Shutdown::KIND]].concat();
+        let kinds = [&[Shutdown::KIND][..], &OwnFault::KINDS].concat();
         // If parsing fails because the kind is unknown, report that instead, with the list of valid kinds.
         let to_plan_error = |error| match check_fault_kind(fault.id, entry, &kinds) {
             Ok(()) => PlanError::wrong(format_args!("fault {}", fault.id.0), error),

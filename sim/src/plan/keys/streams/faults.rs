@@ -221,7 +221,9 @@ declare! {
         records_malformed = 0, COUNT => "records-malformed" x 2 "Records with a valid checksum and an invalid value.";
         /// Sender records whose lease is moved to the last sequence number.
         leases_exhausted = 0, COUNT => "leases-exhausted" x 2;
-        /// Downtime of a node while its store is modified, in microseconds.
+        /// Clean shutdowns of a node while it receives messages.
+        shutdowns = 0, COUNT => "shutdowns" x 3;
+        /// Downtime of a node after a shutdown or while its store is modified, in microseconds.
         stopped_us = 20_000, 1..=3_600_000_000, no_swarm: DETAIL;
     }
 }

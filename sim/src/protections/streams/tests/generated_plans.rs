@@ -1,5 +1,6 @@
 //! Tests of the properties that every generated plan must have.
 
+use crate::plan::generator::generate_within;
 use crate::plan::{
     ClockFault, Crypto, DiskProfile, Draw, Entry, FaultKind, Plan, Scenario, When, generate, generate_swarm,
 };
@@ -296,4 +297,24 @@ fn a_plan_is_valid_and_a_function_of_scenario_and_seed() {
 #[ignore = "exhaustive: tries 96 cases"]
 fn exhaustive_many_plans_are_valid_and_a_function_of_scenario_and_seed() {
     assert_plans_are_valid_and_repeat(96);
+}
+
+fn scenario_with_second_runtimes(count: i64) -> Scenario {
+    let draws = [("adversaries.second_runtimes", Draw::Fixed(count))].into();
+    Scenario { draws, ..scenario_with_common_faults(8, 2_000) }
+}
+
+#[test]
+fn a_plan_grows_linearly_with_its_second_runtimes() {
+    let action_count = |count| generate(&scenario_with_second_runtimes(count), 0).actions.len();
+    let few = action_count(40);
+    let many = action_count(400);
+    assert!((2 * few..15 * few).contains(&many), "{few} and {many} actions");
+}
+
+#[test]
+fn a_work_limit_stops_only_a_large_generation() {
+    let small = scenario_with_second_runtimes(2);
+    assert_eq!(generate_within(&small, 0, 10_000), Some(generate(&small, 0)));
+    assert_eq!(generate_within(&scenario_with_second_runtimes(1_000_000), 0, 10_000), None);
 }

@@ -51,14 +51,16 @@ pub(super) fn generate(draft: &mut Draft<'_>) -> bool {
     let bursts: Vec<PlannedBurst> = draft.bursts().filter(|planned| planned.at_us < draft.chaos_us).collect();
     for mut dice in faults {
         let (node, at_us) = match dice.pick(&bursts) {
-            Some(PlannedBurst { at_us, burst, .. }) if dice.aim.is_none() => {
+            Some(PlannedBurst { at_us, burst, .. }) => {
                 let length_us = u64::from(burst.count).saturating_mul(burst.every_us);
                 let end_us = at_us.saturating_add(length_us).saturating_add(LAST_MESSAGE_US);
                 (burst.to, dice.between(*at_us, end_us.min(draft.chaos_us - 1)))
             }
-            _ => (draft.busy_node(&mut dice), draft.start_us(&mut dice, draft.chaos_us, NO_DURATION)),
+            None => (draft.busy_node(&mut dice), draft.start_us(&mut dice, draft.chaos_us, NO_DURATION)),
         };
         let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
+        let stopped_us =
+            draft.limit_and_report(&STORE.stopped_us, stopped_us, draft.chaos_us / 20, LONGER_CHAOS);
         let shutdown = Shutdown { kind: ShutdownKind::Shutdown, node, stopped_us };
         draft.fault(When::Time { us: at_us }, None, FaultKind::Own(Entry::of(&shutdown)));
     }

@@ -43,6 +43,7 @@ pub(super) fn with_adversaries() -> Scenario {
         "store.shared_snapshots",
         "store.records_malformed",
         "store.leases_exhausted",
+        "store.shutdowns",
     ] {
         scenario.draws.insert(count_key, Draw::Between(0, 1));
     }

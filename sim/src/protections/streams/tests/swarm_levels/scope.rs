@@ -111,6 +111,7 @@ pub(super) fn scope_of(kind: Kind) -> Scope {
         | "records-without-charge"
         | "records-malformed"
         | "leases-exhausted"
+        | "shutdowns"
         | "shared-snapshots" => Scope::Stores,
         _ => unreachable!("{kind} is new: say what it may change"),
     }

@@ -75,7 +75,8 @@ impl StreamsWorld<'_> {
     fn exit_cleanly(&mut self, node: NodeId) {
         let index = self.volatile(node).shutdown.expect("the node is shutting down");
         let plan = &self.streams().plan;
-        let ParsedFault::Shutdown(Shutdown { stopped_us, .. }) = plan.parsed_faults[&plan.faults[index].id] else {
+        let ParsedFault::Shutdown(Shutdown { stopped_us, .. }) = plan.parsed_faults[&plan.faults[index].id]
+        else {
             unreachable!("the fault is a shutdown");
         };
         self.audit_closed_engine(node, "has shut down");
