@@ -11,6 +11,7 @@ use crate::plan::generator::adjust::LONGER_CHAOS;
 use crate::plan::keys::streams::STORE;
 use crate::plan::{Death, Dice, DiskFault, DiskOperation, FaultKind, Key, Span, When};
 use crate::protections::streams::{Act, Burst, FrameName, OwnFault, RecordOf, Replay, StoreAct};
+use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use groundhog_engine::streams::key::Table;
 
@@ -201,14 +202,21 @@ fn pick_two_bursts(
         draft.bursts().filter(|planned| planned.burst.via.is_none() && planned.at_us < latest_us).collect();
     bursts.sort_by_key(|planned| (planned.at_us, planned.stream()));
     let holder = |planned: &PlannedBurst| record_of(planned, table).holder();
+    // For each holder, the earliest burst of each of its two earliest streams.
+    let mut partners: SortedMap<NodeId, Vec<&PlannedBurst>> = SortedMap::new();
+    for planned in &bursts {
+        let earliest = partners.entry(holder(planned)).or_default();
+        if earliest.len() < 2 && earliest.iter().all(|other| other.stream() != planned.stream()) {
+            earliest.push(planned);
+        }
+    }
+    for node in targeted_nodes.iter() {
+        partners.remove(node);
+    }
     let mut pairs = Vec::new();
     for target in &bursts {
-        if targeted_nodes.contains(&holder(target)) {
-            continue;
-        }
-        let is_partner =
-            |other: &&PlannedBurst| holder(other) == holder(target) && other.stream() != target.stream();
-        if let Some(other) = bursts.iter().find(is_partner) {
+        let mut candidates = partners.get(&holder(target)).into_iter().flatten();
+        if let Some(&other) = candidates.find(|other| other.stream() != target.stream()) {
             pairs.push((target, other));
         }
     }
