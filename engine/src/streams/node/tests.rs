@@ -8,6 +8,7 @@ use super::*;
 use crate::bugs::Bugs;
 use crate::host::disk::{DiskErrorKind, DiskPath};
 use crate::host::test_machine::TestMachine;
+use crate::locked;
 use crate::streams::fixtures::{self, CRYPTO, NETWORK, NOW, receiver, signer};
 use crate::streams::inbox::HeldMail;
 use crate::streams::key::{Class, Table};
