@@ -12,7 +12,7 @@ use std::num::NonZeroUsize;
 /// Quantiles are integers from 0 to this value, so the median is 500,000.
 pub(crate) const QUANTILES: u64 = 1_000_000;
 
-/// The settings of every node's disk. The scenario keys in `generator::disk_model` set them.
+/// The settings of every node's disk. `generator::disk_model` samples them from the keys of `[machines]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct DiskModel {

@@ -2,11 +2,19 @@
 
 use crate::plan::generator::generate_within;
 use crate::plan::{
-    ClockFault, Crypto, DiskProfile, Draw, Entry, FaultKind, Plan, Scenario, When, generate, generate_swarm,
+    ClockFault, Crypto, DiskProfile, Draw, Entry, FaultKind, Key, Plan, Scenario, When, generate,
+    generate_swarm,
 };
+use crate::protection::Protected;
 use crate::protections::streams::{Act, Config, Quota, Streams};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
+
+/// The keys of `[disks]` that are swarm kinds.
+pub(super) fn disk_fault_keys() -> Vec<&'static Key> {
+    let streams = Protected::from(Streams);
+    streams.vocabulary().keys().filter(|key| key.path.starts_with("disks.") && key.kind.is_some()).collect()
+}
 
 /// A scenario with a few of each common fault, in a fault period of `chaos_ms`.
 pub(super) fn scenario_with_common_faults(nodes: u32, chaos_ms: i64) -> Scenario {
@@ -44,17 +52,6 @@ pub(super) fn scenario_with_common_faults(nodes: u32, chaos_ms: i64) -> Scenario
         "crashes.at_operation",
         "crashes.at_poll",
         "crashes.at_time",
-        "disks.failing_batches",
-        "disks.lost_markers",
-        "disks.errors",
-        "disks.no_space",
-        "disks.failed_flushes",
-        "disks.failed_directory_flushes",
-        "disks.read_only",
-        "disks.slow",
-        "disks.stuck",
-        "disks.write_backs",
-        "disks.misdirected",
         "network.partitions",
         "network.losses",
         "network.duplicates",
@@ -78,6 +75,9 @@ pub(super) fn scenario_with_common_faults(nodes: u32, chaos_ms: i64) -> Scenario
         "adversaries.replays",
     ] {
         scenario.draws.insert(count_key, up_to_three());
+    }
+    for key in disk_fault_keys() {
+        scenario.draws.insert(key.path, up_to_three());
     }
     scenario.draws.insert("crashes.in_open_per_mille", never_half_or_always());
     scenario.draws.insert("disks.power_after_failure_per_mille", never_half_or_always());

@@ -7,6 +7,7 @@
 //! can therefore move the faults of other kinds.
 
 use super::Kind;
+use crate::protections::streams::tests::generated_plans::disk_fault_keys;
 
 /// What a kind's level may change in a plan.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,23 +44,14 @@ pub(super) enum Scope {
 }
 
 pub(super) fn scope_of(kind: Kind) -> Scope {
+    if disk_fault_keys().iter().flat_map(|key| &key.kind).any(|declared| declared.id == kind) {
+        return Scope::Faults;
+    }
     match kind {
         "unordered-channels" | "steady-loss" | "steady-duplicates" => Scope::Links,
         "copies" | "cancelled-reservations" | "cancelled-admissions" => Scope::Messages,
         "deaths-in-commit" | "deaths-in-open" | "deaths-at-operations" | "deaths-at-polls" => Scope::Crashes,
         "deaths-at-times"
-        | "failing-batches"
-        | "power-after-failing-batches"
-        | "lost-markers"
-        | "disk-errors"
-        | "no-space"
-        | "failed-flushes"
-        | "failed-directory-flushes"
-        | "read-only-disks"
-        | "slow-disks"
-        | "stuck-disks"
-        | "write-backs"
-        | "misdirected-writes"
         | "partitions"
         | "losses"
         | "duplicates"
