@@ -42,7 +42,7 @@ use crate::bugs::{Bug, Bugs};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step, Table, TransitionNumber};
 use crate::host::{Host, Unscheduled};
 use crate::locked;
-use crate::store::{BatchError, FileStore, Record};
+use crate::store::{Backend, BatchError, FileStore, Record};
 use core::{Core, PendingBatch, Phase, WriteReason};
 use smallvec::SmallVec;
 use std::fmt::Debug;
@@ -253,6 +253,17 @@ impl<S: State> GroupCommit<S> {
     pub fn open(
         host: &Host,
         store: FileStore,
+        state: S,
+        restored: impl IntoIterator<Item = (S::Key, BatchNumber)>,
+        bugs: Bugs,
+    ) -> Result<Self, Unscheduled> {
+        Self::open_on(host, Backend::Files(store), state, restored, bugs)
+    }
+
+    /// Like [`Self::open`], for either kind of store.
+    pub(crate) fn open_on(
+        host: &Host,
+        store: Backend,
         state: S,
         restored: impl IntoIterator<Item = (S::Key, BatchNumber)>,
         bugs: Bugs,

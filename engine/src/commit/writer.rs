@@ -12,14 +12,14 @@ use super::{Shared, State, WRITE_BEHIND_DELAY};
 use crate::bugs::Bug;
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use crate::locked;
-use crate::store::{BatchError, FileStore, count_records_by_table};
+use crate::store::{Backend, BatchError, count_records_by_table};
 use std::sync::Arc;
 
 /// The writer task's state. Dropping it fails all waiting callers and unlocks the directory.
 pub(super) struct Writer<S: State> {
     /// The state shared with the callers. Its `core` holds the tables and the pending batches.
     pub(super) shared: Arc<Shared<S>>,
-    pub(super) store: FileStore,
+    pub(super) store: Backend,
 }
 
 impl<S: State> Drop for Writer<S> {

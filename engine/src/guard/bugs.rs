@@ -35,4 +35,8 @@ crate::bugs::list! { BUILT_IN_PROTECTION "docs/guard.md";
     OneFlushAtATime "one-flush-at-a-time" "Messages are committed one at a time instead of sharing a flush.";
     DamagedWeakensUnsupported "damaged-weakens-unsupported" "A damaged record overrides the permanent refusal required by an unsupported record of the same peer.";
     UnknownRegimeTrusted "unknown-regime-trusted" "A record with an unknown counter regime is treated as having the default regime.";
+    JournalTruncatedAtDamage "journal-truncated-at-damage" "Recovery takes the first damaged block of the journal for a torn tail, and drops everything from there on.";
+    JournalStaleFramesAccepted "journal-stale-frames-accepted" "A compaction leaves the previous file's frames after the tail of the journal, and recovery accepts them.";
+    JournalNoDirectoryFlush "journal-no-directory-flush" "A batch that compacts the journal is reported as durable although the directory was not flushed.";
+    JournalFlushRetried "journal-flush-retried" "After a failed flush the journal is flushed again, and the second answer is trusted.";
 }

@@ -16,6 +16,7 @@ use super::limits::Limits;
 use super::peers::{Arriving, Peers, SEQUENCE_LEASE};
 use super::record::{OWN_KEY, SEMANTICS, peer_key, spelled_key};
 use super::regime::Shown;
+use super::storage::{JournalOptions, OpenStore};
 use super::table::MAX_DORMANT_PEERS;
 use super::window::Place;
 use crate::bugs::{Bug, Bugs};
@@ -26,8 +27,7 @@ use crate::host::observe::CommitEvent;
 use crate::identity::signing::Crypto;
 use crate::identity::{Did, NetworkId};
 use crate::locked;
-use crate::store::name::record_name;
-use crate::store::{FileStore, StoreConfig};
+use crate::store::name::{JOURNAL, record_name};
 use crate::units::{Sequence, WallMs, count};
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -117,8 +117,8 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Opens the store in `root` and restores every peer's highest sequence. A damaged record quarantines
-    /// only its peer.
+    /// Opens the store in `root`, which has one file per peer, and restores every peer's highest sequence. A
+    /// damaged record quarantines only its peer. Fails if `root` holds a [journal](Self::open_journal).
     ///
     /// # Errors
     /// See [`OpenError`]. The call can be retried.
@@ -137,6 +137,33 @@ impl Guard {
         config: GuardConfig,
         max_dormant: usize,
     ) -> Result<Self, OpenError> {
+        Self::open_store(host, root, config, max_dormant, None).await
+    }
+
+    /// Like [`open`](Self::open), but keeps all peers in one journal, so that a commit takes one write and one
+    /// flush. A damaged journal quarantines every peer.
+    ///
+    /// If `root` holds a store of files, it is imported. That is safe at any crash, and cannot be undone.
+    ///
+    /// # Errors
+    /// See [`OpenError`]. The call can be retried.
+    pub async fn open_journal(
+        host: &Host,
+        root: DiskPath,
+        config: GuardConfig,
+        options: JournalOptions,
+    ) -> Result<Self, OpenError> {
+        Self::open_store(host, root, config, options.max_dormant_peers, Some(options)).await
+    }
+
+    /// Opens a journal if there are options for one, and otherwise a store of files.
+    async fn open_store(
+        host: &Host,
+        root: DiskPath,
+        config: GuardConfig,
+        max_dormant: usize,
+        journal: Option<JournalOptions>,
+    ) -> Result<Self, OpenError> {
         let bugs = config.bugs;
         let mut limits = config.limits;
         // This bug shortens quarantines. The freshness check still uses `config.limits`.
@@ -147,16 +174,25 @@ impl Guard {
             limits.check()?;
         }
 
-        let store_config = StoreConfig { bugs, ..StoreConfig::default() };
-        let opened = FileStore::open(host, root.clone(), store_config).await;
-        let (mut store, scan) =
+        let opened = match journal {
+            Some(options) => OpenStore::journal(host, root.clone(), options, limits, bugs).await,
+            None => OpenStore::files(host, root.clone(), bugs).await,
+        };
+        let OpenStore { store, scan, is_incomplete } =
             opened.inspect_err(|error| host.observe(CommitEvent::LoadFailed { reason: error.id() }))?;
-        // Allow bad records to be overwritten: after its quarantine, a peer gets a fresh record.
-        store.give_up_bad_records();
 
-        let peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan, max_dormant);
+        let mut peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan, max_dormant);
+        if is_incomplete {
+            peers.quarantine_all();
+            tracing::error!(
+                topic = "bad-journal",
+                "{} has lost data, so every peer is quarantined until its earlier messages are stale",
+                root.join(JOURNAL)
+            );
+        }
         let restored = count(scan.records.len());
-        let unrestorable = count(scan.bad.len());
+        // An incomplete journal has lost an unknown number of records, and at least one.
+        let unrestorable = count(scan.bad.len().max(is_incomplete.into()));
         host.observe(CommitEvent::Opened { restored, unrestorable, next_batch: store.next_batch() });
         if !peers.has_lease() {
             let record = record_name(OWN_KEY);
@@ -166,7 +202,7 @@ impl Guard {
 
         // A record's generation is the number of the batch that wrote it.
         let generations = scan.records.iter().map(|record| (record.name, record.generation));
-        let commit = GroupCommit::open(host, store, peers, generations, bugs)?;
+        let commit = GroupCommit::open_on(host, store, peers, generations, bugs)?;
         if bugs.has(Bug::RestartGap) {
             // The result is ignored; the bug shows in the verdicts of later messages.
             let _ = commit.transact(|peers, staging| peers.raise_floors(staging))?.await;

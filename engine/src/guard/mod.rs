@@ -24,6 +24,7 @@ pub mod recent;
 #[doc(hidden)]
 pub mod record;
 pub mod regime;
+mod storage;
 mod table;
 pub mod window;
 
@@ -31,4 +32,5 @@ pub use counters::Counters;
 pub use engine::{Connection, Guard, GuardConfig, Issued, Message};
 pub use error::{IssueError, OpenError, Refusal, Refused};
 pub use peers::{CLEANUP_MS, SEQUENCE_LEASE};
+pub use storage::JournalOptions;
 pub use table::MAX_DORMANT_PEERS;

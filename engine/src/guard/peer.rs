@@ -158,13 +158,7 @@ impl Peer {
 
     /// The remaining quarantine in milliseconds, or `None` if the peer is not quarantined.
     pub(super) fn quarantine_left_ms(&self, now: MonotonicNs, config: &GuardConfig) -> Option<u64> {
-        let waited = now.since(self.quarantined_since?);
-        let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
-        let ends_early = config.bugs.has(Bug::WaitEndsAtHorizon);
-        // A message can stay fresh for `horizon_ms()`, the maximum age plus the maximum skew. A quarantine
-        // lasts `wait_ms()`, which is 1 ms longer. The injected bug omits that millisecond.
-        let wait_ms = if ends_early { config.limits.horizon_ms() } else { config.limits.wait_ms() };
-        wait_ms.checked_sub(waited_ms).filter(|left_ms| *left_ms > 0)
+        quarantine_left_ms(self.quarantined_since, now, config)
     }
 
     /// Empties the window once the quarantine has ended. Used only by the injected bug `WaitEndsAtFloorZero`.
@@ -233,4 +227,19 @@ impl Peer {
         self.is_dormant = undo.is_dormant;
         (self.regime, self.accepted_at) = (undo.regime, undo.accepted_at);
     }
+}
+
+/// The rest of a quarantine that began at `since`, in milliseconds. `None` if there is none or it has ended.
+pub(super) fn quarantine_left_ms(
+    since: Option<MonotonicNs>,
+    now: MonotonicNs,
+    config: &GuardConfig,
+) -> Option<u64> {
+    let waited = now.since(since?);
+    let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
+    let ends_early = config.bugs.has(Bug::WaitEndsAtHorizon);
+    // A message can stay fresh for `horizon_ms()`, the maximum age plus the maximum skew. A quarantine
+    // lasts `wait_ms()`, which is 1 ms longer. The injected bug omits that millisecond.
+    let wait_ms = if ends_early { config.limits.horizon_ms() } else { config.limits.wait_ms() };
+    wait_ms.checked_sub(waited_ms).filter(|left_ms| *left_ms > 0)
 }

@@ -7,7 +7,7 @@
 //! canonical record is written.
 
 use super::events::{Decision, GuardEvent, Hold};
-use super::peer::{Admission, MergedRecords, Peer, PeerUndo};
+use super::peer::{Admission, MergedRecords, Peer, PeerUndo, quarantine_left_ms};
 use super::record::{self, OWN_KEY, Remembered, Row};
 use super::regime::{Regime, Shown};
 use super::table::PeerTable;
@@ -55,6 +55,8 @@ pub(super) struct Peers {
     lease_name: RecordName,
     /// When idle peers were last removed.
     cleaned_at: MonotonicNs,
+    /// When the quarantine of all peers began, including unknown ones.
+    all_quarantined_since: Option<MonotonicNs>,
 }
 
 impl Peers {
@@ -70,7 +72,21 @@ impl Peers {
         let peers = PeerTable::restored(peers, max_dormant);
         let own_counter = restore_own_counter(&config, scan, lease_name);
         let barrier = config.bugs.has(Bug::WallClockBarrier).then(|| host.wall_now());
-        Self { host: host.clone(), config, barrier, peers, own_counter, lease_name, cleaned_at: now }
+        Self {
+            host: host.clone(),
+            config,
+            barrier,
+            peers,
+            own_counter,
+            lease_name,
+            cleaned_at: now,
+            all_quarantined_since: None,
+        }
+    }
+
+    /// Quarantines every sender, because the store cannot tell whose state it has lost.
+    pub(super) fn quarantine_all(&mut self) {
+        self.all_quarantined_since = Some(self.host.monotonic_now());
     }
 
     /// The last sequence of this node's lease, or 0 if there is none.
@@ -141,6 +157,9 @@ impl Peers {
         // Only the injected bug `WallClockBarrier` sets a barrier. It refuses as if by the floor.
         if self.barrier.is_some_and(|barrier| stamped < barrier) {
             return Err(Seen::Floor { floor: sequence }.into());
+        }
+        if let Some(left_ms) = quarantine_left_ms(self.all_quarantined_since, now, &config) {
+            return Err(Refusal::Quarantined { left_ms });
         }
         let known_peer = self.peers.get(&name);
         let is_new = known_peer.is_none();

@@ -16,7 +16,7 @@
 //! for the first time concurrently. The host's root belongs to the operator and is never removed.
 
 use super::OpenError;
-use super::name::FileName;
+use super::name::{FileName, JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DirectoryEntry, DiskError, DiskErrorKind, DiskPath, EntryKind, FileHandle};
@@ -38,6 +38,8 @@ pub(super) struct Listing {
     pub(super) markers: BTreeSet<RecordName>,
     /// Temporary files left by interrupted writes.
     pub(super) temporaries: Vec<DiskPath>,
+    pub(super) has_journal: bool,
+    pub(super) has_journal_marker: bool,
 }
 
 impl Listing {
@@ -46,6 +48,7 @@ impl Listing {
         let mut listing = Listing::default();
         for DirectoryEntry { name, kind, length } in host.list(root).await? {
             match FileName::parse(&name) {
+                FileName::Record(_) if name == JOURNAL_MARKER => listing.has_journal_marker = true,
                 FileName::Record(record) => {
                     listing.records.insert(record, RecordEntry { kind, length: length.unwrap_or(0) });
                 }
@@ -53,6 +56,8 @@ impl Listing {
                     listing.markers.insert(record);
                 }
                 FileName::Temporary(_) => listing.temporaries.push(root.join(&name)),
+                FileName::Foreign if name == JOURNAL => listing.has_journal = true,
+                FileName::Foreign if name == JOURNAL_TEMPORARY => listing.temporaries.push(root.join(&name)),
                 FileName::Foreign => {}
             }
         }
@@ -69,9 +74,24 @@ impl Listing {
         self.records.keys().copied().filter(|name| !self.markers.contains(name))
     }
 
+    /// Whether the directory's records are in a journal.
+    pub(super) const fn is_journal(&self) -> bool {
+        self.has_journal || self.has_journal_marker
+    }
+
+    /// Fails if the records are in a journal, which would otherwise look like an empty store of files.
+    pub(super) fn require_files(&self, root: &DiskPath) -> Result<(), DiskError> {
+        if !self.is_journal() {
+            return Ok(());
+        }
+        let operation = "open a guard's journal as a store of files; use `Guard::open_journal` for";
+        Err(DiskError { kind: DiskErrorKind::WrongKind, operation, path: root.join(JOURNAL) })
+    }
+
     /// Whether an open has succeeded here before. Only an open store creates these files.
     fn has_store_files(&self) -> bool {
-        !(self.records.is_empty() && self.markers.is_empty() && self.temporaries.is_empty())
+        self.is_journal()
+            || !(self.records.is_empty() && self.markers.is_empty() && self.temporaries.is_empty())
     }
 }
 

@@ -4,13 +4,13 @@
 //! next open would report a marker without its record as a lost record. If it is interrupted, the record is
 //! therefore either unchanged or gone without a trace.
 
-use super::claim::lock_and_list;
+use super::claim::{Listing, lock_and_list};
 use super::name::{marker_path, record_path};
 use super::write::ignore_not_found;
 use super::{FileStore, OpenError, Scan, StoreConfig};
 use crate::bugs::Bugs;
 use crate::host::Host;
-use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
+use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, FileHandle};
 use crate::host::observe::RecordName;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ pub struct StoreContents {
 /// # Errors
 /// [`OpenError`]; `RootMissing` if the directory does not exist, `Locked` if a node has it open.
 pub async fn read_contents(host: &Host, root: &DiskPath) -> Result<StoreContents, OpenError> {
-    let (lock, mut listing) = lock_and_list(host, root, Bugs::NONE).await?;
+    let (lock, mut listing) = lock_files(host, root).await?;
     let file_bytes: BTreeMap<RecordName, u64> =
         listing.records.iter().map(|(name, entry)| (*name, entry.length)).collect();
     let unmarked = listing.unmarked().collect();
@@ -42,6 +42,13 @@ pub async fn read_contents(host: &Host, root: &DiskPath) -> Result<StoreContents
     let restored = store.scan(&mut listing).await;
     store.close();
     Ok(StoreContents { scan: restored?.scan, file_bytes, unmarked, temporaries })
+}
+
+/// Locks and lists a store of files. The lock is not held after an error.
+async fn lock_files(host: &Host, root: &DiskPath) -> Result<(FileHandle, Listing), OpenError> {
+    let (lock, listing) = lock_and_list(host, root, Bugs::NONE).await?;
+    listing.require_files(root).inspect_err(|_| host.close(lock))?;
+    Ok((lock, listing))
 }
 
 /// The files that [`clear`] found and removed.
@@ -58,7 +65,7 @@ pub struct Cleared {
 /// # Errors
 /// [`OpenError`]. Calling it again removes whatever remains.
 pub async fn clear(host: &Host, root: &DiskPath, name: RecordName) -> Result<Cleared, OpenError> {
-    let (lock, listing) = lock_and_list(host, root, Bugs::NONE).await?;
+    let (lock, listing) = lock_files(host, root).await?;
     let existing_files =
         Cleared { record: listing.records.contains_key(&name), marker: listing.markers.contains(&name) };
     let removed = remove_marker_and_record(host, root, name).await;

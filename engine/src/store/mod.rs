@@ -8,15 +8,19 @@
 //! record is lost. Records are written in numbered batches. Values are opaque bytes that the engine
 //! interprets.
 //!
+//! [`journal`] is an alternative that keeps all records in one file.
+//!
 //! Each change also names the `Table` (sender or receiver) of its record. The store only passes that on to
 //! observers of its progress, such as the simulator.
 
+mod backend;
 mod bounded;
 pub mod bugs;
 mod claim;
 mod error;
 pub mod frame;
 pub mod inspect;
+pub mod journal;
 pub mod name;
 mod open;
 #[cfg(test)]
@@ -26,6 +30,7 @@ mod write;
 // The former name of `inspect`.
 pub use crate::compat::look;
 
+pub(crate) use backend::Backend;
 pub use error::{BatchError, OpenError, StoreError};
 pub(crate) use write::count_records_by_table;
 

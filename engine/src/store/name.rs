@@ -16,6 +16,15 @@ use crate::host::observe::{BatchNumber, RecordName};
 use crate::identity::signing::sha256;
 use crate::identity::{from_hex, to_hex};
 
+/// The file of a [journal](super::journal). [`FileName`] knows only the names in a store of files.
+pub const JOURNAL: &str = "records.journal";
+
+/// The presence marker of a journal. It has the name of a record, so that earlier releases read it.
+pub const JOURNAL_MARKER: &str = "f2d461f89d76d093820d7d4ec803139967acfa12";
+
+/// A new journal or marker, before it is renamed into place.
+pub const JOURNAL_TEMPORARY: &str = "records.journal.tmp";
+
 /// Hex digits of a record's name.
 const NAME_DIGITS: usize = 40;
 

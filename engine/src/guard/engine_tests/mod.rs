@@ -6,6 +6,7 @@
 mod bugs;
 mod crashes;
 mod issuing;
+mod journal;
 mod merging;
 mod quarantine;
 mod receiving;

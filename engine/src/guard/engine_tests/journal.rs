@@ -1,0 +1,80 @@
+//! Tests of a guard whose store is a journal. They use a `MemoryMachine`, which can update a file in place.
+
+use super::*;
+use crate::host::memory::MemoryMachine;
+use crate::store::name::JOURNAL;
+use std::time::Duration;
+
+/// Runs the machine's tasks until `future` completes.
+fn run<T>(machine: &MemoryMachine, future: impl Future<Output = T>) -> T {
+    let mut future = Box::pin(future);
+    (&mut future).now_or_never().unwrap_or_else(|| {
+        machine.settle();
+        future.now_or_never().expect("nothing else is awaited")
+    })
+}
+
+fn reboot(machine: &Arc<MemoryMachine>) -> Guard {
+    machine.lose_power();
+    let host = machine.host();
+    let options = JournalOptions::default();
+    run(machine, Guard::open_journal(&host, store_root(), config(Bugs::NONE), options)).unwrap()
+}
+
+fn receive(machine: &Arc<MemoryMachine>, guard: &Guard, from: Did, sequence: u64) -> &'static str {
+    let stamped = machine.host().wall_now();
+    verdict(&run(machine, guard.judge(Message { from, sequence: Sequence(sequence), stamped, shown: None })))
+}
+
+fn issue(machine: &MemoryMachine, guard: &Guard) -> Result<u64, IssueError> {
+    run(machine, guard.issue(NonZeroU64::MIN)).map(|issued| issued.first.0)
+}
+
+#[test]
+fn an_import_keeps_floors_and_the_lease() {
+    let machine = MemoryMachine::new();
+    let guard = run(&machine, Guard::open(&machine.host(), store_root(), config(Bugs::NONE))).unwrap();
+    assert_eq!(receive(&machine, &guard, ALICE, 7), "accept");
+    assert_eq!(issue(&machine, &guard), Ok(1));
+
+    let guard = reboot(&machine);
+    assert_eq!(receive(&machine, &guard, ALICE, 7), "floor");
+    assert_eq!(receive(&machine, &guard, ALICE, 8), "accept");
+    assert_eq!(issue(&machine, &guard), Ok(1_001));
+}
+
+#[test]
+fn damage_quarantines_known_and_unknown_peers_for_the_horizon() {
+    let machine = MemoryMachine::new();
+    let guard = reboot(&machine);
+    assert_eq!(issue(&machine, &guard), Ok(1));
+    assert_eq!(receive(&machine, &guard, ALICE, 7), "accept");
+    let path = store_root().join(JOURNAL);
+    let mut bytes = machine.content(&path).unwrap().to_vec();
+    // The first block of the last frame.
+    bytes[4 * 512] ^= 1;
+    machine.put(&path, Some(bytes.into()));
+
+    let guard = reboot(&machine);
+    assert_eq!(issue(&machine, &guard), Ok(1_001));
+    machine.pass(Duration::from_millis(HORIZON_MS));
+    assert_eq!(receive(&machine, &guard, ALICE, 7), "quarantined");
+    assert_eq!(receive(&machine, &guard, BOB, 1), "quarantined");
+    machine.pass(Duration::from_millis(1));
+    assert_eq!(receive(&machine, &guard, ALICE, 8), "accept");
+
+    assert_eq!(receive(&machine, &reboot(&machine), BOB, 1), "accept");
+}
+
+#[test]
+fn a_node_that_has_lost_its_journal_never_sends() {
+    let machine = MemoryMachine::new();
+    assert_eq!(issue(&machine, &reboot(&machine)), Ok(1));
+    machine.put(&store_root().join(JOURNAL), None);
+
+    let guard = reboot(&machine);
+    machine.pass(Duration::from_millis(HORIZON_MS + 1));
+    assert_eq!(receive(&machine, &guard, ALICE, 1), "accept");
+    assert_eq!(issue(&machine, &guard), Err(IssueError::Unreadable));
+    assert_eq!(issue(&machine, &reboot(&machine)), Err(IssueError::Unreadable));
+}

@@ -1,0 +1,69 @@
+//! Opens a guard's store, as files or as a journal.
+
+use super::limits::Limits;
+use super::record::OWN_KEY;
+use super::table::MAX_DORMANT_PEERS;
+use crate::bugs::Bugs;
+use crate::host::Host;
+use crate::host::disk::DiskPath;
+use crate::store::journal::{Journal, JournalConfig, SPARE_BYTES};
+use crate::store::name::record_name;
+use crate::store::{Backend, FileStore, OpenError, Scan, StoreConfig};
+use std::time::Duration;
+
+/// Options for [`Guard::open_journal`](super::Guard::open_journal). Start from the default.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct JournalOptions {
+    /// The least room that a compaction leaves for commits, 256 KiB by default. More room makes compactions
+    /// rarer, and the file longer.
+    pub spare_bytes: u32,
+    /// The number of idle peers whose regime is kept, [`MAX_DORMANT_PEERS`] by default.
+    pub max_dormant_peers: usize,
+}
+
+impl Default for JournalOptions {
+    fn default() -> Self {
+        Self { spare_bytes: SPARE_BYTES, max_dormant_peers: MAX_DORMANT_PEERS }
+    }
+}
+
+/// An open store, and what it held.
+pub(super) struct OpenStore {
+    pub store: Backend,
+    pub scan: Scan,
+    /// Whether the state of unknown peers may be missing from `scan`.
+    pub is_incomplete: bool,
+}
+
+impl OpenStore {
+    pub(super) async fn files(host: &Host, root: DiskPath, bugs: Bugs) -> Result<Self, OpenError> {
+        let (mut files, scan) =
+            FileStore::open(host, root, StoreConfig { bugs, ..StoreConfig::default() }).await?;
+        // Allow bad records to be overwritten: after its quarantine, a peer gets a fresh record.
+        files.give_up_bad_records();
+        Ok(Self { store: Backend::Files(files), scan, is_incomplete: false })
+    }
+
+    pub(super) async fn journal(
+        host: &Host,
+        root: DiskPath,
+        options: JournalOptions,
+        limits: Limits,
+        bugs: Bugs,
+    ) -> Result<Self, OpenError> {
+        let config = JournalConfig {
+            // No quarantine makes up for a lost lease.
+            pinned: record_name(OWN_KEY),
+            spare_bytes: options.spare_bytes,
+            quarantine: Duration::from_millis(limits.wait_ms()),
+            bugs,
+        };
+        let (journal, restored) = Journal::open(host, root, config).await?;
+        Ok(Self {
+            store: Backend::Journal(journal),
+            scan: restored.scan,
+            is_incomplete: restored.is_incomplete,
+        })
+    }
+}

@@ -1,0 +1,47 @@
+//! The choice of store below a group commit.
+
+use super::journal::{FIRST_BATCH, Journal};
+use super::{BatchError, FileStore, Put, Removal};
+use crate::host::observe::BatchNumber;
+
+/// An open store of either kind. The methods are those of [`FileStore`].
+#[derive(Debug)]
+#[cfg_attr(feature = "bugs", derive(Clone))]
+pub(crate) enum Backend {
+    Files(FileStore),
+    Journal(Journal),
+}
+
+impl Backend {
+    pub(crate) const fn next_batch(&self) -> BatchNumber {
+        match self {
+            Self::Files(files) => files.next_batch(),
+            Self::Journal(_) => FIRST_BATCH,
+        }
+    }
+
+    pub(crate) async fn write_batch(
+        &mut self,
+        batch: BatchNumber,
+        puts: &[Put],
+        removals: &[Removal],
+    ) -> Result<(), BatchError> {
+        match self {
+            Self::Files(files) => files.write_batch(batch, puts, removals).await,
+            Self::Journal(journal) => journal.write_batch(batch, puts, removals).await,
+        }
+    }
+
+    pub(crate) async fn finish_batch(&mut self) {
+        if let Self::Files(files) = self {
+            files.finish_batch().await;
+        }
+    }
+
+    pub(crate) fn close(&mut self) {
+        match self {
+            Self::Files(files) => files.close(),
+            Self::Journal(journal) => journal.close(),
+        }
+    }
+}

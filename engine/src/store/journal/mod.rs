@@ -1,0 +1,239 @@
+//! A record store in one append-only file, which makes a batch durable with one write and one flush.
+//! `docs/guard.md` gives the format and the assumptions about the disk.
+//!
+//! The file has a fixed length, and consists of checksummed *blocks*. A *frame* is the blocks of one write.
+//! The first frame holds all records, and each later one holds the changes of a batch. A *compaction* replaces
+//! the file with a new one that has only a first frame.
+//!
+//! A journal appends only to a file that it has written itself, and in which no operation has failed. Other
+//! data may be readable without being durable, so an open compacts, and so does the batch after a failed one.
+//!
+//! One record is *pinned*: every block repeats it, so that damage to other frames cannot lose it.
+
+mod block;
+mod open;
+mod recovery;
+#[cfg(test)]
+mod tests;
+
+pub use block::crc32;
+pub use open::{JournalContents, clear, read_contents};
+
+use super::name::{JOURNAL, JOURNAL_TEMPORARY};
+use super::{BatchError, Put, Removal, StoreError, count_records_by_table};
+use crate::bugs::{Bug, Bugs};
+use crate::host::Host;
+use crate::host::disk::{DiskError, DiskPath, FileHandle, OpenOptions};
+use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
+use crate::units::MonotonicNs;
+use block::{BLANK, BLOCK_BYTES, Entry, FrameHeader, Payloads};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The default for the least room that a compaction leaves for appends.
+pub(crate) const SPARE_BYTES: u32 = 256 * 1024;
+
+/// The room for appends is at least this many times the first frame, which bounds the share of compactions in
+/// all bytes written.
+const SPARE_FACTOR: usize = 4;
+
+/// A journal does not store batch numbers. They start here at each open, and restored records have 0.
+pub(crate) const FIRST_BATCH: BatchNumber = BatchNumber(1);
+
+/// The records of a journal. None is an [`Entry::Removal`].
+type Records = BTreeMap<RecordName, Entry>;
+
+fn apply(records: &mut Records, name: RecordName, entry: Entry) {
+    match entry {
+        Entry::Removal => records.remove(&name),
+        entry => records.insert(name, entry),
+    };
+}
+
+/// Options for opening a journal.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct JournalConfig {
+    pub pinned: RecordName,
+    pub spare_bytes: u32,
+    /// How long the owner must run before it no longer needs the changes that damage has lost.
+    pub quarantine: Duration,
+    pub bugs: Bugs,
+}
+
+/// The file, while it can be appended to.
+#[derive(Clone, Copy, Debug)]
+struct Tail {
+    file: FileHandle,
+    next_block: usize,
+    file_blocks: usize,
+}
+
+/// An open journal, owned by a single writer. It is `Clone` only for an injected bug of the group commit.
+#[derive(Debug)]
+#[cfg_attr(feature = "bugs", derive(Clone))]
+pub(crate) struct Journal {
+    host: Host,
+    root: DiskPath,
+    config: JournalConfig,
+    lock: FileHandle,
+    /// The records as of the last durable batch.
+    records: Records,
+    epoch: u64,
+    /// `None` if the next batch must compact.
+    tail: Option<Tail>,
+    /// Frames that are written before this time tell the next open that changes are missing.
+    incomplete_until: MonotonicNs,
+}
+
+impl Journal {
+    /// Writes a batch and returns once it is durable. After any crash, either all of it is there or none,
+    /// apart from the pinned record.
+    ///
+    /// # Errors
+    /// [`BatchError`]. The batch may be on disk until the next one succeeds.
+    pub(crate) async fn write_batch(
+        &mut self,
+        batch: BatchNumber,
+        puts: &[Put],
+        removals: &[Removal],
+    ) -> Result<(), BatchError> {
+        let written = puts.iter().map(|put| (put.name, Entry::Put(put.record.clone())));
+        let removed = removals.iter().map(|removal| (removal.name, Entry::Removal));
+        let changes: Records = written.chain(removed).collect();
+        let pinned = self.config.pinned;
+        let payloads = self.pack(&changes, changes.get(&pinned).or_else(|| self.records.get(&pinned)));
+        let result = match self.tail {
+            Some(tail) if tail.next_block + payloads.block_count() <= tail.file_blocks => {
+                self.append(tail, &payloads).await
+            }
+            _ => {
+                let mut records = self.records.clone();
+                changes.iter().for_each(|(name, entry)| apply(&mut records, *name, entry.clone()));
+                let roles = count_records_by_table(puts, removals);
+                let is_incomplete = self.is_incomplete();
+                self.compact(&records, is_incomplete, Occasion::Batch(batch, roles)).await
+            }
+        };
+        if let Err(error) = result {
+            self.close_file();
+            return Err(BatchError { batch, landed: true, source: StoreError::Disk(error) });
+        }
+        changes.into_iter().for_each(|(name, entry)| apply(&mut self.records, name, entry));
+        Ok(())
+    }
+
+    /// Closes the file and releases the directory's lock. The journal must not be used afterwards.
+    pub(crate) fn close(&mut self) {
+        self.close_file();
+        self.host.close(self.lock);
+    }
+
+    fn close_file(&mut self) {
+        if let Some(tail) = self.tail.take() {
+            self.host.close(tail.file);
+        }
+    }
+
+    fn is_incomplete(&self) -> bool {
+        self.host.monotonic_now() < self.incomplete_until
+    }
+
+    /// Divides `entries` into blocks, each of which repeats `pinned_entry`.
+    fn pack(&self, entries: &Records, pinned_entry: Option<&Entry>) -> Payloads {
+        let pinned = self.config.pinned;
+        let others = entries.iter().map(|(name, entry)| (*name, entry)).filter(|(name, _)| *name != pinned);
+        Payloads::pack(pinned_entry.map(|entry| (pinned, entry)), others)
+    }
+
+    async fn append(&mut self, tail: Tail, payloads: &Payloads) -> Result<(), DiskError> {
+        let Tail { file, next_block, file_blocks } = tail;
+        let end = next_block + payloads.block_count();
+        let is_incomplete = self.is_incomplete();
+        let header = FrameHeader { epoch: self.epoch, blocks: next_block..end, file_blocks, is_incomplete };
+        self.host.write(file, (next_block * BLOCK_BYTES) as u64, payloads.encode(&header).into()).await?;
+        let mut flushed = self.host.flush_data(file).await;
+        if flushed.is_err() && self.config.bugs.has(Bug::JournalFlushRetried) {
+            flushed = self.host.flush_data(file).await;
+        }
+        flushed?;
+        self.tail = Some(Tail { next_block: end, ..tail });
+        Ok(())
+    }
+
+    /// Durably replaces the file with one that holds `records`.
+    async fn compact(
+        &mut self,
+        records: &Records,
+        is_incomplete: bool,
+        occasion: Occasion,
+    ) -> Result<(), DiskError> {
+        self.close_file();
+        self.epoch = self.epoch.saturating_add(1);
+        let payloads = self.pack(records, records.get(&self.config.pinned));
+        let next_block = payloads.block_count();
+        let spare_blocks = (self.config.spare_bytes as usize).div_ceil(BLOCK_BYTES);
+        let file_blocks = next_block + spare_blocks.max(next_block * SPARE_FACTOR);
+        let header = FrameHeader { epoch: self.epoch, blocks: 0..next_block, file_blocks, is_incomplete };
+        let mut bytes = payloads.encode(&header);
+        let path = self.root.join(JOURNAL);
+        if self.config.bugs.has(Bug::JournalStaleFramesAccepted) {
+            // This imitates a journal that recycles its file.
+            let previous = open::read_file(&self.host, &path).await.unwrap_or_default();
+            bytes.extend_from_slice(previous.get(bytes.len()..).unwrap_or_default());
+        }
+        // With its blank blocks written now, an append changes neither the file's length nor its allocation.
+        bytes.resize(file_blocks * BLOCK_BYTES, BLANK);
+
+        self.write_temporary(bytes.into()).await?;
+        self.report(occasion, Step::TemporaryFlushed, None);
+        self.host.rename(&self.root.join(JOURNAL_TEMPORARY), &path).await?;
+        self.report(occasion, Step::Renamed, Some(Step::OpenRewritten));
+        let skips_flush =
+            matches!(occasion, Occasion::Batch(..)) && self.config.bugs.has(Bug::JournalNoDirectoryFlush);
+        if !skips_flush {
+            self.host.flush_directory(&self.root).await?;
+        }
+        self.report(occasion, Step::DirectoryFlushed, Some(Step::OpenDirectoryFlushed));
+        let file = self.host.open_with(&path, OpenOptions::new()).await?;
+        self.tail = Some(Tail { file, next_block, file_blocks });
+        Ok(())
+    }
+
+    async fn write_temporary(&self, bytes: Bytes) -> Result<(), DiskError> {
+        let path = self.root.join(JOURNAL_TEMPORARY);
+        let file = self.host.create(&path).await?;
+        let mut written = self.host.write(file, 0, bytes).await;
+        if written.is_ok() {
+            written = self.host.flush_data(file).await;
+        }
+        self.host.close(file);
+        if written.is_err() {
+            // This only frees the space. The next attempt overwrites a file that remains.
+            let _ = self.host.remove(&path).await;
+        }
+        written
+    }
+
+    /// Reports a step of a compaction, so that the simulator can inject a crash there.
+    fn report(&self, occasion: Occasion, in_batch: Step, in_open: Option<Step>) {
+        match (occasion, in_open) {
+            (Occasion::Batch(batch, roles), _) => {
+                self.host.observe(CommitEvent::Step { step: in_batch, batch, roles });
+            }
+            (Occasion::Open, Some(step)) => self.report_open_step(step),
+            (Occasion::Open, None) => {}
+        }
+    }
+
+    fn report_open_step(&self, step: Step) {
+        self.host.observe(CommitEvent::Step { step, batch: FIRST_BATCH, roles: Roles::default() });
+    }
+}
+
+/// What a compaction is part of.
+#[derive(Clone, Copy)]
+enum Occasion {
+    Open,
+    Batch(BatchNumber, Roles),
+}
