@@ -2,13 +2,15 @@
 //! advice.
 
 use crate::support::Result;
+use groundhog_engine::guard::record::OWN_KEY;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::native::{NativeError, NativeMachine};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::OpenError;
 use groundhog_engine::store::inspect::{Cleared, StoreContents, clear, read_contents};
-use groundhog_engine::store::name::FileName;
+use groundhog_engine::store::journal::{self, JournalContents};
+use groundhog_engine::store::name::{FileName, JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY, record_name};
 use groundhog_engine::streams::inspect::{Inspection, inspect};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,7 +30,8 @@ fn file_names(path: &Path) -> Vec<String> {
 }
 
 fn is_foreign(name: &String) -> bool {
-    name != LOCK_FILE && FileName::parse(name) == FileName::Foreign
+    ![LOCK_FILE, JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY].contains(&name.as_str())
+        && FileName::parse(name) == FileName::Foreign
 }
 
 /// The sorted names of the files that do not belong to the store.
@@ -41,8 +44,40 @@ pub fn inspect_streams(path: &Path) -> Result<Inspection> {
     with_host(path, NativeMachine::read_only, async |host| inspect(&host, &DiskPath::root()).await)
 }
 
-/// The files of a store of streams or of a guard. Fails if `path` is not a store.
-pub fn contents(path: &Path) -> Result<StoreContents> {
+/// What a store's directory holds.
+pub enum Store {
+    /// One file per record, of streams or of a guard.
+    Files(StoreContents),
+    Journal(JournalContents),
+}
+
+impl Store {
+    pub const fn contents(&self) -> &StoreContents {
+        match self {
+            Self::Files(contents) | Self::Journal(JournalContents { contents, .. }) => contents,
+        }
+    }
+
+    pub const fn journal(&self) -> Option<&JournalContents> {
+        match self {
+            Self::Files(_) => None,
+            Self::Journal(journal) => Some(journal),
+        }
+    }
+
+    /// Removes one record from the store in `path`.
+    pub fn clear_record(&self, path: &Path, name: RecordName) -> Result<()> {
+        match self {
+            Self::Files(_) => clear_record(path, name).map(drop),
+            Self::Journal(_) => with_host(path, NativeMachine::new, async |host| {
+                journal::clear(&host, &DiskPath::root(), record_name(OWN_KEY), name).await
+            }),
+        }
+    }
+}
+
+/// Reads a store. Fails if `path` is not one.
+pub fn read(path: &Path) -> Result<Store> {
     let path_error = |problem: String| Err(format!("{} {problem}", path.display()).into());
     let expected =
         format!("the `{STREAMS_DIRECTORY}` directory in a node's data directory, or a guard's store");
@@ -62,7 +97,13 @@ pub fn contents(path: &Path) -> Result<StoreContents> {
         let suggestion = nested_store.map_or(expected, |store| store.display().to_string());
         return path_error(format!("is not a store; pass {suggestion}"));
     }
-    with_host(path, NativeMachine::read_only, async |host| read_contents(&host, &DiskPath::root()).await)
+    with_host(path, NativeMachine::read_only, async |host| {
+        let root = DiskPath::root();
+        match journal::read_contents(&host, &root, record_name(OWN_KEY)).await? {
+            Some(journal) => Ok(Store::Journal(journal)),
+            None => read_contents(&host, &root).await.map(Store::Files),
+        }
+    })
 }
 
 /// Removes one record and its marker.
@@ -86,7 +127,7 @@ fn with_host<T>(
             OpenError::Locked { .. } => " is locked by a running node; stop it first".to_owned(),
             OpenError::Disk(DiskError {
                 kind: kind @ (DiskErrorKind::PermissionDenied | DiskErrorKind::ReadOnly),
-                operation: "lock directory" | "remove",
+                operation: "lock directory" | "remove" | "create",
                 ..
             }) => format!(" cannot be modified: {kind}; run this command as a user with write access"),
             error => format!(": {error}"),

@@ -1,7 +1,8 @@
 //! `groundhog store list`, `check` and `clear` for the store of a guard, which has one record per peer and
 //! one for the node's own lease.
 
-use super::{describe, directory};
+use super::describe;
+use super::directory::Store;
 use crate::runner::exit::{print_answer, print_failures};
 use crate::support::Result;
 use crate::support::invocation::current_command_line;
@@ -25,6 +26,9 @@ const CLEAR_LEASE_WARNING: &str = "This node's sequences restart at 1. Each peer
     highest sequence that the peer has stored, or until the peer forgets this node, after an hour by default. \
     Giving the node a new key avoids that.";
 
+const INCOMPLETE_JOURNAL: &str = "the journal has lost changes to unknown peers; every peer is quarantined after each \
+    start, until a commit follows a whole quarantine. This needs no repair";
+
 /// The note to print if the records are too damaged to show whether the store belongs to streams or a guard.
 pub fn unidentified_note() -> String {
     format!(
@@ -42,21 +46,24 @@ pub fn has_peer(files: &StoreContents, name: &str) -> bool {
 }
 
 /// Prints every record, and the totals.
-pub fn list(files: &StoreContents, is_json: bool) -> Exit {
+pub fn list(store: &Store, is_json: bool) -> Exit {
+    let files = store.contents();
     let records = inspect(files);
     if is_json {
         let records: Vec<Value> = records.iter().map(|record| record_json(record, files)).collect();
-        text::json(&json!({ "protection": "guard", "records": records }));
+        text::json(&json!({ "protection": "guard", "records": records, "journal": journal_json(store) }));
     } else {
         records.iter().for_each(|record| text::out(&record_text(record, files)));
         text::out(&totals_line(&records, files));
+        print_journal(store);
     }
     Exit::Passed
 }
 
 /// Prints the unusable records, and fails if there are any. `foreign` names the files that do not belong to
 /// the store.
-pub fn check(files: &StoreContents, foreign: &[String], is_json: bool) -> Exit {
+pub fn check(store: &Store, foreign: &[String], is_json: bool) -> Exit {
+    let files = store.contents();
     let records = inspect(files);
     let bad: Vec<&Inspected> = records.iter().filter(|record| record.finding.is_err()).collect();
     let mut failures = Vec::new();
@@ -68,10 +75,15 @@ pub fn check(files: &StoreContents, foreign: &[String], is_json: bool) -> Exit {
         );
         failures.push(Failure::new(Exit::Broken, "store check", message).repeat(current_command_line()));
     }
+    if store.journal().is_some_and(|journal| journal.is_incomplete) {
+        let message = "the journal has lost changes".to_owned();
+        failures.push(Failure::new(Exit::Broken, "store check", message).repeat(current_command_line()));
+    }
     if is_json {
         text::json(&json!({
             "protection": "guard",
-            "healthy": bad.is_empty(),
+            "healthy": failures.is_empty(),
+            "journal": journal_json(store),
             "records": records.len(),
             "bad": bad.iter().map(|record| record_json(record, files)).collect::<Vec<_>>(),
             "unmarked": files.unmarked.len(),
@@ -82,12 +94,14 @@ pub fn check(files: &StoreContents, foreign: &[String], is_json: bool) -> Exit {
     }
     bad.iter().for_each(|record| text::out(&record_text(record, files)));
     text::out(&totals_line(&records, files));
+    print_journal(store);
     describe::print_leftovers(files.unmarked.len(), files.temporaries, foreign);
     print_failures(&failures, is_json)
 }
 
 /// Clears one record, or every record of one peer. Without `is_confirmed`, only prints what that would cost.
-pub fn clear(files: &StoreContents, path: &Path, target: &str, is_confirmed: bool) -> Result<Exit> {
+pub fn clear(store: &Store, path: &Path, target: &str, is_confirmed: bool) -> Result<Exit> {
+    let files = store.contents();
     let mut records = inspect(files);
     if let Some(peer) = Did::parse(target) {
         let peer_record = record_name(&peer_key(&peer));
@@ -111,9 +125,28 @@ pub fn clear(files: &StoreContents, path: &Path, target: &str, is_confirmed: boo
         return Err("nothing was changed; pass --yes to clear it".into());
     }
     for record in &records {
-        directory::clear_record(path, record.record)?;
+        store.clear_record(path, record.record)?;
     }
     print_answer(&format!("\nremoved {}\n", counted(records.len() as u64, "record")))
+}
+
+/// Describes the journal, if the store is one.
+fn print_journal(store: &Store) {
+    let Some(journal) = store.journal() else { return };
+    text::out(&format!("the records are in a journal of {}\n", counted(journal.file_bytes, "byte")));
+    if journal.has_torn_tail {
+        text::out("its last write was interrupted; opening the store drops it\n");
+    }
+    if journal.is_incomplete {
+        text::out(&format!("{}\n", wrapped(INCOMPLETE_JOURNAL, width(), 2)));
+    }
+}
+
+/// The state of the journal, or null for a store of files.
+fn journal_json(store: &Store) -> Value {
+    store.journal().map_or(Value::Null, |journal| {
+        json!({ "bytes": journal.file_bytes, "incomplete": journal.is_incomplete, "torn_tail": journal.has_torn_tail })
+    })
 }
 
 const fn regime_name(regime: Regime) -> &'static str {

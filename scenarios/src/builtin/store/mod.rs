@@ -13,6 +13,7 @@ pub use describe::introducer_name;
 use crate::support::Result;
 use crate::support::print::text::{self, width, wrapped};
 use clap::{Args, Subcommand};
+use directory::Store;
 use groundhog_engine::guard::inspect::is_guard_store;
 use groundhog_engine::store::inspect::StoreContents;
 use groundhog_engine::streams::key::{Class, Table};
@@ -89,9 +90,10 @@ impl StoreCommand {
 
 pub fn main(action: &StoreCommand) -> Result<Exit> {
     let path = action.directory();
-    let files = directory::contents(path)?;
-    if clears_guard_peer(action, &files) || is_guard_store(&files) {
-        return run_on_guard_store(action, &files);
+    let store = directory::read(path)?;
+    let files = store.contents();
+    if store.journal().is_some() || clears_guard_peer(action, files) || is_guard_store(files) {
+        return run_on_guard_store(action, &store);
     }
     // Any other store is treated as one of streams. Warn if its records are too damaged to confirm that.
     if streams::is_unidentified(path)? {
@@ -113,16 +115,16 @@ fn clears_guard_peer(action: &StoreCommand, files: &StoreContents) -> bool {
     }
 }
 
-fn run_on_guard_store(action: &StoreCommand, files: &StoreContents) -> Result<Exit> {
+fn run_on_guard_store(action: &StoreCommand, store: &Store) -> Result<Exit> {
     let path = action.directory();
     match action {
-        StoreCommand::List(arguments) => Ok(guard::list(files, arguments.json)),
+        StoreCommand::List(arguments) => Ok(guard::list(store, arguments.json)),
         StoreCommand::Check(arguments) => {
-            Ok(guard::check(files, &directory::foreign_files(path), arguments.json))
+            Ok(guard::check(store, &directory::foreign_files(path), arguments.json))
         }
         StoreCommand::Clear(Clear { destination: Some(_), .. }) => {
             Err("this is a guard's store, which has no streams; name a record or one peer".into())
         }
-        StoreCommand::Clear(arguments) => guard::clear(files, path, &arguments.first, arguments.yes),
+        StoreCommand::Clear(arguments) => guard::clear(store, path, &arguments.first, arguments.yes),
     }
 }
