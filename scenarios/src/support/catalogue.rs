@@ -84,7 +84,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "custody-stall-reset",
     "restart-rejoin", "lossy-flush", "corrupt-row", "skew-at-the-edge", "frozen-snapshot",
     "upgrade-order", "filter-rotation", "slow-shared-flush", "idle-peers", "inherited-records", "short-leases",
-    "guard-edges", "guard-defaults",
+    "guard-edges", "guard-defaults", "journal-crashes", "journal-damage",
     "same-id-everywhere", "registry-full", "registry-flood", "expiry-second", "handler-rejects", "registry-limits",
     "registry-edges",
     "slow-handler", "retry-storm", "lost-receipts", "wait-table-full", "receipts-limits",
@@ -111,6 +111,10 @@ const PLANS: &[Entry] = catalogue! { "plans" ".json"
     "A small plan for `groundhog sweep`: three expired streams are removed in the batch of a new one, and start again.",
     "custody-take"
     "A small plan for `groundhog sweep`: mail is fetched and admitted; the application takes one and leaves two.",
+    "journal-commits"
+    "A small plan for `groundhog sweep`: a guard creates its journal, appends to it and compacts it.",
+    "journal-import"
+    "A small plan for `groundhog sweep`: a guard keeps files until it crashes, and then imports them into a journal.",
     "slow-introduction"
     "A published incident: the handler of an introduction takes 20 s, twice the receipt window.",
     "restart-outage"
@@ -124,8 +128,8 @@ pub fn questions() -> &'static [Entry] {
 }
 
 const QUESTIONS: &[Entry] = catalogue! { "questions" ".toml"
-    "registry-entries", "registry-rate", "lane-rate", "admission-rate", "guard-peers", "receipts-rate", "handler-time",
-    "honest-floor", "honest-pool", "newcomer-floor", "custody-entries", "custody-loss-rate", "lease-length", "sender-quota",
+    "registry-entries", "registry-rate", "lane-rate", "admission-rate", "guard-peers", "guard-stores", "receipts-rate",
+    "handler-time", "honest-floor", "honest-pool", "newcomer-floor", "custody-entries", "custody-loss-rate", "lease-length", "sender-quota",
     "stream-footprint", "crash-downtime", "registry-burst", "guard-skew", "receipts-partition", "disk-stall", "recovery-time",
     "receipts-waits", "custody-backlog",
 };

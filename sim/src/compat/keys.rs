@@ -102,13 +102,13 @@ pub mod clocks {
 pub mod guard {
     released! {
         /// The behaviour of guard nodes.
-        GUARD Keys guard = crate::protections::guard::keys::GUARD:
+        GUARD Keys guard = crate::plan::keys::guard::GUARD:
             copies again_ms clock_tolerance_ms earlier_lives asks_for_counter
     }
 
     released! {
         /// Invalid and unusual input for each guard.
-        INPUTS InputKeys guard = crate::protections::guard::keys::GUARD:
+        INPUTS InputKeys guard = crate::plan::keys::guard::GUARD:
             tampered_every inherited_peers misconfigured_boot
     }
 }

@@ -4,6 +4,8 @@
 //!
 //! - *Visible* is what a read returns now, including unflushed changes.
 //! - *Surviving* is what a power failure now could leave.
+//!
+//! If the store is a guard's journal, the images, effects and loaded state of a record are derived from it.
 
 use super::effects::{ClockSpan, Effect, Explanation, FileId, LoadedRecord};
 use crate::outcome::Violation;
@@ -103,6 +105,11 @@ pub trait View {
     /// Every record that the current incarnation found, and every marker without one, in order of name.
     fn loaded_records(&self, node: NodeId) -> Vec<LoadedRecord> {
         load_visible_records(self, node)
+    }
+    /// Whether the current incarnation found a journal that has lost changes to unknown records.
+    #[doc(hidden)]
+    fn has_loaded_incomplete_journal(&self, _node: NodeId) -> bool {
+        false
     }
     /// The number of operations that the node's disk has executed.
     fn disk_operations(&self, _node: NodeId) -> u64 {

@@ -16,7 +16,7 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::Step;
-use groundhog_engine::store::name::FileName;
+use groundhog_engine::store::name::{FileName, JOURNAL_TEMPORARY};
 use sha2::{Digest, Sha256};
 
 /// The numbers of the operations that a crash would interrupt, starting with the one that it strikes.
@@ -101,7 +101,8 @@ impl Prober {
 fn is_temporary_store_file(root: &DiskPath, path: &DiskPath) -> bool {
     let text = path.as_str();
     let is_in_store = text.rfind('/').is_some_and(|slash| text[..slash] == *root.as_str());
-    is_in_store && matches!(FileName::parse(path.name()), FileName::Temporary(_))
+    let name = path.name();
+    is_in_store && (name == JOURNAL_TEMPORARY || matches!(FileName::parse(name), FileName::Temporary(_)))
 }
 
 impl World {

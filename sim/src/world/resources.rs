@@ -12,6 +12,7 @@ use crate::recovery::RESOURCES;
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
 use crate::words::counted;
+use groundhog_engine::store::name::JOURNAL;
 
 #[derive(Default)]
 pub(super) struct ResourceAudit {
@@ -94,9 +95,13 @@ impl World {
 
     /// Describes what an idle node has leaked, if anything. `sleeps` is the number of its pending sleeps.
     fn describe_leak(&self, node: NodeId, sleeps: u64) -> Option<String> {
-        let mut open_files = self.disks[node.index()].open_files();
-        if let Some(path) = open_files.next() {
-            let count = 1 + open_files.count() as u64;
+        let mut open_files: Vec<_> = self.disks[node.index()].open_files().collect();
+        // One handle of a journal stays open.
+        if let Some(index) = open_files.iter().position(|path| path.name() == JOURNAL) {
+            open_files.remove(index);
+        }
+        if let Some(path) = open_files.first() {
+            let count = open_files.len() as u64;
             return Some(format!("has {} open, starting with {path}", counted(count, "file")));
         }
         let state = &self.nodes[node.index()];

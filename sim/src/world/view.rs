@@ -7,6 +7,7 @@ use super::record::{LinkDelays, NodeRecord};
 use crate::invariants::{
     ClockSpan, Effect, Explanation, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
 };
+use crate::ledger::effects::JournalImage;
 use crate::ledger::view::{load_visible_record, load_visible_records};
 use crate::outcome::Violation;
 use crate::plan::Death;
@@ -14,7 +15,7 @@ use crate::units::{Life, NodeId, SimTime};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{FileName, marker_path, record_path, with_record_path};
+use groundhog_engine::store::name::{FileName, JOURNAL, marker_path, record_path, with_record_path};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
 use std::cell::RefCell;
@@ -53,6 +54,23 @@ impl<'a> DiskView<'a> {
 
     fn disk(&self, node: NodeId) -> &Disk {
         &self.disks[node.index()]
+    }
+
+    /// The path of a journal. It is text, because a `DiskPath` costs another allocation on a hot path.
+    fn journal_path(&self) -> String {
+        match self.root.as_str() {
+            "" => JOURNAL.to_owned(),
+            root => [root, "/", JOURNAL].concat(),
+        }
+    }
+
+    /// A record in one content of the node's journal, which is `None` if it is unreadable.
+    fn journal_record(&self, node: NodeId, content: Option<Bytes>, name: RecordName) -> RecordImage {
+        match (content, self.fault_record(node)) {
+            (Some(file), Some(faults)) => faults.journal_cache.decode(file).record(name),
+            (Some(file), None) => JournalImage::decode(&file).record(name),
+            (None, _) => RecordImage::Torn,
+        }
     }
 
     /// The sorted names of the visible records, and those of the visible markers.
@@ -96,12 +114,26 @@ impl View for DiskView<'_> {
     }
 
     fn surviving_images(&self, node: NodeId, record: RecordName) -> Vec<RecordImage> {
-        let contents = with_record_path(self.root, record, |path| self.disk(node).surviving_at(path));
-        contents.into_iter().map(parse_record).collect()
+        let disk = self.disk(node);
+        let mut images = Vec::new();
+        for journal in disk.surviving_at(&self.journal_path()) {
+            match journal {
+                Some(content) => images.push(self.journal_record(node, content, record)),
+                None => {
+                    let contents = with_record_path(self.root, record, |path| disk.surviving_at(path));
+                    images.extend(contents.into_iter().map(parse_record));
+                }
+            }
+        }
+        images
     }
 
     fn visible_image(&self, node: NodeId, record: RecordName) -> RecordImage {
-        parse_record(with_record_path(self.root, record, |path| self.disk(node).readable_at(path)))
+        let disk = self.disk(node);
+        match disk.readable_at(&self.journal_path()) {
+            Some(content) => self.journal_record(node, content, record),
+            None => parse_record(with_record_path(self.root, record, |path| disk.readable_at(path))),
+        }
     }
 
     fn visible_records(&self, node: NodeId) -> Vec<(RecordName, bool)> {
@@ -167,6 +199,10 @@ impl View for DiskView<'_> {
         // boot.
         let mut effects = self.disk(node).lasting_effects(&path);
         effects.extend(faults.effects_on(&path, since).cloned());
+        if let FileId::Record(name) = file {
+            let on_journal = self.effects_on(node, FileId::Path(&self.root.join(JOURNAL)), since);
+            effects.extend(on_journal.iter().filter_map(|effect| effect.on_journal_record(name)));
+        }
         effects.sort_by_key(|effect| effect.number);
         effects.dedup_by_key(|effect| effect.number);
         effects
@@ -189,9 +225,13 @@ impl View for DiskView<'_> {
         let Some(listed) = self.fault_record(node).and_then(|faults| faults.reads.listed_names()) else {
             return load_visible_records(self, node);
         };
-        let loaded = listed.map(|name| self.loaded_record(node, name));
+        let loaded = listed.into_iter().map(|name| self.loaded_record(node, name));
         // A missing record counts only if its marker shows that it once existed.
         loaded.filter(|record| record.is_marked || record.image != RecordImage::Absent).collect()
+    }
+
+    fn has_loaded_incomplete_journal(&self, node: NodeId) -> bool {
+        self.fault_record(node).is_some_and(|faults| faults.reads.has_incomplete_journal())
     }
 
     fn disk_operations(&self, node: NodeId) -> u64 {

@@ -5,10 +5,13 @@
 
 mod clock_span;
 mod explanation;
+mod journal;
 mod loaded_record;
 
 pub use clock_span::ClockSpan;
 pub use explanation::Explanation;
+pub use journal::JournalImage;
+pub(crate) use journal::is_journal;
 pub use loaded_record::LoadedRecord;
 
 use super::view::RecordImage;
@@ -18,6 +21,7 @@ use bytes::{Buf, Bytes};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::frame;
+use std::sync::Arc;
 
 /// Selects one file of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +52,12 @@ pub enum FileVersion {
     /// The content was not recorded. For example, the file is too large to keep a copy of, or a change is not
     /// durable and only a later power failure decides what is left.
     Unknown,
+    /// A guard's journal with these records.
+    #[doc(hidden)]
+    Journal(Arc<JournalImage>),
+    /// One record of a guard's journal.
+    #[doc(hidden)]
+    JournalRecord(RecordImage),
 }
 
 impl FileVersion {
@@ -57,7 +67,10 @@ impl FileVersion {
         let mut bytes = match self {
             Self::Absent => return RecordImage::Absent,
             Self::Content(bytes) => bytes.clone(),
-            Self::Directory | Self::Unreadable | Self::Unknown => return RecordImage::Torn,
+            Self::JournalRecord(image) => return image.clone(),
+            Self::Directory | Self::Unreadable | Self::Unknown | Self::Journal(_) => {
+                return RecordImage::Torn;
+            }
         };
         let Ok((header, _key, value)) = frame::split(&bytes) else { return RecordImage::Torn };
         // The value is the tail of the file, so it can share the buffer.

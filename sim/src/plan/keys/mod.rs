@@ -1,10 +1,12 @@
 //! The simulator's scenario keys, each declared once with its [`Properties`].
 //!
 //! They are all here, because the code that reads a property must not import the protections. A built-in
-//! program declares its own keys, as a third party does.
+//! program whose keys have no properties declares them itself, as a third party does.
 
 mod environment;
 mod faults;
+#[cfg(feature = "guard")]
+pub(crate) mod guard;
 pub mod program;
 pub(crate) mod properties;
 pub mod streams;
@@ -34,6 +36,8 @@ const PROGRAM: &[&[Properties]] = &[
     program::AttackKeys::PROPERTIES,
     program::ExecKeys::PROPERTIES,
     program::ServerKeys::PROPERTIES,
+    #[cfg(feature = "guard")]
+    guard::GuardKeys::PROPERTIES,
 ];
 
 /// The properties of every key that the simulator declares.

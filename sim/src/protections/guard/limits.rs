@@ -1,9 +1,9 @@
 //! The guard's limits, and how their values are passed to the engine.
 
-use super::keys::GUARD;
+use crate::plan::keys::guard::GUARD;
 use crate::plan::{Key, Scenario};
 use groundhog_engine::guard::limits::Limits;
-use groundhog_engine::guard::{Guard, GuardConfig, OpenError};
+use groundhog_engine::guard::{Guard, GuardConfig, JournalOptions, OpenError};
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::DiskPath;
 use serde::Deserialize;
@@ -20,6 +20,7 @@ pub(super) struct GuardLimits {
     pub max_peer_age_ms: u64,
     pub lease_length: NonZeroU64,
     pub serial_flush: u8,
+    pub journal_spare_bytes: u32,
 }
 
 /// The documented defaults. They do not come from the engine, so that the invariants notice a change there.
@@ -34,6 +35,7 @@ impl Default for GuardLimits {
             max_peer_age_ms: default_of(&GUARD.max_peer_age_ms),
             lease_length: NonZeroU64::new(default_of(&GUARD.lease_length)).expect("the range starts at 1"),
             serial_flush: 0,
+            journal_spare_bytes: default_of(&GUARD.journal_spare_bytes) as u32,
         }
     }
 }
@@ -64,9 +66,24 @@ impl GuardLimits {
     }
 
     /// Opens a guard. The limits that are not part of `config` are also set only if the plan changes them.
-    pub async fn open(self, host: &Host, root: DiskPath, config: GuardConfig) -> Result<Guard, OpenError> {
+    pub async fn open(
+        self,
+        host: &Host,
+        root: DiskPath,
+        config: GuardConfig,
+        has_journal: bool,
+    ) -> Result<Guard, OpenError> {
         let defaults = Self::default();
-        let guard = if self.max_dormant_peers == defaults.max_dormant_peers {
+        let guard = if has_journal {
+            let mut options = JournalOptions::default();
+            if self.max_dormant_peers != defaults.max_dormant_peers {
+                options.max_dormant_peers = self.max_dormant_peers;
+            }
+            if self.journal_spare_bytes != defaults.journal_spare_bytes {
+                options.spare_bytes = self.journal_spare_bytes;
+            }
+            Guard::open_journal(host, root, config, options).await?
+        } else if self.max_dormant_peers == defaults.max_dormant_peers {
             Guard::open(host, root, config).await?
         } else {
             Guard::open_with_dormant_limit(host, root, config, self.max_dormant_peers).await?

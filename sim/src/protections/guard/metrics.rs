@@ -1,11 +1,11 @@
 //! Measures a guard run: the peak number of peers that a node remembers, and the use of leases. The input is
 //! the events that the engine reports. The configured limits are also listed for the run's output.
 
-use super::keys::GUARD;
 use super::limits::GuardLimits;
 use crate::figures::ByName;
 use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::{Gauge, Instrument, Metrics};
+use crate::plan::keys::guard::GUARD;
 use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::guard::events::GuardEvent;

@@ -9,7 +9,6 @@ mod calls;
 mod format;
 mod inherited;
 mod invariants;
-pub(crate) mod keys;
 mod limits;
 mod metrics;
 mod node;
@@ -24,6 +23,7 @@ pub use crate::compat::keys::guard::*;
 
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
+use crate::plan::keys::guard as keys;
 use crate::program::has_replays;
 use crate::program::prelude::*;
 use crate::program::settle_time;
@@ -50,6 +50,8 @@ struct Config {
     probes: u32,
     #[serde(default)]
     probe_floods: u8,
+    #[serde(default)]
+    store: u8,
     #[serde(flatten)]
     limits: limits::GuardLimits,
 }
@@ -60,6 +62,18 @@ impl Config {
         // This depends on the node, so that the nodes upgrade after different numbers of boots.
         let legacy_boots = u32::from(node.0) % (self.earlier_lives + 1);
         life.0 < legacy_boots
+    }
+
+    /// Whether a node's store is a journal in the boot `life`. The legacy release knows only files.
+    fn has_journal(&self, node: NodeId, life: Life) -> bool {
+        const FILES: u8 = 0;
+        const JOURNAL: u8 = 1;
+        let is_selected = match self.store {
+            FILES => false,
+            JOURNAL => true,
+            _ => life > Life(0),
+        };
+        is_selected && !self.is_legacy(node, life)
     }
 
     fn record_version(&self, node: NodeId, life: Life) -> u32 {

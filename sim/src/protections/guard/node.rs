@@ -60,10 +60,12 @@ pub(super) async fn run(peer: Peer) {
         return peer.exit_and_restart(reason);
     }
     let config = guard_config(&peer, &settings);
-    let guard = match settings.limits.open(peer.host(), DiskPath::new(DATA_DIRECTORY), config).await {
-        Ok(guard) => Arc::new(ObservedGuard::start(&peer, guard)),
-        Err(error) => return peer.exit_and_restart(exit_reason(&error)),
-    };
+    let has_journal = settings.has_journal(peer.id(), peer.life());
+    let guard =
+        match settings.limits.open(peer.host(), DiskPath::new(DATA_DIRECTORY), config, has_journal).await {
+            Ok(guard) => Arc::new(ObservedGuard::start(&peer, guard)),
+            Err(error) => return peer.exit_and_restart(exit_reason(&error)),
+        };
     if settings.is_probed(peer.id()) {
         peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
     }

@@ -2,9 +2,9 @@
 
 use super::change::ContentChange;
 use super::file_io::FlushScope;
-use super::stored_file::pad_and_edit;
+use super::stored_file::{pad, pad_and_edit};
 use super::{Disk, InodeId, OpFault, Request, SECTOR_BYTES};
-use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
+use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion, is_journal};
 use crate::plan::{DiskFault, DiskOperation};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, DiskRequest};
@@ -90,13 +90,23 @@ impl Disk {
                 );
             }
             DiskFault::MisdirectedWrite => {
+                // Which records a journal loses depends on what the sector still holds.
+                let left = if self.path_of_file(inode).is_some_and(|path| is_journal(&path)) {
+                    let mut old = content.durable.content();
+                    pad(&mut old, damaged_bytes.end);
+                    let mut left = content.visible.to_vec();
+                    left[damaged_bytes.clone()].copy_from_slice(&old[damaged_bytes.clone()]);
+                    FileVersion::Content(left.into())
+                } else {
+                    FileVersion::Unknown
+                };
                 self.record_damage(
                     inode,
                     damaged_bytes,
                     EffectCause::MisdirectedWrite,
                     EffectKind::Corrupted,
                     visible,
-                    FileVersion::Unknown,
+                    left,
                 );
             }
             _ => {}

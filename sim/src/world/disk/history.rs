@@ -12,7 +12,7 @@
 use super::content::FileContent;
 use super::names::{NameChange, parent_path};
 use super::{Disk, EntryId, InodeId};
-use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
+use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion, is_journal};
 use crate::sorted::SortedMap;
 use crate::units::{FaultId, Life, SimTime};
 use groundhog_engine::host::disk::DiskPath;
@@ -78,7 +78,6 @@ impl History {
     ) -> Effect {
         self.last_effect_number += 1;
         let EffectOrigin { at, life, fault } = self.origin;
-        let path = path.clone();
         let effect = Effect {
             number: self.last_effect_number,
             at,
@@ -86,9 +85,9 @@ impl History {
             fault,
             cause,
             kind,
-            path,
-            lost: without_large_content(lost),
-            left: without_large_content(left),
+            path: path.clone(),
+            lost: kept_version(path, lost),
+            left: kept_version(path, left),
             undone_operation: self.undone_operation,
         };
         self.uncollected_effects.push(effect.clone());
@@ -147,7 +146,12 @@ impl History {
     }
 }
 
-/// The version as an effect keeps it: content above [`MAX_KEPT_BYTES`] is replaced with `Unknown`.
+/// The version of `path` as an effect keeps it.
+fn kept_version(path: &DiskPath, version: FileVersion) -> FileVersion {
+    if is_journal(path) { version.decode_journal() } else { without_large_content(version) }
+}
+
+/// Content above [`MAX_KEPT_BYTES`] is replaced with `Unknown`.
 pub(crate) fn without_large_content(version: FileVersion) -> FileVersion {
     match version {
         FileVersion::Content(bytes) if bytes.len() > MAX_KEPT_BYTES => FileVersion::Unknown,
@@ -283,7 +287,7 @@ impl Disk {
                 cause: promise.cause,
                 kind: EffectKind::NotDurable(change),
                 path: path.clone(),
-                lost: without_large_content(self.version_at(path.as_str())),
+                lost: kept_version(path, self.version_at(path.as_str())),
                 left: FileVersion::Unknown,
                 undone_operation: None,
             });

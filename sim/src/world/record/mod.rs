@@ -8,6 +8,7 @@
 
 mod clocks;
 mod delays;
+mod journal_cache;
 mod operations;
 mod reads;
 
@@ -24,6 +25,7 @@ use crate::units::{FaultId, Life, NodeId, SimTime};
 use clocks::ClockHistory;
 use delays::NodeDelays;
 use groundhog_engine::host::disk::DiskPath;
+use journal_cache::JournalCache;
 use reads::Reads;
 
 #[derive(Debug)]
@@ -41,6 +43,7 @@ pub(super) struct NodeRecord {
     /// By file, oldest first. Unlike the disk's own state, this survives the restore of a backup.
     effects: SortedMap<DiskPath, Vec<LoggedEffect>>,
     pub reads: Reads,
+    pub journal_cache: JournalCache,
     pub clocks: ClockHistory,
     pub delays: NodeDelays,
     /// The time and kind of the latest crash that the plan caused.
@@ -54,6 +57,7 @@ impl NodeRecord {
         Self {
             effects: SortedMap::new(),
             reads: Reads::default(),
+            journal_cache: JournalCache::default(),
             clocks,
             delays: NodeDelays::default(),
             last_crash: None,

@@ -2,7 +2,8 @@
 //!
 //! Invariants use this to judge a boot by the data that it really loaded.
 
-use crate::ledger::effects::{Effect, FileVersion, LoadedRecord};
+use crate::ledger::effects::{Effect, EffectKind, FileVersion, JournalImage, LoadedRecord};
+use crate::ledger::view::RecordImage;
 use crate::plan::DiskOperation;
 use crate::sorted::SortedMap;
 use crate::units::{Life, NodeId};
@@ -11,7 +12,7 @@ use crate::world::disk::{Disk, Request, without_large_content};
 use crate::world::lifecycle::Status;
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{FileName, with_record_path};
+use groundhog_engine::store::name::{FileName, JOURNAL, JOURNAL_MARKER, with_record_path};
 
 /// One record in the latest listing of the store.
 #[derive(Debug, Default)]
@@ -32,6 +33,8 @@ struct RecordRead {
 pub(in crate::world) struct Reads {
     /// The store as the current boot found it. `None` until the boot lists it.
     store: Option<SortedMap<RecordName, ListedRecord>>,
+    /// The journal that the current boot found, if any. Files of records do not count beside it.
+    journal: Option<JournalImage>,
     /// The damage that reads have encountered, by effect number, with the latest boot that encountered it.
     /// Only unavoidable damage is kept, such as a flipped bit.
     damage: SortedMap<u64, (Life, Effect)>,
@@ -40,6 +43,11 @@ pub(in crate::world) struct Reads {
 impl Reads {
     pub fn start_boot(&mut self) {
         self.store = None;
+        self.journal = None;
+    }
+
+    pub fn has_incomplete_journal(&self) -> bool {
+        self.journal.as_ref().is_some_and(JournalImage::is_incomplete)
     }
 
     /// The unavoidable damage that the boot `since` or a later one has read.
@@ -49,12 +57,18 @@ impl Reads {
     }
 
     /// The records and markers that the boot has listed. `None` if it has not listed its store.
-    pub fn listed_names(&self) -> Option<impl Iterator<Item = RecordName>> {
-        Some(self.store.as_ref()?.keys().copied())
+    pub fn listed_names(&self) -> Option<Vec<RecordName>> {
+        Some(match &self.journal {
+            Some(journal) => journal.names().collect(),
+            None => self.store.as_ref()?.keys().copied().collect(),
+        })
     }
 
     /// A record as the current boot loaded it. `None` if the boot has not listed its store.
     pub fn loaded_record(&self, name: RecordName, disk: &Disk, root: &DiskPath) -> Option<LoadedRecord> {
+        if let Some(journal) = &self.journal {
+            return Some(self.journal_record(name, journal.entry(name)));
+        }
         Some(match self.store.as_ref()?.get(&name) {
             // The listing showed neither the record nor its marker.
             None => LoadedRecord::read(name, &FileVersion::Absent, false, &[]),
@@ -69,9 +83,24 @@ impl Reads {
         })
     }
 
+    fn journal_record(&self, name: RecordName, image: RecordImage) -> LoadedRecord {
+        let is_marked = image != RecordImage::Absent;
+        let mut record = LoadedRecord::new(name, image, is_marked);
+        if record.is_bad() {
+            // Each open copies a damaged record into a new journal, so any boot may have met the cause. It
+            // was no read error, because that fails the open.
+            record.damage = self.damage_since(Life(0));
+            record.damage.retain(|effect| effect.kind != EffectKind::Unreadable);
+        }
+        record
+    }
+
     /// Remembers the records and markers in a listing of the store's directory.
     fn list_store(&mut self, answer: &DiskAnswer) {
         let DiskAnswer::Entries(entries) = answer else { return };
+        // A journal counts as lost until the boot has read it.
+        let has_journal = entries.iter().any(|entry| matches!(entry.name.as_str(), JOURNAL | JOURNAL_MARKER));
+        self.journal = has_journal.then(JournalImage::lost);
         let store = self.store.insert(SortedMap::new());
         for entry in entries {
             match FileName::parse(&entry.name) {
@@ -102,9 +131,11 @@ impl Reads {
         self.read_record(path, version, damage);
     }
 
-    /// Remembers the result of reading `path`, if it is one of the listed records.
+    /// Remembers the result of reading `path`, if it is the journal or one of the listed records.
     fn read_record(&mut self, path: &DiskPath, version: FileVersion, damage: &[Effect]) {
-        if let FileName::Record(name) = FileName::parse(path.name())
+        if let (JOURNAL, FileVersion::Content(bytes)) = (path.name(), &version) {
+            self.journal = Some(JournalImage::decode(bytes));
+        } else if let FileName::Record(name) = FileName::parse(path.name())
             && let Some(record) = self.store.as_mut().and_then(|store| store.get_mut(&name))
         {
             // To save memory, the content of a large file is not retained.

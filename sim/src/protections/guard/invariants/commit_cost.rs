@@ -16,11 +16,13 @@ use groundhog_engine::host::observe::CommitEvent;
 /// A node's clock runs at less than twice the true rate.
 const MAX_CLOCK_RATE: u64 = 2;
 
-/// The flushes that a node's batches allow and that it has not made yet.
+/// The operations that a node's batches allow and that it has not made yet.
 #[derive(Default)]
 struct Allowance {
     files: u64,
     directories: u64,
+    /// Only the writes to a journal are limited.
+    writes: u64,
 }
 
 /// Checks the delay before each verdict and the number of flushes per batch. Which records a batch writes is
@@ -35,13 +37,30 @@ pub(super) struct CommitCost {
 }
 
 impl CommitCost {
-    /// If `operation` is a flush, deducts it from the node's allowance.
-    fn check_flush(&mut self, node: NodeId, life: Life, operation: DiskOperation, found: &mut Found<'_>) {
+    /// If `operation` is limited, deducts it from the node's allowance.
+    fn check_operation(&mut self, node: NodeId, life: Life, operation: DiskOperation, found: &mut Found<'_>) {
         let Some(allowance) = self.allowances.get_mut(&(node, life)) else { return };
+        let has_journal = self.config.has_journal(node, life);
         let (remaining, excess_text) = match operation {
-            DiskOperation::Flush => (&mut allowance.files, "more files than its batches have records"),
+            // A compaction ends with a rename, and only that needs a flush of the directory.
+            DiskOperation::Rename if has_journal => {
+                allowance.directories = 1;
+                return;
+            }
+            DiskOperation::Write if has_journal => {
+                (&mut allowance.writes, "wrote its journal more than once per batch")
+            }
+            DiskOperation::Flush if has_journal => {
+                (&mut allowance.files, "flushed its journal more than once per batch")
+            }
+            DiskOperation::FlushDirectory if has_journal => {
+                (&mut allowance.directories, "flushed a directory without having compacted its journal")
+            }
+            DiskOperation::Flush => {
+                (&mut allowance.files, "flushed more files than its batches have records")
+            }
             DiskOperation::FlushDirectory => {
-                (&mut allowance.directories, "a directory more than once per batch")
+                (&mut allowance.directories, "flushed a directory more than once per batch")
             }
             _ => return,
         };
@@ -49,7 +68,7 @@ impl CommitCost {
         if *remaining == 0 {
             found.violation_about(
                 ViolationSubject::new(node, format!("the store of {node}")),
-                format!("flushed {excess_text}"),
+                excess_text.to_owned(),
             );
         }
         *remaining = remaining.saturating_sub(1);
@@ -82,7 +101,8 @@ impl CommitCost {
 impl Judge for CommitCost {
     const ID: &'static str = "guard/commit-cost";
     const STATES: &'static str = "A message is judged as soon as its signature is verified, so concurrent messages share a \
-        batch. A batch flushes each of its records once and the directory once, and a running guard makes no other flush.";
+        batch. A batch flushes each of its records once and the directory once. With a journal, it takes one write and one \
+        flush, and one of the directory if it compacts. A running guard makes no other flush.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
 
@@ -95,7 +115,10 @@ impl Judge for CommitCost {
         match *event {
             Event::Ready { node, life } => _ = self.allowances.insert((node, life), Allowance::default()),
             Event::Commit { node, life, event: CommitEvent::BatchClosed { records, .. } } => {
-                if let Some(allowance) = self.allowances.get_mut(&(node, life)) {
+                let Some(allowance) = self.allowances.get_mut(&(node, life)) else { return };
+                if self.config.has_journal(node, life) {
+                    *allowance = Allowance { files: 1, directories: 0, writes: 1 };
+                } else {
                     // A record without a length is removed, which needs no flush of a file.
                     let written = records.iter().filter(|(_, length)| length.is_some());
                     allowance.files += written.count() as u64;
@@ -103,7 +126,7 @@ impl Judge for CommitCost {
                 }
             }
             Event::DiskAnswered { node, life, operation, .. } => {
-                self.check_flush(node, life, operation, found)
+                self.check_operation(node, life, operation, found)
             }
             _ => {
                 if let Some((node, GuardEvent::Judged { .. })) = event.reported() {

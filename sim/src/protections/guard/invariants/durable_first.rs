@@ -5,7 +5,7 @@
 //! the sequence or accept it again.
 
 use super::records::{GuardRecord, peer_record_names};
-use crate::invariants::RecordImage;
+use crate::invariants::{Effect, EffectKind, RecordImage};
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::guard::{Config, Observed};
@@ -45,8 +45,12 @@ impl DurableFirst {
             found.checked();
             return false;
         }
-        let is_excused =
-            record.effects(found.view, life).iter().any(|effect| effect.destroyed(covers_sequence));
+        let excuses = |effect: &Effect| match effect.kind {
+            // The version that should be durable may itself be torn, by another fault.
+            EffectKind::NotDurable(_) => is_safe(&effect.lost.record()),
+            _ => effect.destroyed(covers_sequence),
+        };
+        let is_excused = record.effects(found.view, life).iter().any(excuses);
         found.checked_if(!is_excused);
         !is_excused
     }

@@ -69,6 +69,10 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::WaitEndsAtFloorZero, Verdicts::ID),
     (Bug::DamagedWeakensUnsupported, Verdicts::ID),
     (Bug::UnknownRegimeTrusted, Verdicts::ID),
+    (Bug::JournalTruncatedAtDamage, ActedOnce::ID),
+    (Bug::JournalStaleFramesAccepted, ActedOnce::ID),
+    (Bug::JournalNoDirectoryFlush, DurableFirst::ID),
+    (Bug::JournalFlushRetried, DurableFirst::ID),
 ];
 
 /// The guard's invariants, most severe first.

@@ -9,13 +9,23 @@ use crate::program::prelude::*;
 use crate::protections::guard::format::{
     CURRENT_VERSION, LEASE_KEY, LEGACY_VERSION, canonical_key, decode, regime_tag,
 };
+use crate::world::DATA_DIRECTORY;
 use groundhog_engine::guard::regime::Regime;
+use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{FileName, record_name};
+use groundhog_engine::store::name::{FileName, JOURNAL, record_name};
 use std::fmt;
 use std::sync::LazyLock;
 
 static LEASE: LazyLock<RecordName> = LazyLock::new(|| record_name(LEASE_KEY));
+
+static JOURNAL_PATH: LazyLock<DiskPath> = LazyLock::new(|| DiskPath::new(DATA_DIRECTORY).join(JOURNAL));
+
+/// Whether the node's journal has suffered an unavoidable effect in boot `since_boot` or later.
+pub(super) fn has_journal_fault_effect(view: &dyn View, node: NodeId, since_boot: Life) -> bool {
+    let effects = view.effects_on(node, FileId::Path(&JOURNAL_PATH), since_boot);
+    effects.iter().any(|effect| effect.cause.is_unavoidable())
+}
 
 /// The name of each node's record in its peers' stores.
 pub(super) fn peer_record_names(plan: &Plan) -> Vec<RecordName> {
@@ -86,8 +96,15 @@ impl GuardRecord {
             matches!(effect.kind, EffectKind::Failed(_))
                 && FileName::parse(effect.path.name()) == FileName::Temporary(self.name)
         });
+        // An effect on a journal is described once, as such.
+        let mut on_record = effects_on_file(FileId::Record(self.name));
+        on_record.retain(|effect| effect.path != *JOURNAL_PATH);
         ViolationSubject::new(self.node, self.to_string())
-            .with_file(&self.to_string(), &effects_on_file(FileId::Record(self.name)))
+            .with_file(&self.to_string(), &on_record)
+            .with_file(
+                &format!("the journal of {}", self.node),
+                &effects_on_file(FileId::Path(&JOURNAL_PATH)),
+            )
             .with_file(&format!("a new version of {self}"), &failed_writes)
             .with_file(&format!("the marker of {self}"), &effects_on_file(FileId::Marker(self.name)))
             .with_file(&format!("the directory that holds {self}"), &effects_on_file(FileId::Store))

@@ -5,7 +5,7 @@ use super::quarantines::{BootQuarantineEnd, UpgradeQuarantines};
 use super::sequences::Sequences;
 use crate::invariants::View;
 use crate::protections::guard::Config;
-use crate::protections::guard::invariants::records::GuardRecord;
+use crate::protections::guard::invariants::records::{GuardRecord, has_journal_fault_effect};
 use crate::sorted::SortedMap;
 use crate::units::{Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::RecordName;
@@ -57,6 +57,9 @@ pub(super) struct Receiver {
     quarantines: UpgradeQuarantines,
     /// For each peer, the `ready_at` of the latest boot that found its record damaged by a fault.
     damaged_at: SortedMap<NodeId, SimTime>,
+    /// Whether a fault has left the journal incomplete, and no message has been accepted since. Each boot then
+    /// quarantines all peers.
+    is_journal_incomplete: bool,
     messages: FxHashMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
     arrivals_by_sender: SortedMap<NodeId, u64>,
@@ -97,6 +100,14 @@ impl Receiver {
     /// Records the damage that faults have done to the peer records since the previous boot that became
     /// ready. `self.life` and `self.ready_at` must still describe that previous boot.
     fn record_damage(&mut self, node: NodeId, record_names: &[RecordName], now: SimTime, view: &dyn View) {
+        self.is_journal_incomplete = view.has_loaded_incomplete_journal(node)
+            && (self.is_journal_incomplete || has_journal_fault_effect(view, node, self.life));
+        if self.is_journal_incomplete {
+            for peer in (0..).map(NodeId).take(record_names.len()) {
+                self.quarantines.forget_end(peer);
+                self.damaged_at.insert(peer, now);
+            }
+        }
         for &peer in self.arrivals_by_sender.keys() {
             let record = GuardRecord::of_peer(node, peer, record_names[peer.index()]);
             // A record stays damaged until it is rewritten, so check it again even without a new fault.
@@ -271,6 +282,7 @@ impl Receiver {
 
     fn record_acceptance(&mut self, verdict: &Verdict, config: &Config) {
         let Verdict { at, node, life, message, signed, .. } = *verdict;
+        self.is_journal_incomplete = false;
         // The acceptance shows that any upgrade quarantine is over, unless one may still be ahead.
         let receiver_may_yet_upgrade = config.is_legacy(node, self.life);
         let sender_may_yet_migrate = config.checks_counters(node, self.life) && !verdict.declares_durable();

@@ -116,9 +116,12 @@ impl Phase {
         }
         let version = config.record_version(context.node, life).into();
         let loaded = context.view.loaded_records(context.node);
-        let tables = startup
+        let mut tables = startup
             .finish(loaded, context.names, version, config.limits, context.monotonic_ns())
             .map_err(|(record, mismatch)| (Some(record), mismatch))?;
+        if context.view.has_loaded_incomplete_journal(context.node) {
+            tables.all_quarantined_until_ns = context.monotonic_ns() + config.limits.quarantine_ns();
+        }
         // A guard that could not read its lease still opens, and reads it again when it has to send.
         let lease = context.view.loaded_record(context.node, context.names.lease);
         let is_lease_unread = lease.damage.iter().any(|effect| effect.kind == EffectKind::Unreadable);

@@ -50,6 +50,8 @@ pub(super) struct Tables {
     /// The number of changes that have become durable. If it is the same at two rollbacks, both must restore
     /// the same state.
     pub committed_changes: u64,
+    /// Until this time every sender is quarantined, because the guard's journal has lost changes.
+    pub all_quarantined_until_ns: u64,
     cleaned_at_ns: u64,
     /// The changes that can still be rolled back, oldest first, each with its transition.
     journal: VecDeque<(u64, Change)>,
@@ -85,6 +87,7 @@ impl Tables {
             dirty: Vec::new(),
             transition: 0,
             committed_changes: 0,
+            all_quarantined_until_ns: 0,
             cleaned_at_ns: now_ns,
             journal: VecDeque::new(),
         }
@@ -162,6 +165,9 @@ impl Tables {
         advertised: Option<Shown>,
         now_ns: u64,
     ) -> Ruling {
+        if now_ns < self.all_quarantined_until_ns {
+            return Ruling::Refuse("quarantined");
+        }
         match self.peers.get(&name) {
             Some(peer) => match peer.expected_ruling(sequence, advertised, now_ns) {
                 // Accepting a new highest sequence makes a dormant peer active, which needs a free entry.

@@ -1,0 +1,165 @@
+//! Decodes a guard's journal into records, so that invariants can treat it like a store of files.
+//!
+//! This follows `docs/guard.md` and shares no logic with the engine, so that a mistake in the engine's
+//! recovery is noticed.
+
+use super::{Effect, EffectKind, FileVersion};
+use crate::ledger::view::RecordImage;
+use bytes::{Buf, Bytes};
+use groundhog_engine::guard::record::OWN_KEY;
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::store::journal::crc32;
+use groundhog_engine::store::name::{JOURNAL, JOURNAL_TEMPORARY, record_name};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::{Arc, LazyLock};
+
+const BLOCK_BYTES: usize = 512;
+const BLANK_BLOCK: [u8; BLOCK_BYTES] = [0xa5; BLOCK_BYTES];
+const PUT: u8 = 1;
+const REMOVAL: u8 = 2;
+
+static LEASE: LazyLock<RecordName> = LazyLock::new(|| record_name(OWN_KEY));
+
+/// Whether the path is a journal, or a new one that is about to be renamed into place.
+pub(crate) fn is_journal(path: &DiskPath) -> bool {
+    matches!(path.name(), JOURNAL | JOURNAL_TEMPORARY)
+}
+
+/// What a correct guard recovers from a journal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct JournalImage {
+    /// No image is `Absent`.
+    records: BTreeMap<RecordName, RecordImage>,
+    /// Whether changes may be missing, so that every peer must be quarantined.
+    is_incomplete: bool,
+}
+
+/// A block with a valid checksum.
+struct Block<'a> {
+    epoch: u64,
+    index: usize,
+    frame: Range<usize>,
+    file_blocks: usize,
+    is_incomplete: bool,
+    entries: &'a [u8],
+}
+
+impl<'a> Block<'a> {
+    fn parse(bytes: &'a [u8]) -> Option<Self> {
+        let mut rest = bytes.strip_prefix(b"ghJ\x01").filter(|_| bytes.len() == BLOCK_BYTES)?;
+        let checksum = rest.get_u32_le();
+        (crc32(&[&bytes[..4], rest]) == checksum).then(|| Self {
+            epoch: rest.get_u64_le(),
+            index: rest.get_u32_le() as usize,
+            frame: rest.get_u32_le() as usize..rest.get_u32_le() as usize,
+            file_blocks: rest.get_u32_le() as usize,
+            is_incomplete: rest.get_u8() != 0,
+            entries: rest,
+        })
+    }
+
+    /// The name, kind and value of each entry.
+    fn entries(&self) -> impl Iterator<Item = (RecordName, u8, &'a [u8])> {
+        let mut rest = self.entries;
+        std::iter::from_fn(move || {
+            let kind = rest.try_get_u8().ok().filter(|kind| *kind != 0)?;
+            let name = RecordName(rest.split_off(..20)?.try_into().ok()?);
+            let &[key_bytes, value_bytes] = rest.split_off(..2)? else { return None };
+            rest.split_off(..usize::from(key_bytes))?;
+            Some((name, kind, rest.split_off(..usize::from(value_bytes))?))
+        })
+    }
+}
+
+impl JournalImage {
+    /// The image of a journal that has existed, and of which nothing is left.
+    pub(crate) fn lost() -> Self {
+        Self { records: [(*LEASE, RecordImage::Torn)].into(), is_incomplete: true }
+    }
+
+    pub(crate) fn decode(file: &[u8]) -> Self {
+        let sectors: Vec<&[u8]> = file.chunks(BLOCK_BYTES).collect();
+        let is_blank = |index: usize| sectors.get(index).is_some_and(|sector| *sector == BLANK_BLOCK);
+        let in_place = |index: usize| Block::parse(sectors[index]).filter(|block| block.index == index);
+        let mut blocks: Vec<Block<'_>> = (0..sectors.len()).filter_map(in_place).collect();
+        let epoch = blocks.iter().map(|block| block.epoch).max();
+        blocks.retain(|block| Some(block.epoch) == epoch);
+        let Some(last) = blocks.last() else { return Self::lost() };
+
+        let Range { start, end } = last.frame;
+        let is_torn = start > 0 && (start..end).any(is_blank);
+        let acknowledged_end = if is_torn { start } else { end };
+        let acknowledged = &blocks[..blocks.partition_point(|block| block.index < acknowledged_end)];
+        let is_tail_lost = end + 2 <= last.file_blocks && !is_blank(end) && !is_blank(end + 1);
+
+        // The newest entry of each record counts. That of the lease is in the last block, even if it is torn.
+        let lease = last.entries().filter(|(name, ..)| *name == *LEASE);
+        let mut records = BTreeMap::new();
+        for (name, kind, value) in lease.chain(acknowledged.iter().rev().flat_map(Block::entries)) {
+            records.entry(name).or_insert_with(|| match kind {
+                // The value is copied, because a slice would keep the whole file in memory.
+                PUT => RecordImage::Whole { generation: 0, value: Bytes::copy_from_slice(value) },
+                REMOVAL => RecordImage::Absent,
+                _ => RecordImage::Torn,
+            });
+        }
+        records.retain(|_, image| *image != RecordImage::Absent);
+        if is_tail_lost {
+            records.insert(*LEASE, RecordImage::Torn);
+        }
+        let is_incomplete = last.is_incomplete || is_tail_lost || acknowledged.len() < acknowledged_end;
+        Self { records, is_incomplete }
+    }
+
+    pub(crate) const fn is_incomplete(&self) -> bool {
+        self.is_incomplete
+    }
+
+    /// The names of the records, in order.
+    pub(crate) fn names(&self) -> impl ExactSizeIterator<Item = RecordName> {
+        self.records.keys().copied()
+    }
+
+    /// The latest version of a record that is left, even if a newer one may be missing.
+    pub(crate) fn entry(&self, name: RecordName) -> RecordImage {
+        self.records.get(&name).cloned().unwrap_or(RecordImage::Absent)
+    }
+
+    /// The file that would protect as well as this journal does. An incomplete journal quarantines each peer,
+    /// as a torn file does.
+    pub(crate) fn record(&self, name: RecordName) -> RecordImage {
+        if self.is_incomplete && name != *LEASE { RecordImage::Torn } else { self.entry(name) }
+    }
+}
+
+impl FileVersion {
+    /// Replaces the bytes of a journal with its records, which take much less memory.
+    pub(crate) fn decode_journal(self) -> Self {
+        match self {
+            Self::Content(bytes) => Self::Journal(Arc::new(JournalImage::decode(&bytes))),
+            version => version,
+        }
+    }
+}
+
+impl Effect {
+    /// What this effect on a journal did to one of its records. `None` if it left the record as it was.
+    pub(crate) fn on_journal_record(&self, name: RecordName) -> Option<Self> {
+        let project = |version: &FileVersion| match version {
+            FileVersion::Journal(journal) => journal.record(name),
+            version => version.record(),
+        };
+        let lost = project(&self.lost);
+        let left = project(&self.left);
+        // What a change that is not durable leaves is still open.
+        let is_affected = lost != left || matches!(self.kind, EffectKind::NotDurable(_));
+        is_affected.then(|| Self {
+            lost: FileVersion::JournalRecord(lost),
+            left: FileVersion::JournalRecord(left),
+            ..self.clone()
+        })
+    }
+}
