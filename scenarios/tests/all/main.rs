@@ -19,6 +19,7 @@ mod failure_output;
 mod glossary;
 mod golden;
 mod guarantees;
+mod guard_journal;
 mod guard_scenarios;
 mod help;
 mod hostile_peers;
