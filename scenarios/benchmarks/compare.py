@@ -1,4 +1,4 @@
-"""Measures the speed of a groundhog binary beside an earlier one, plain madsim and turmoil."""
+"""Measures the speed of a groundhog binary beside an earlier one, plain madsim, turmoil and SQLite."""
 
 # Each benchmark is a function that runs commands as child processes and yields rows of the printed table.
 # `options.binaries` holds the binary to measure, followed by the baseline binary if one was given.
@@ -10,6 +10,7 @@ import os
 import resource
 import shlex
 import signal
+import sqlite3
 import statistics
 import subprocess
 import sys
@@ -17,6 +18,7 @@ import tempfile
 import time
 import tomllib
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -56,6 +58,8 @@ SIZING_QUESTIONS = {
 }
 
 CONFIDENCE_SEARCHES = 200
+
+JOURNAL_SECONDS = 3
 
 
 @dataclass(frozen=True)
@@ -203,6 +207,33 @@ def benchmark_confidence(options: argparse.Namespace) -> Iterator[Row]:
             yield f"{question.name}, median answer", [statistics.median(given), question.exact]
 
 
+def sqlite_rate(senders: int) -> float:
+    """Updates per second of real time, if each round raises every sender's sequence and commits once."""
+    upsert = "INSERT INTO peers VALUES (?, ?) ON CONFLICT (peer) DO UPDATE SET highest = max(highest, excluded.highest)"
+    peers = [sender.to_bytes(20, "big") for sender in range(senders)]
+    with tempfile.TemporaryDirectory() as folder, closing(sqlite3.connect(Path(folder) / "db")) as database:
+        database.execute("PRAGMA journal_mode = WAL")
+        database.execute("PRAGMA synchronous = FULL")
+        database.execute("CREATE TABLE peers (peer BLOB PRIMARY KEY, highest INTEGER) WITHOUT ROWID")
+        rounds = 0
+        started = time.monotonic()
+        while time.monotonic() - started < JOURNAL_SECONDS:
+            rounds += 1
+            database.executemany(upsert, ((peer, rounds) for peer in peers))
+            database.commit()
+        return rounds * senders / (time.monotonic() - started)
+
+
+def benchmark_journal(_options: argparse.Namespace) -> Iterator[Row]:
+    """Each row has the rate of this checkout's guard and that of SQLite, on the disk that holds TMPDIR."""
+    build = ["cargo", "build", "--quiet", "--release", "--locked", "--example=guard_rate", "--message-format=json"]
+    messages = subprocess.run(build, cwd=HERE.parent.parent, check=True, stdout=subprocess.PIPE, text=True).stdout
+    (binary,) = filter(None, (json.loads(line).get("executable") for line in messages.splitlines()))
+    for senders in (1, 64, 256):
+        rate = float(measure(Path(binary), "store", senders, JOURNAL_SECONDS).output)
+        yield f"messages/real s beside SQLite, {senders} senders", [rate, sqlite_rate(senders)]
+
+
 BENCHMARKS = {
     "seed": benchmark_seed,
     "catalogue": benchmark_catalogue,
@@ -213,10 +244,11 @@ BENCHMARKS = {
     "redis": benchmark_redis,
     "sizing": benchmark_sizing,
     "confidence": benchmark_confidence,
+    "journal": benchmark_journal,
 }
 
-# These need other programs or many minutes, so they run only on request.
-OPTIONAL = {"redis", "sizing", "confidence"}
+# These need other programs, many minutes or an idle disk, so they run only on request.
+OPTIONAL = {"redis", "sizing", "confidence", "journal"}
 
 
 def existing_path(text: str) -> Path:

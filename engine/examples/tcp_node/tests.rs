@@ -79,9 +79,9 @@ fn a_killed_guard_refuses_a_replay_and_accepts_the_next_message() {
 }
 
 #[test]
-fn a_damaged_record_is_logged_with_its_name() {
+fn a_damaged_store_is_logged_with_the_name_of_its_file() {
     run_if_child(start);
-    for (protection, folder, topic) in [("guard", "guard", "quarantine"), ("streams", "store", "bad-record")]
+    for (protection, folder, topic) in [("guard", "guard", "bad-journal"), ("streams", "store", "bad-record")]
     {
         let client = tempdir().unwrap();
         let store = tempdir().unwrap();
@@ -89,10 +89,14 @@ fn a_damaged_record_is_logged_with_its_name() {
         run_client(&format!("{protection} send"), &client, &port, &["one"]);
         server.kill();
 
-        // Damage the only record. Records are the files without a dot in their names.
+        // Damage the journal or the only record. Records are the files without a dot in their names.
+        let is_data = |name: &String| name.ends_with(".journal") || !name.contains('.');
         let files = fs::read_dir(store.path().join(folder)).unwrap().map(|file| file.unwrap().file_name());
-        let record = files.map(|name| name.into_string().unwrap()).find(|name| !name.contains('.')).unwrap();
-        fs::write(store.path().join(folder).join(&record), "damaged").unwrap();
+        let record = files.map(|name| name.into_string().unwrap()).find(is_data).unwrap();
+        let path = store.path().join(folder).join(&record);
+        let mut bytes = fs::read(&path).unwrap();
+        bytes[0] ^= 1;
+        fs::write(path, bytes).unwrap();
         let (restarted_server, _) = start_server(&format!("{protection} serve"), &store);
         restarted_server.kill();
         let log = fs::read_to_string(store.path().join(ERRORS)).unwrap();

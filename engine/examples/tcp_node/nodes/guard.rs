@@ -6,7 +6,7 @@ use super::{NETWORK, Result, Role, Setup};
 use bytes::Bytes;
 use groundhog_engine::guard::conduct::Standing;
 use groundhog_engine::guard::envelope::Envelope;
-use groundhog_engine::guard::{Connection, Guard, GuardConfig, Refusal};
+use groundhog_engine::guard::{Connection, Guard, GuardConfig, JournalOptions, Refusal};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::identity::signing::Crypto;
 use std::num::NonZeroU64;
@@ -17,7 +17,7 @@ const TEXT: u8 = 1;
 
 async fn open(setup: &Setup, role: Role) -> Result<Guard> {
     let config = GuardConfig { bugs: setup.bugs, ..GuardConfig::new(NETWORK, role.account()) };
-    Ok(Guard::open(&setup.host, DiskPath::new("guard"), config).await?)
+    Ok(Guard::open_journal(&setup.host, DiskPath::new("guard"), config, JournalOptions::default()).await?)
 }
 
 pub async fn serve(setup: &Setup) -> Result<()> {
