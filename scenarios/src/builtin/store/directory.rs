@@ -29,14 +29,14 @@ fn file_names(path: &Path) -> Vec<String> {
     names
 }
 
-fn is_foreign(name: &String) -> bool {
-    ![LOCK_FILE, JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY].contains(&name.as_str())
+fn is_foreign(name: &str) -> bool {
+    ![LOCK_FILE, JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY].contains(&name)
         && FileName::parse(name) == FileName::Foreign
 }
 
 /// The sorted names of the files that do not belong to the store.
 pub fn foreign_files(path: &Path) -> Vec<String> {
-    file_names(path).into_iter().filter(is_foreign).collect()
+    file_names(path).into_iter().filter(|name| is_foreign(name)).collect()
 }
 
 /// The records of a store of streams.
@@ -88,7 +88,7 @@ pub fn read(path: &Path) -> Result<Store> {
         return path_error(format!("cannot be read: {error}; run this command as a user with read access"));
     }
     // A store has at least a lock file or a record. An empty directory also takes this branch.
-    if file_names(path).iter().all(is_foreign) {
+    if file_names(path).iter().all(|name| is_foreign(name)) {
         // The user may have passed the node's data directory, so suggest a store inside it.
         let is_store = |child: &PathBuf| {
             (child.ends_with(STREAMS_DIRECTORY) && child.is_dir()) || child.join(LOCK_FILE).is_file()
