@@ -2,7 +2,7 @@
 //!
 //! This is the `binding limit` line of `size`.
 
-use super::relief::{busy_resources, utilisations};
+use super::relief::busy_resources;
 use super::trials::Trial;
 use crate::support::sizing::column::Unit;
 use crate::support::sizing::metrics::{Metric, Metrics};
@@ -41,11 +41,10 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
     if let Some(cause) = most_frequent(metrics, "losses.").filter(|cause| *cause != "refused") {
         text += &format!(" Most losses: {cause}.");
     }
-    let is_unexplained = full.is_empty();
-    text.extend(describe_resources(trial, is_unexplained));
+    text.extend(describe_resources(trial));
     let rates = (metrics.get("offered"), metrics.get("goodput"));
     if let (Some(Metric::Rate(offered)), Some(Metric::Rate(goodput))) = rates
-        && is_unexplained
+        && full.is_empty()
         && goodput < offered * MIN_GOODPUT_SHARE
     {
         let [offered, goodput] = [offered, goodput].map(|rate| Unit::PerSecond.format(Some(rate)));
@@ -79,9 +78,8 @@ fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> {
     counts.max_by(|(_, left), (_, right)| left.total_cmp(right)).map(|(name, _)| name)
 }
 
-/// Names the bottleneck among the busy resources. If all are idle, the busiest is mentioned only if no limit
-/// explains the failure either.
-fn describe_resources(trial: &Trial, is_unexplained: bool) -> Option<String> {
+/// Names the bottleneck among the busy resources.
+fn describe_resources(trial: &Trial) -> Option<String> {
     let busy = busy_resources(trial);
     let bottleneck = match busy[..] {
         [only] => Some(only),
@@ -91,14 +89,9 @@ fn describe_resources(trial: &Trial, is_unexplained: bool) -> Option<String> {
         let evidence = if busy.len() > 1 { " Doubling its speed helps most." } else { "" };
         return Some(format!(" Bottleneck: {}, busy {percent}% of the time.{evidence}", resource.name()));
     }
-    if !busy.is_empty() {
-        let list = Vec::from_iter(
-            busy.iter().map(|(resource, percent)| format!("{} ({percent}%)", resource.name())),
-        );
-        return Some(format!(" Busy: {}.", list.join(", ")));
-    }
-    let (resource, percent) = utilisations(&trial.metrics).max_by_key(|(_, percent)| *percent)?;
-    is_unexplained.then(|| format!(" The busiest resource is {}, at {percent}%.", resource.name()))
+    let list =
+        Vec::from_iter(busy.iter().map(|(resource, percent)| format!("{} ({percent}%)", resource.name())));
+    (!list.is_empty()).then(|| format!(" Busy: {}.", list.join(", ")))
 }
 
 /// The limits that a failed trial reaches. A limit that is also full whenever a trial passes is an unlikely

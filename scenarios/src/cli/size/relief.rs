@@ -64,7 +64,7 @@ impl Resource {
 }
 
 /// The utilisation of each resource that was measured, in percent.
-pub fn utilisations(metrics: &Metrics) -> impl Iterator<Item = (Resource, u64)> {
+fn utilisations(metrics: &Metrics) -> impl Iterator<Item = (Resource, u64)> {
     Resource::ALL.into_iter().zip(UTILISATION).filter_map(|(resource, gauge)| match metrics.get(gauge)? {
         Metric::Gauge(used) => Some((resource, used.most)),
         _ => None,
