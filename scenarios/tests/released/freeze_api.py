@@ -2,7 +2,7 @@
 """Print Rust client code that uses every public item in the given rustdoc JSON files, one check per line.
 
 The code compiles against a later version only if paths, signatures, fields, variants and trait impls are compatible.
-Written for the JSON format of Rust 1.95.
+Hidden items are named only where another item's signature needs them. Written for the JSON format of Rust 1.95.
 """
 
 import json
@@ -19,26 +19,36 @@ UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin
 NO_GENERICS: Json = {"params": [], "where_predicates": []}
 
 
+def is_hidden(item: Json | None) -> bool:
+    return item is not None and {"other": "#[doc(hidden)]"} in item["attrs"]
+
+
 class Crate:
     """The rustdoc JSON of one crate."""
 
     def __init__(self, file: Path) -> None:
         self.json = json.loads(file.read_text())
         root = self.item(self.json["root"])
-        self.exports = sorted(self.walk(root, root["name"]))
+        self.exports = sorted(self.walk(root, root["name"], with_hidden=True))
+        self.visible_exports = sorted(self.walk(root, root["name"], with_hidden=False))
 
     def item(self, id: int) -> Any:
         return self.json["index"].get(str(id))
+
+    def visible_items(self, ids: list[int | None]) -> list[Json]:
+        return [self.item(id) for id in ids if id is not None and not is_hidden(self.item(id))]
 
     def definition(self, id: int) -> tuple[str, ...]:
         """The path at which an item is defined, which may be private."""
         return tuple(self.json["paths"].get(str(id), {}).get("path", ()))
 
-    def walk(self, module: Json, prefix: str) -> Iterator[tuple[str, int]]:
+    def walk(self, module: Json, prefix: str, with_hidden: bool) -> Iterator[tuple[str, int]]:
         """Every public path below a module, with the id of its item."""
         globs = []
         submodules = set()
         for id in module["inner"]["module"]["items"]:
+            if is_hidden(self.item(id)) and not with_hidden:
+                continue
             name = self.item(id)["name"]
             if use := self.item(id)["inner"].get("use"):
                 if use["is_glob"]:
@@ -46,12 +56,14 @@ class Crate:
                     continue
                 name = use["name"]
                 id = use["id"]
+                if is_hidden(self.item(id)) and not with_hidden:
+                    continue
             yield f"{prefix}::{name}", id
             if self.item(id) and "module" in self.item(id)["inner"]:
                 submodules.add(name)
-                yield from self.walk(self.item(id), f"{prefix}::{name}")
+                yield from self.walk(self.item(id), f"{prefix}::{name}", with_hidden)
         for glob in globs:
-            for path, id in self.walk(glob, prefix):
+            for path, id in self.walk(glob, prefix, with_hidden):
                 # A named module shadows a glob's module of the same name.
                 name, _, rest = path.removeprefix(f"{prefix}::").partition("::")
                 if not (rest and name in submodules):
@@ -71,7 +83,7 @@ class Client:
         self.seen_impls: set[int] = set()
 
     def checks(self) -> Iterator[str]:
-        for path, id in self.crate.exports:
+        for path, id in self.crate.visible_exports:
             item = self.crate.item(id)
             is_main_path = self.syntax.public_paths.get(self.crate.definition(id)) == path
             inner: Any
@@ -138,8 +150,8 @@ class Client:
         if kind == "struct":
             arms = [self.arm("It", item)]
         else:
-            arms = [self.arm(f"It::{each['name']}", each) for each in map(self.crate.item, inner["variants"])]
-            if inner["has_stripped_variants"] or "non_exhaustive" in item["attrs"]:
+            arms = [self.arm(f"It::{each['name']}", each) for each in self.crate.visible_items(inner["variants"])]
+            if len(arms) < len(inner["variants"]) or "non_exhaustive" in item["attrs"]:
                 arms.append("_ => {}")
         signature = f"(v: It{self.syntax.arguments(inner['generics'])})"
         return f"use {path} as It; " + self.function(inner["generics"], signature, f"match v {{ {' '.join(arms)} }}")
@@ -147,8 +159,8 @@ class Client:
     def arm(self, path: str, item: Json) -> str:
         _, layout = variant(variant(item["inner"])[1]["kind"])
         ids = layout["fields"] if isinstance(layout, dict) else layout or []
-        fields = [self.crate.item(id) for id in ids if id is not None]
-        has_private = layout["has_stripped_fields"] if isinstance(layout, dict) else None in ids
+        fields = self.crate.visible_items(ids)
+        has_private = len(fields) < len(ids) or (isinstance(layout, dict) and layout["has_stripped_fields"])
         patterns = [f"{field['name']}: f{index}" for index, field in enumerate(fields)]
         if has_private or "non_exhaustive" in item["attrs"]:
             patterns.append("..")
@@ -160,10 +172,10 @@ class Client:
         traits: dict[tuple[str, str, str], list[str]] = defaultdict(list)
         for id in ids:
             impl = self.crate.item(id)["inner"]["impl"]
-            if impl["blanket_impl"] or impl["is_negative"] or id in self.seen_impls:
+            if impl["blanket_impl"] or impl["is_negative"] or id in self.seen_impls or is_hidden(self.crate.item(id)):
                 continue
             self.seen_impls.add(id)
-            members = [self.crate.item(member) for member in impl["items"]]
+            members = self.crate.visible_items(impl["items"])
             try:
                 owner = self.syntax.self_type = self.syntax.type(impl["for"])
                 if not impl["trait"]:
@@ -201,7 +213,7 @@ class Client:
         members = [self.crate.item(id) for id in trait["items"]]
         self.syntax.self_type = "This"
         for member in members:
-            if "assoc_type" not in member["inner"]:
+            if "assoc_type" not in member["inner"] and not is_hidden(member):
                 yield self.value(f"<This as {path}>::{member['name']}", member, generics)
         if trait["is_dyn_compatible"] and not any("assoc_type" in member["inner"] for member in members):
             yield self.function(trait["generics"], f"(_: &dyn {path})", "")
@@ -229,9 +241,10 @@ def main(files: list[str]) -> None:
     crates = [Crate(Path(file)) for file in sorted(files)]
     public_paths: dict[tuple[str, ...], str] = {}
     for crate in crates:
-        for path, id in sorted(crate.exports, key=lambda export: len(export[0])):
-            if crate.item(id) and "module" not in crate.item(id)["inner"]:
-                public_paths.setdefault(crate.definition(id), path)
+        for exports in (crate.visible_exports, crate.exports):
+            for path, id in sorted(exports, key=lambda export: len(export[0])):
+                if crate.item(id) and "module" not in crate.item(id)["inner"]:
+                    public_paths.setdefault(crate.definition(id), path)
     print("// @generated by freeze_api.py from a release. If a line does not compile, restore the API; do not edit the line.")
     for crate in crates:
         for check in Client(crate, public_paths).checks():

@@ -1,14 +1,20 @@
 //! Input files of earlier releases still work: plans, scenarios, sizing questions, machine profiles,
-//! regression and minimal cases, and `exec` programs.
+//! regression and minimal cases, `exec` programs and request files.
 
-use super::{Fixtures, LATER_RELEASES, RELEASES_WITH_CASES, SECOND_RELEASE, THIRD_RELEASE, assert_keeps};
+use super::{
+    FIFTH_RELEASE, Fixtures, LATER_RELEASES, RELEASES_WITH_CASES, SECOND_RELEASE, THIRD_RELEASE, assert_keeps,
+};
 use crate::common::{exit, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
 
 #[test]
 fn plans_of_every_protection_keep_their_values_and_pass() {
-    for fixtures in LATER_RELEASES.map(Fixtures::copy_of) {
-        for file in fixtures.files("plans").into_iter().chain(["run/plan.json".to_owned()]) {
+    for fixtures in LATER_RELEASES.into_iter().chain([FIFTH_RELEASE]).map(Fixtures::copy_of) {
+        let mut files = fixtures.files("plans");
+        if fixtures.path("run").exists() {
+            files.push("run/plan.json".to_owned());
+        }
+        for file in files {
             let plan = Plan::from_json(&fixtures.text(&file)).expect("the plan loads");
             assert_keeps(&plan.to_json().parse().expect("JSON"), &fixtures.json(&file), &file);
             fixtures.run(&format!("run {file} --no-shrink"), exit::SUCCESS);
@@ -23,6 +29,14 @@ fn scenarios_of_every_protection_generate_plans() {
         |file| stdout_json(&fixtures.run(&format!("plan {file}"), exit::SUCCESS))["protection"].clone();
     let protections: Vec<_> = fixtures.files("scenarios").into_iter().map(protection).collect();
     assert_eq!(protections, ["guard", "registry", "receipts", "streams"]);
+}
+
+#[test]
+fn a_scenario_and_a_question_with_the_keys_of_the_journal_generate_plans() {
+    let fixtures = Fixtures::copy_of(FIFTH_RELEASE);
+    for file in ["scenarios/store-reopens.toml", "questions/guard-stores.toml"] {
+        assert_eq!(stdout_json(&fixtures.run(&format!("plan {file}"), exit::SUCCESS))["protection"], "guard");
+    }
 }
 
 #[test]
@@ -76,4 +90,18 @@ fn a_client_of_exec_protocol_1_passes_and_its_minimal_case_still_fails() {
             stdout(&fixtures.run(&format!("replay exec/acted-once.json {client} no-fsync"), exit::FAILED));
         assert!(replay.contains("program/acted-once"), "{replay}");
     }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn request_files_pass_and_a_minimal_case_of_an_http_service_still_fails() {
+    let fixtures = Fixtures::copy_of(FIFTH_RELEASE);
+    let service = "--answer-timeout 2m -- python3 -S exec/service.py {listen}";
+    for file in fixtures.files("requests") {
+        let exec = format!("exec --scenario scenarios/http.toml --seed 0 --http {file} {service} fsync");
+        fixtures.run(&exec, exit::SUCCESS);
+    }
+    let replay = format!("replay exec/http-acted-once.json --http requests/every-key.toml {service}");
+    let failure = stdout(&fixtures.run(&format!("{replay} no-fsync"), exit::FAILED));
+    assert!(failure.contains("program/acted-once"), "{failure}");
 }

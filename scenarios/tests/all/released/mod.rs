@@ -19,12 +19,13 @@ const FIRST_RELEASE: &str = "84f2efc";
 const SECOND_RELEASE: &str = "90409bd";
 const THIRD_RELEASE: &str = "7f357194";
 const FOURTH_RELEASE: &str = "9721988e";
+const FIFTH_RELEASE: &str = "2ba10a5b";
 
-/// The releases that wrote baselines, histories, shard folders and guard stores.
+/// The releases that introduced or changed baselines, histories, shard folders or stores of files.
 const LATER_RELEASES: [&str; 3] = [SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE];
 
-/// The releases that wrote minimal cases of every protection and of an `exec` program.
-const RELEASES_WITH_CASES: [&str; 2] = [THIRD_RELEASE, FOURTH_RELEASE];
+/// The releases that wrote minimal cases of built-in protections and of an `exec` program.
+const RELEASES_WITH_CASES: [&str; 3] = [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE];
 
 /// A writable copy of one release's files.
 struct Fixtures(TempDir);

@@ -1,14 +1,17 @@
 //! Stores that the released engines wrote still open, and still refuse what they had accepted.
 //!
 //! The streams store has one sender lease, and sequences 39 and 41 of three incoming streams. The guard store
-//! has the node's own lease and the highest sequences of two peers.
+//! has the node's own lease and the highest sequences of two peers. So has the journal, whose frames also add
+//! and remove a third peer.
 
-use super::{FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, SECOND_RELEASE, assert_keeps};
+use super::{
+    FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, SECOND_RELEASE, assert_keeps,
+};
 use crate::common::{exit, stdout_json};
 use crate::store::{CRYPTO, NETWORK, signer};
 use futures_util::FutureExt;
 use groundhog_engine::bugs::Bugs;
-use groundhog_engine::guard::{Guard, GuardConfig, Message};
+use groundhog_engine::guard::{Guard, GuardConfig, JournalOptions, Message};
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::memory::MemoryMachine;
@@ -123,23 +126,39 @@ fn a_boot_counter_with_a_checksum_resumes() {
 
 #[test]
 fn a_guard_keeps_its_floors_and_lease() {
-    LATER_RELEASES.into_iter().for_each(assert_guard_is_restored);
+    for fixtures in LATER_RELEASES.map(Fixtures::copy_of) {
+        with_store(&fixtures, "node/guard", |host, root| async move {
+            assert_guard_is_restored(Guard::open(&host, root, guard_config()).await.expect("it opens")).await;
+        });
+    }
 }
 
-fn assert_guard_is_restored(release: &str) {
-    with_store(&Fixtures::copy_of(release), "node/guard", |host, root| async move {
-        let guard = Guard::open(&host, root, GuardConfig::new(NETWORK, signer(NODE_SEED).account()))
-            .await
-            .expect("it opens");
-        for (from, highest) in [(FIRST_GUARD_PEER, 41), (SECOND_GUARD_PEER, 300)] {
-            let message =
-                |sequence| Message { from, sequence: Sequence(sequence), stamped: WRITTEN_AT, shown: None };
-            assert_eq!(guard.judge(message(highest)).await.expect_err("a replay").reason.id(), "floor");
-            guard.judge(message(highest + 1)).await.expect("a new message");
-        }
-        // The stored lease ends at 1,000.
-        assert_eq!(guard.issue(NonZeroU64::MIN).await.expect("issued").first, Sequence(1_001));
+#[test]
+fn a_journal_keeps_its_floors_and_lease() {
+    let fixtures = Fixtures::copy_of(FIFTH_RELEASE);
+    let listed = stdout_json(&fixtures.run("store list node/journal --json", exit::SUCCESS));
+    assert_keeps(&listed, &fixtures.json("store-list.json"), "journal");
+    fixtures.run("store check node/journal", exit::SUCCESS);
+
+    with_store(&fixtures, "node/journal", |host, root| async move {
+        let guard = Guard::open_journal(&host, root, guard_config(), JournalOptions::default()).await;
+        assert_guard_is_restored(guard.expect("it opens")).await;
     });
+}
+
+fn guard_config() -> GuardConfig {
+    GuardConfig::new(NETWORK, signer(NODE_SEED).account())
+}
+
+async fn assert_guard_is_restored(guard: Guard) {
+    for (from, highest) in [(FIRST_GUARD_PEER, 41), (SECOND_GUARD_PEER, 300)] {
+        let message =
+            |sequence| Message { from, sequence: Sequence(sequence), stamped: WRITTEN_AT, shown: None };
+        assert_eq!(guard.judge(message(highest)).await.expect_err("a replay").reason.id(), "floor");
+        guard.judge(message(highest + 1)).await.expect("a new message");
+    }
+    // The stored lease ends at 1,000.
+    assert_eq!(guard.issue(NonZeroU64::MIN).await.expect("issued").first, Sequence(1_001));
 }
 
 #[test]
