@@ -2,14 +2,14 @@
 //!
 //! The simulator preloads this C library into their processes. Only the `external` feature needs it.
 
-const HEADER: &str = "src/external/clock/preload.h";
+const HEADER: &str = "src/external/preload/clock/preload.h";
 const SOURCES: [&str; 6] = [
-    "src/external/clock/aliases.c",
-    "src/external/clock/shared.c",
-    "src/external/clock/time.c",
-    "src/external/clock/timers.c",
-    "src/external/clock/waits.c",
-    "src/external/random/preload.c",
+    "src/external/preload/clock/aliases.c",
+    "src/external/preload/clock/shared.c",
+    "src/external/preload/clock/time.c",
+    "src/external/preload/clock/timers.c",
+    "src/external/preload/clock/waits.c",
+    "src/external/preload/random/preload.c",
 ];
 
 fn main() {

@@ -138,6 +138,13 @@ fn crate_graph(name: &str) -> Graph {
     graph
 }
 
+fn simulator_imports() -> Vec<Import> {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/src");
+    let mut imports = Vec::new();
+    collect_imports(&src, &[], tokenize(&src.join("lib.rs")), &mut imports);
+    imports
+}
+
 /// The shortest chain of imports from one module to another, by breadth-first search.
 fn import_chain<'a>(graph: &'a Graph, from: &'a str, to: &str) -> Option<Vec<&'a str>> {
     let mut visited = BTreeSet::new();
@@ -182,9 +189,7 @@ fn the_core_of_the_simulator_imports_no_built_in_protection() {
 
 #[test]
 fn plans_use_compat_only_for_old_names_and_the_old_format() {
-    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/src");
-    let mut imports = Vec::new();
-    collect_imports(&src, &[], tokenize(&src.join("lib.rs")), &mut imports);
+    let mut imports = simulator_imports();
     imports.retain(|import| {
         import.module.first().is_some_and(|top| top == "plan") && import.item[0] == "compat"
     });
@@ -194,9 +199,7 @@ fn plans_use_compat_only_for_old_names_and_the_old_format() {
 
 #[test]
 fn the_model_of_streams_imports_no_invariant() {
-    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/src");
-    let mut imports = Vec::new();
-    collect_imports(&src, &[], tokenize(&src.join("lib.rs")), &mut imports);
+    let mut imports = simulator_imports();
     imports.retain(|import| import.module.join("::").starts_with("protections::streams::model"));
     assert!(!imports.is_empty());
     for Import { module, item } in imports {
@@ -207,6 +210,41 @@ fn the_model_of_streams_imports_no_invariant() {
             module.join("::")
         );
     }
+}
+
+/// The parts of `sim/src/external/`. Each may import only those before it.
+const EXTERNAL_PARTS: [&str; 11] = [
+    "system",
+    "protocol",
+    "files",
+    "preload",
+    "command",
+    "process",
+    "boot",
+    "gate",
+    "node",
+    "diagnosis",
+    "protection",
+];
+
+#[test]
+fn the_parts_of_external_are_layers_and_their_files_have_no_cycle() {
+    let rank = |part: &str| EXTERNAL_PARTS.iter().position(|known| *known == part);
+    let mut files = Graph::new();
+    for Import { module, item } in simulator_imports() {
+        let ([from_top, from @ ..], [to_top, to @ ..]) = (&module[..], &item[..]) else { continue };
+        // The root only re-exports, and a path to the root is a visibility.
+        if from_top != "external" || to_top != "external" || from.is_empty() || to.is_empty() {
+            continue;
+        }
+        let example = format!("{} imports {}", module.join("::"), item.join("::"));
+        assert!(rank(&to[0]).is_some() && rank(&to[0]) <= rank(&from[0]), "{example}");
+        if from[0] == to[0] && from.len() > 1 && to.len() > 1 && from[1] != to[1] {
+            files.entry(from[..2].join("::")).or_default().insert(to[..2].join("::"), example);
+        }
+    }
+    assert!(!files.is_empty());
+    assert_eq!(shortest_cycle(&files), None);
 }
 
 #[test]

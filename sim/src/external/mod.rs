@@ -13,75 +13,39 @@
 //! If the program hangs, violates the protocol or keeps state that cannot be observed, the run ends with a
 //! [`RunError`](crate::run::RunError) that gives the cause.
 //!
-//! | Part | Main modules |
+//! Each part imports only those above it in this table.
+//!
+//! | Part | Job |
 //! |---|---|
-//! | Command and scenario | `command`, `settings`, `restrictions`, `protection`, `replays`, `crash_times` |
-//! | One boot of a node | `boot`, `node`, `protocol`, `http`, `wire`, `sessions` |
-//! | Real processes | `launch`, `process`, `threads`, `library`, `clock`, `pace`, `random` |
-//! | Cleaning up | `workspace`, `process_tree`, `watchdog` |
-//! | From system calls to the simulated disk | `trace`, `operation`, `directory`, `real_file`, `mirror` |
-//! | A shared server | `gate`, `port` |
-//! | Explaining violations | `invariants`, `diagnosis`, `history`, `cause`, `losses`, `server_use`, `small_cases` |
+//! | `system` | Resources of the real machine, and cleaning up |
+//! | `protocol` | Requests, answers and packets |
+//! | `files` | From system calls to file operations |
+//! | `preload` | Simulated clocks and random bytes for real processes |
+//! | `command` | The command, its options and its request file |
+//! | `process` | Starting real processes, and running them in turns |
+//! | `boot` | One boot of a process on its node's simulated disk |
+//! | `gate` | A shared server |
+//! | `node` | A node that answers JSON lines or HTTP requests |
+//! | `diagnosis` | Invariants, and explaining their violations |
+//! | `protection` | The scenario: attacks, faults and restrictions |
 
 mod boot;
-mod cause;
-mod clock;
 mod command;
-mod command_line;
-mod crash_times;
 mod diagnosis;
-mod directory;
-mod event;
-mod file_name;
+mod files;
 mod gate;
-mod history;
-mod http;
-mod image;
-mod invariants;
-mod launch;
-mod library;
-mod losses;
-mod mappings;
-mod mirror;
 mod node;
-mod numbering;
-mod operation;
-mod operation_log;
-mod outside_server;
-mod pace;
-mod pipe;
-mod port;
+mod preload;
 mod process;
-mod process_output;
-mod process_tree;
 mod protection;
 mod protocol;
-mod random;
-mod real_file;
-mod repetition;
-mod replays;
-mod restrictions;
-mod server_use;
-mod sessions;
-mod settings;
-mod shared_memory;
-mod small_cases;
-mod socket;
-mod stderr;
-mod threads;
-mod trace;
-mod user;
-mod watchdog;
-mod wire;
-mod workspace;
+mod system;
 
+pub use boot::outside_server::outside_server_warning;
 pub use command::{ExternalProgram, SetupError};
-pub use diagnosis::{Diagnosis, Investigation, diagnose};
-pub use http::unmatched_answers;
-pub use invariants::NOT_TESTED_WITHOUT_TRACE;
-pub use operation_log::OperationLog;
-pub use outside_server::outside_server_warning;
+pub use diagnosis::invariants::NOT_TESTED_WITHOUT_TRACE;
+pub use diagnosis::{Diagnosis, Investigation, OperationLog, SmallCases, diagnose};
+pub use node::http::unmatched_answers;
+pub use process::stderr::split_abort_reason;
 pub use protection::protection;
-pub use small_cases::SmallCases;
-pub use stderr::split_abort_reason;
-pub use workspace::shut_down;
+pub use system::workspace::shut_down;

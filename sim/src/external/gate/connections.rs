@@ -4,9 +4,9 @@
 //! written back. Nothing here waits: [`replica`](super::replica) decides when each step happens.
 
 use super::{Call, ConnectionId, Gate, with_peer_gate};
-use crate::external::event::printable;
-use crate::external::port::{self, Port};
-use crate::external::socket::{Received, Socket};
+use crate::external::boot::event::printable;
+use crate::external::system::port::{self, Port};
+use crate::external::system::socket::{Received, Socket};
 use crate::program::Peer;
 use crate::sorted::SortedMap;
 use crate::units::{MessageId, NodeId};

@@ -4,7 +4,7 @@
 //! in between the [`Gate`] consults the fault for every connection, call and reply.
 
 use super::{Gate, with_gate};
-use crate::external::settings::has_server;
+use crate::external::command::settings::has_server;
 use crate::ledger::event::Event;
 use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::{Entry, Fault, FaultDescription, FaultKind, Plan, PlanError};

@@ -4,7 +4,7 @@
 //! the server.
 
 use super::faults::GateFault;
-use crate::external::settings::{can_be_positive, sample};
+use crate::external::command::settings::{can_be_positive, sample};
 use crate::plan::keys::program::{EXEC, GUARANTEE, LOAD, SERVER, ServerKeys};
 use crate::plan::{Action, Dice, Draft, Draw, Entry, FaultKind, Key, When};
 use crate::program::attacks::{Attack, ReplaySelection};

@@ -18,7 +18,7 @@ mod mailbox;
 pub(super) mod replica;
 pub(super) mod server;
 
-use super::boot::with_world;
+use crate::external::boot::with_world;
 use crate::plan::{Dice, Plan};
 use crate::program::Peer;
 use crate::program::drills::StallManner;

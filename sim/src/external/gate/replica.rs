@@ -7,8 +7,8 @@
 use super::connections::{Activity, Connections};
 use super::{Call, ToReplica, ToServer, mailbox, with_peer_gate};
 use crate::external::boot::Boot;
-use crate::external::event::{Step, printable};
-use crate::external::port::Port;
+use crate::external::boot::event::{Step, printable};
+use crate::external::system::port::Port;
 use crate::program::drills::StallManner;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};

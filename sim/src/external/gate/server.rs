@@ -7,15 +7,15 @@
 //! preceded it have completed. The replica thus waits for the simulated disk as it would for a real one.
 
 use super::{Call, ConnectionId, ToReplica, ToServer, faults, mailbox, with_peer_gate};
-use crate::external::ExternalProgram;
+use crate::external::boot::event::{Step, printable};
 use crate::external::boot::{Boot, Stop, with_world};
+use crate::external::command::ExternalProgram;
 use crate::external::command::Role;
-use crate::external::event::{Step, printable};
-use crate::external::pace;
-use crate::external::port::{Port, Ports};
+use crate::external::files::trace::Batch;
+use crate::external::process::pace;
 use crate::external::process::{Process, Turn, TurnEnd};
-use crate::external::socket::{Received, Socket};
-use crate::external::trace::Batch;
+use crate::external::system::port::{Port, Ports};
+use crate::external::system::socket::{Received, Socket};
 use crate::program::attacks::races;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};

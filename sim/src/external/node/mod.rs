@@ -5,25 +5,26 @@
 //! process, and waiting for a reason to run it again: new [`Work`](crate::program::Work), a delivery from the
 //! server, or a timer. The rest of the simulation runs while the node waits.
 
+pub(super) mod http;
 mod requests;
 mod turns;
 mod waiting;
 
-use super::ExternalProgram;
-use super::boot::{Boot, Stop, with_world};
-use super::command::Role;
-use super::gate::replica::Replica;
-use super::http::Service;
-use super::port::{self, Port, Ports};
-use super::protocol::{NumberBits, Opened};
-use super::settings::is_traced;
-use super::wire;
+use crate::external::boot::{Boot, Stop, with_world};
+use crate::external::command::ExternalProgram;
+use crate::external::command::Role;
+use crate::external::command::settings::is_traced;
+use crate::external::gate::replica::Replica;
+use crate::external::protocol::wire;
+use crate::external::protocol::{NumberBits, Opened};
+use crate::external::system::port::{self, Port, Ports};
 use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Abilities, Peer};
 use crate::sorted::SortedMap;
 use crate::tested::Topic;
 use crate::world::World;
+use http::Service;
 use requests::Pending;
 use std::collections::BTreeSet;
 use std::convert::Infallible;

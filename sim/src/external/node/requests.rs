@@ -1,15 +1,15 @@
 //! Turns work into requests, and answers into decisions. [`protocol`](crate::external::protocol) defines the
-//! requests and answers, and [`http`](crate::external::http) those of a service.
+//! requests and answers, and [`http`](super::http) those of a service.
 
 use super::{ProgramNode, intern};
+use crate::external::boot::event::Step;
+use crate::external::boot::sessions::Session;
 use crate::external::boot::{SEED_PURPOSE, Stop};
-use crate::external::event::Step;
+use crate::external::protocol::wire::{self, Wire};
 use crate::external::protocol::{
     Answer, Decision, Echo, NUMBER_LIMIT, Number, Numbered, Opened, Request, VERSION, Verdict, excerpt,
     extra_output,
 };
-use crate::external::sessions::Session;
-use crate::external::wire::{self, Wire};
 use crate::program::peer::NUMBERS_USED_UP;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Message, Packet, ServerAccess, Work};

@@ -4,15 +4,15 @@
 //! calls to the server leave after all of them.
 
 use super::ProgramNode;
+use super::http::{self, ServiceOutput};
 use super::requests::Task;
-use crate::external::ExternalProgram;
 use crate::external::boot::Stop;
+use crate::external::boot::sessions::Session;
+use crate::external::command::ExternalProgram;
+use crate::external::files::trace::Batch;
 use crate::external::gate::replica::{Calls, Expectation, TurnFacts};
-use crate::external::http::{self, ServiceOutput};
 use crate::external::process::{OutputLine, Turn, TurnEnd};
 use crate::external::protocol::Decision;
-use crate::external::sessions::Session;
-use crate::external::trace::Batch;
 use crate::program::Packet;
 
 const NO_ANSWER_ADVICE: &str = "end each answer with a newline and flush it, or raise --answer-timeout";

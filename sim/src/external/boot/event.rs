@@ -1,0 +1,196 @@
+//! The events that an external program or its server adds to a run.
+//!
+//! They appear in the timeline and in the sequence diagram. The invariants of `exec` and the diagnosis of a
+//! failure read them.
+
+use crate::external::files::directory::Directory;
+use crate::external::files::losses::{Loss, RequestWork};
+use crate::external::files::operation::Operation;
+use crate::ledger::event::{DiagramStep, Event, Observation};
+use crate::units::{Life, MessageId, NodeId};
+use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
+use std::fmt;
+use std::process::ExitStatus;
+use std::sync::Arc;
+
+/// What happened at a node.
+#[derive(Clone, Debug)]
+pub enum Step {
+    /// The program starts on these files.
+    Started(Arc<Directory>),
+    /// What faults have done to the files since the previous boot.
+    Lost(Arc<[Loss]>),
+    /// The program is asked to decide a genuine packet or a copy of one.
+    Asked(MessageId),
+    /// The program refuses a packet that is not a replay. This holds its standard error so far.
+    Stderr(Vec<String>),
+    /// The simulated disk begins this operation of the program.
+    File(Operation),
+    /// The program's answer to a request takes effect. This holds the file operations that it did for the
+    /// request.
+    Answered(Arc<RequestWork>),
+    /// The program chose the sequence number of a packet that it sends.
+    Numbered { to: NodeId, number: u64 },
+    /// The program exited instead of answering. `was_ready` is whether it had already reported that it was
+    /// ready.
+    Exited { status: ExitStatus, was_ready: bool, stderr: Vec<String> },
+    /// The server takes calls from now on.
+    Listening,
+    /// The server gets a call from a replica.
+    Called { from: NodeId, connection: u64, text: String, is_tls_handshake: bool },
+    /// A replica gets a reply from the server.
+    Replied { from: NodeId, text: String },
+    /// The server's reply will never arrive.
+    ReplyLost { to: NodeId, text: String },
+    /// A replica has tried to connect during an outage.
+    ConnectionRefused,
+    /// A replica finds that a connection to the server is broken.
+    Disconnected,
+    /// A replica has made a call that will never reach the server.
+    CallLost { text: String },
+    /// A timer of a replica has ended its wait for a reply.
+    GaveUp,
+}
+
+/// Shortens a call or a reply to one line: its printable ASCII characters, with one space for each run of
+/// other bytes. A long text is truncated. If nothing is printable, the result is the size, as in `(3 B)`.
+pub fn printable(bytes: &[u8]) -> String {
+    const MAX_CHARACTERS: usize = 120;
+    let mut text = String::new();
+    for word in bytes.split(|byte| !byte.is_ascii_graphic()).filter(|word| !word.is_empty()) {
+        text.extend(word.iter().take(MAX_CHARACTERS + 1).copied().map(char::from));
+        if text.len() > MAX_CHARACTERS {
+            text.truncate(MAX_CHARACTERS);
+            return text + "...";
+        }
+        text.push(' ');
+    }
+    // Removes the space after the last word.
+    let has_words = text.pop().is_some();
+    if has_words { text } else { format!("({} B)", bytes.len()) }
+}
+
+/// A [`Step`] with the node and the boot in which it happened.
+#[derive(Clone, Debug)]
+pub struct ProgramEvent {
+    pub node: NodeId,
+    /// The boot number.
+    pub life: Life,
+    pub step: Step,
+}
+
+impl ProgramEvent {
+    /// Returns the node and the step, if `event` is a `ProgramEvent`.
+    pub fn node_and_step(event: &Event<'_>) -> Option<(NodeId, Step)> {
+        event.seen::<Self>().map(|event| (event.node, event.step))
+    }
+
+    /// The number that identifies the kind of event in the fingerprint, and the word that starts its line in
+    /// the timeline. Changing a number changes fingerprints.
+    const fn kind_and_word(&self) -> (u8, &'static str) {
+        match self.step {
+            Step::Started(_) => (50, "start"),
+            Step::Lost(_) => (51, "lost"),
+            Step::Asked(_) => (70, "ask"),
+            Step::Stderr(_) => (71, "stderr"),
+            Step::File(_) => (52, "call"),
+            Step::Answered(_) => (59, "answer"),
+            Step::Numbered { .. } => (53, "number"),
+            Step::Exited { .. } => (54, "exit"),
+            Step::Listening => (60, "listen"),
+            Step::Called { .. } => (61, "server-call"),
+            Step::Replied { .. } => (62, "server-reply"),
+            Step::ReplyLost { .. } => (63, "lost-reply"),
+            Step::ConnectionRefused => (64, "connect"),
+            Step::Disconnected => (65, "connection"),
+            Step::CallLost { .. } => (72, "lost-call"),
+            Step::GaveUp => (73, "timeout"),
+        }
+    }
+}
+
+/// Encodes the event for the fingerprint. File names, file contents, packet numbers and the bytes of calls
+/// may be random, so only the node and the boot are included.
+impl Encode for ProgramEvent {
+    fn encode(&self, out: &mut Vec<u8>) {
+        (self.node.0, self.life.0).encode(out);
+    }
+}
+
+impl observe::Event for ProgramEvent {
+    fn kind(&self) -> u8 {
+        let (kind, _) = self.kind_and_word();
+        kind
+    }
+
+    fn word(&self) -> &'static str {
+        let (_, word) = self.kind_and_word();
+        word
+    }
+}
+
+impl Reported for ProgramEvent {
+    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
+        match &self.step {
+            Step::Started(_) => out.write_str("the program"),
+            Step::Lost(losses) if losses.is_empty() => out.write_str("nothing"),
+            Step::Lost(losses) => {
+                let descriptions: Vec<&str> = losses.iter().map(|loss| loss.description.as_str()).collect();
+                out.write_str(&descriptions.join("; "))
+            }
+            Step::Asked(message) => write!(out, "about message {message}"),
+            // The lines themselves may differ between runs.
+            Step::Stderr(_) => out.write_str("is read"),
+            Step::Answered(_) => out.write_str("takes effect"),
+            Step::File(operation) => write!(out, "{operation}"),
+            Step::Numbered { to, number } => write!(out, "{number} for {to}"),
+            Step::Exited { status, .. } => write!(out, "with {status}"),
+            Step::Listening => out.write_str("as the server"),
+            Step::Called { from, text, .. } | Step::Replied { from, text } => {
+                write!(out, "from n{}: {text}", from.0)
+            }
+            Step::ReplyLost { to, text } => write!(out, "to n{}: {text}", to.0),
+            Step::ConnectionRefused => out.write_str("is refused"),
+            Step::Disconnected => out.write_str("to the server is broken"),
+            Step::CallLost { text } => write!(out, "to the server: {text}"),
+            Step::GaveUp => out.write_str("of a call to the server"),
+        }
+    }
+}
+
+impl Observation for ProgramEvent {
+    fn place(&self) -> (Option<NodeId>, Option<Life>) {
+        (Some(self.node), Some(self.life))
+    }
+
+    fn diagram_step(&self) -> Option<DiagramStep<'_>> {
+        match &self.step {
+            Step::Called { from, connection, text, .. } => {
+                Some(DiagramStep::Call { from: *from, connection: *connection, label: text })
+            }
+            Step::Replied { from, text } => Some(DiagramStep::Arrow { from: *from, label: text }),
+            Step::Asked(message) => Some(DiagramStep::Request(*message)),
+            Step::ReplyLost { .. }
+            | Step::ConnectionRefused
+            | Step::Disconnected
+            | Step::CallLost { .. }
+            | Step::GaveUp => Some(DiagramStep::Fault),
+            Step::Started(_) | Step::Answered(_) | Step::Stderr(_) | Step::Listening => {
+                Some(DiagramStep::Routine)
+            }
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_is_shown_as_one_short_printable_line() {
+        assert_eq!(printable(b"*2\r\n$3\r\nGET\r\n\x1b[2J\xff\0"), "*2 $3 GET [2J");
+        assert_eq!(printable(&[0, 1, 2]), "(3 B)");
+        assert_eq!(printable(&[b'a'; 500]), "a".repeat(120) + "...");
+    }
+}

@@ -1,0 +1,183 @@
+//! The steps that all boots of a real process share: starting it, reporting that it is ready, and handling
+//! its exit.
+//!
+//! [`node`](crate::external::node) uses a [`Boot`] for a program that answers requests, and
+//! [`gate::server`](crate::external::gate::server) uses one for the shared server. A simulated crash drops
+//! the `Boot`, so the process itself is kept in the node's [`Session`].
+
+pub(super) mod event;
+pub(super) mod mirror;
+pub(super) mod outside_server;
+pub(super) mod sessions;
+
+use crate::external::command::ExternalProgram;
+use crate::external::command::Role;
+use crate::external::preload::clock::ClockReading;
+use crate::external::process::Process;
+use crate::external::system::port::Ports;
+use event::{ProgramEvent, Step};
+use mirror::Mirror;
+use sessions::Session;
+
+use crate::external::command::settings::Config;
+use crate::external::process::stderr::mentions_certificate;
+use crate::program::Peer;
+use crate::program::tested_topics::TopicReport;
+use crate::tested::Topic;
+use crate::units::Life;
+pub use sessions::with_world;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+/// `Peer::random` returns one fixed number for each boot and `purpose`. This purpose selects the number that
+/// seeds the boot's process.
+pub const SEED_PURPOSE: u64 = 0;
+
+/// Why a boot ended without a simulated crash.
+pub enum Stop {
+    Exited(ExitStatus),
+    /// The program answered `open` with `"ready":false`.
+    NotReady,
+    /// The run cannot continue, for this reason.
+    Aborted(String),
+}
+
+impl From<String> for Stop {
+    fn from(cause: String) -> Self {
+        Self::Aborted(cause)
+    }
+}
+
+/// One boot of one node.
+pub struct Boot {
+    pub peer: Peer,
+    /// Applies the file operations of the process to the simulated disk.
+    pub mirror: Mirror,
+    pub config: Config,
+    role: Role,
+    is_ready: bool,
+    /// Whether this boot follows a crash, or the gate has refused or broken one of its connections. Either
+    /// can explain why the process exits before it is ready.
+    pub has_met_fault: bool,
+}
+
+impl Boot {
+    pub fn new(peer: Peer, role: Role) -> Self {
+        let first_boot = Life(0);
+        let follows_crash = peer.life() > first_boot;
+        Self {
+            mirror: Mirror::new(peer.clone()),
+            config: peer.config(),
+            has_met_fault: follows_crash,
+            peer,
+            role,
+            is_ready: false,
+        }
+    }
+
+    /// Starts the process on the node's disk.
+    pub fn start(&self, ports: Ports) -> Result<(), String> {
+        let program = ExternalProgram::installed().ok_or("no command was given")?;
+        // The files of `--image` are put on the disk at the first boot only.
+        if let Some(image) = program.image(self.role) {
+            let was_copied = self.with_session(|session| std::mem::replace(&mut session.has_image, true));
+            if !was_copied {
+                with_world(&self.peer, |world| image.copy_to(world.disk_mut(self.peer.id())));
+            }
+        }
+        let contents = self.mirror.start();
+        let now = self.now();
+        // Only a server needs its random bytes seeded. A program gets a seed in its `open` request.
+        let random_seed = (self.role == Role::Server).then(|| self.peer.random(SEED_PURPOSE));
+        let started = self
+            .with_session(|session| session.start(program, self.role, ports, now, random_seed, &contents));
+        started.map_err(|error| format!("cannot start the program: {error}"))
+    }
+
+    /// Reports that the node can take work. If the process does not use the simulated clocks, also reports
+    /// that, for the `not tested` line of the summary.
+    pub fn become_ready(&mut self) -> Result<(), String> {
+        self.is_ready = true;
+        if ExternalProgram::installed().is_some_and(|program| !program.has_simulated_clock()) {
+            self.peer.observe(&TopicReport::Unavailable(Topic::RealClock));
+        } else if self.with_process(|process| process.ignores_clock())? {
+            self.peer.observe(&TopicReport::Unavailable(Topic::IgnoredClock));
+            self.with_session(|session| session.process.iter_mut().for_each(Process::skip_sleep_checks));
+        }
+        self.peer.ready();
+        Ok(())
+    }
+
+    /// Ends the boot.
+    pub fn end(&self, stop: Stop) {
+        match stop {
+            Stop::Aborted(cause) if self.role == Role::Server => {
+                self.abort(format!("in the server, {cause}"))
+            }
+            Stop::Aborted(cause) => self.abort(cause),
+            Stop::Exited(status) => self.handle_exit(status),
+            Stop::NotReady => self.peer.exit_and_restart("not-ready"),
+        }
+    }
+
+    fn handle_exit(&self, status: ExitStatus) {
+        // If a process fails to start and no fault explains that, the command itself is probably wrong.
+        if !self.is_ready && !self.has_met_fault {
+            let advice = ExternalProgram::image_advice(self.role);
+            return self.abort(match self.role {
+                Role::Program if ExternalProgram::http().is_some() => {
+                    format!("the service exited before it listened on {{listen}} ({status}){advice}")
+                }
+                Role::Program => format!("the program exited before its first answer ({status}){advice}"),
+                Role::Server => {
+                    format!("the server exited before it listened on {{port}} ({status}){advice}")
+                }
+            });
+        }
+        let stderr = self.with_session(Session::stderr);
+        self.report(Step::Exited { status, was_ready: self.is_ready, stderr });
+        self.peer.exit_and_restart("exited");
+    }
+
+    pub fn now(&self) -> ClockReading {
+        ClockReading::from_host(self.peer.host(), self.config.clock_shift_ms())
+    }
+
+    /// The node's monotonic clock.
+    pub fn elapsed(&self) -> Duration {
+        Duration::from_nanos(self.peer.host().monotonic_now().0)
+    }
+
+    /// Updates the clocks of the process. Returns the time until its next deadline.
+    pub fn update_clock(&self) -> Result<Option<Duration>, String> {
+        let now = self.now();
+        self.with_process(|process| {
+            process.set_clock(now)?;
+            process.time_until_timer()
+        })
+    }
+
+    pub fn with_session<T>(&self, action: impl FnOnce(&mut Session) -> T) -> T {
+        sessions::with(self.peer.id(), action)
+    }
+
+    pub fn with_process<T>(
+        &self,
+        action: impl FnOnce(&mut Process) -> Result<T, String>,
+    ) -> Result<T, String> {
+        self.with_session(|session| action(session.process.as_mut().ok_or("the program is not running")?))
+    }
+
+    pub fn report(&self, step: Step) {
+        self.peer.record_event(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
+    }
+
+    /// Ends the run as INCOMPLETE, with the program's standard error appended to the cause.
+    fn abort(&self, mut cause: String) {
+        if mentions_certificate(&self.with_session(Session::stderr)) {
+            cause = format!("{cause}; {}", self.config.certificate_advice());
+        }
+        let cause = self.with_session(|session| session.append_stderr(cause));
+        with_world(&self.peer, |world| world.abort(cause));
+    }
+}

@@ -1,0 +1,95 @@
+//! The state that outlasts the boots of each node that runs an external program. Every run has its own
+//! thread, so the state is thread-local.
+
+use crate::external::command::ExternalProgram;
+use crate::external::command::Role;
+use crate::external::files::directory::Directory;
+use crate::external::files::losses::LossTracker;
+use crate::external::preload::clock::ClockReading;
+use crate::external::process::Process;
+use crate::external::process::launch::Launch;
+use crate::external::process::stderr::join_abort_reason;
+use crate::external::protocol::numbering::Numbering;
+use crate::external::system::port::Ports;
+use crate::external::system::workspace::NodeDirectory;
+use crate::program::Peer;
+use crate::sorted::SortedMap;
+use crate::units::NodeId;
+use crate::world::World;
+use std::cell::RefCell;
+use std::io;
+
+thread_local! {
+    static SESSIONS: RefCell<SortedMap<NodeId, Session>> = const { RefCell::new(SortedMap::new()) };
+}
+
+/// One node's real process and directory, and its bookkeeping, for the length of a run.
+#[derive(Default)]
+pub struct Session {
+    /// `None` while the node is down.
+    pub process: Option<Process>,
+    /// The node's real directory. It is the same at every boot, in case the program stores absolute paths.
+    home: Option<NodeDirectory>,
+    /// Whether the initial files of `--image` have been put on its disk, which happens at the first boot
+    /// only.
+    pub has_image: bool,
+    /// The numbers of the packets that it has sent.
+    pub numbering: Numbering,
+    /// What is needed to describe the writes that its crashes lose.
+    pub losses: LossTracker,
+}
+
+/// Calls `action` with the node's session, which is created on first use.
+pub fn with<T>(node: NodeId, action: impl FnOnce(&mut Session) -> T) -> T {
+    SESSIONS.with_borrow_mut(|sessions| action(sessions.entry(node).or_default()))
+}
+
+/// Calls `action` with the simulated world that the node belongs to. `action` must not call back into the
+/// node.
+pub fn with_world<T>(peer: &Peer, action: impl FnOnce(&mut World) -> T) -> T {
+    peer.node.shared().with(action)
+}
+
+/// Removes the sessions of this run. Dropping them kills their processes and removes their directories.
+pub fn take_all() -> impl Iterator<Item = Session> {
+    SESSIONS.take().into_values()
+}
+
+impl Session {
+    /// Starts the process on the files in `contents`.
+    pub fn start(
+        &mut self,
+        program: &ExternalProgram,
+        role: Role,
+        ports: Ports,
+        now: ClockReading,
+        random_seed: Option<u64>,
+        contents: &Directory,
+    ) -> io::Result<()> {
+        let home = match self.home.take() {
+            Some(home) => home,
+            None => NodeDirectory::new()?,
+        };
+        let launch = Launch { program, role, home: self.home.insert(home), ports, now, random_seed };
+        self.process = Some(Process::start(&launch, contents)?);
+        Ok(())
+    }
+
+    /// The lines of the process's standard error. Empty while the node is down.
+    pub fn stderr(&mut self) -> Vec<String> {
+        self.process.as_mut().map(Process::stderr).unwrap_or_default()
+    }
+
+    /// Appends standard error to the reason for aborting a run.
+    pub fn append_stderr(&mut self, cause: String) -> String {
+        join_abort_reason(&cause, &self.stderr())
+    }
+
+    /// Checks that no change to the directory went unobserved, and kills the process.
+    pub fn stop(&mut self) -> Result<(), String> {
+        let verified =
+            self.process.as_mut().map_or(Ok(()), Process::verify).map_err(|cause| self.append_stderr(cause));
+        self.process = None;
+        verified
+    }
+}

@@ -1,0 +1,259 @@
+//! The command that starts the program under test, and its options.
+//!
+//! The command line builds one [`ExternalProgram`] and installs it for the whole process. Every boot reads it
+//! from there, because plans never contain a command.
+
+pub(super) mod line;
+pub(super) mod request_file;
+pub(super) mod settings;
+
+use crate::external::files::image::Image;
+use crate::external::files::trace;
+use crate::external::preload::clock;
+use crate::external::preload::library;
+use crate::external::system::port;
+use crate::external::system::user::User;
+use crate::external::system::workspace;
+use line::CommandLine;
+use request_file::RequestFile;
+use std::ffi::{OsStr, OsString};
+use std::io;
+use std::path::{Path, PathBuf, absolute};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+static INSTALLED: OnceLock<ExternalProgram> = OnceLock::new();
+
+/// A program that speaks the JSON-lines protocol of `groundhog exec`, or an HTTP service.
+#[derive(Clone, Debug)]
+pub struct ExternalProgram {
+    command_line: CommandLine,
+    /// The command of `--server`. The error is the name of an executable that was not found.
+    server: Option<Result<CommandLine, OsString>>,
+    /// The file of `--http`.
+    http: Option<RequestFile>,
+    /// The initial files of `--image`.
+    image: Option<Arc<Image>>,
+    /// The user of `--user`, unless that user already runs Groundhog.
+    user: Option<User>,
+    /// Files, directories and Unix sockets outside its working directory that it may write to.
+    pub allowed: Vec<PathBuf>,
+    /// The real time that it may take for one answer.
+    pub answer_timeout: Duration,
+    /// Whether it runs under strace. If not, only process crashes between requests can be tested.
+    pub is_traced: bool,
+    /// Whether it sees the machine's clocks instead of those of its node.
+    pub uses_real_clock: bool,
+}
+
+/// What a node runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Program,
+    Server,
+}
+
+/// Why an external program cannot be tested.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SetupError {
+    /// The command does not name an executable file.
+    #[error("`{}` is not an executable file or a command in PATH", .0.display())]
+    NotFound(OsString),
+    /// strace is missing or does not work.
+    #[error("{0}")]
+    Tracing(String),
+    /// The temporary directory cannot be created.
+    #[error("cannot prepare a temporary directory for the program (see TMPDIR): {0}")]
+    Workspace(#[from] io::Error),
+    /// The server cannot be used with this program.
+    #[error("--server: {0}")]
+    Server(&'static str),
+    /// The program cannot be tested as an HTTP service.
+    #[error("--http: {0}")]
+    Http(String),
+    /// The initial disk cannot be read or simulated.
+    #[error("--image: {0}")]
+    Image(String),
+    /// The program cannot run as the requested user.
+    #[error("--user: {0}")]
+    User(String),
+}
+
+impl ExternalProgram {
+    /// Resolves a command. The program runs in another directory, so arguments that name existing paths
+    /// become absolute when it is installed.
+    ///
+    /// # Errors
+    /// [`SetupError::NotFound`].
+    pub fn new(name: &OsStr, arguments: &[OsString]) -> Result<Self, SetupError> {
+        Ok(Self {
+            command_line: CommandLine::new(name, arguments).map_err(SetupError::NotFound)?,
+            server: None,
+            http: None,
+            image: None,
+            user: None,
+            allowed: Vec::new(),
+            answer_timeout: Duration::from_secs(10),
+            is_traced: true,
+            uses_real_clock: false,
+        })
+    }
+
+    /// Adds a node that runs a server, which all other nodes reach at `{port}`. If the executable is missing,
+    /// each run reports that.
+    ///
+    /// # Errors
+    /// If `words` is empty, or no argument of the program has `{port}`.
+    pub fn set_server(&mut self, words: &[OsString]) -> Result<(), SetupError> {
+        let (name, arguments) = words.split_first().ok_or(SetupError::Server("the command is empty"))?;
+        if !self.command_line.has_placeholder(port::PLACEHOLDER) {
+            return Err(SetupError::Server(
+                "the program reaches the server at 127.0.0.1:{port}, so one of its arguments after `--` must contain {port}",
+            ));
+        }
+        self.server = Some(CommandLine::new(name, arguments));
+        Ok(())
+    }
+
+    /// Treats the program as an HTTP service that listens on `{listen}`. The TOML file describes the request
+    /// for a packet, and how to tell that the service has acted on it.
+    ///
+    /// # Errors
+    /// If the file cannot be read or is malformed, or no argument of the program has `{listen}`.
+    pub fn set_http(&mut self, file: &Path) -> Result<(), SetupError> {
+        self.http = Some(RequestFile::read(file).map_err(SetupError::Http)?);
+        if !self.command_line.has_placeholder(port::LISTEN_PLACEHOLDER) {
+            let reason = "the service must listen on 127.0.0.1:{listen}, so one of its arguments after `--` \
+                must contain {listen}";
+            return Err(SetupError::Http(reason.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Reads the files that are durable before the first boot: on the server's disk if there is one, and
+    /// otherwise on each node's.
+    ///
+    /// # Errors
+    /// If the directory cannot be read, or holds something that cannot be simulated.
+    pub fn set_image(&mut self, directory: &Path) -> Result<(), SetupError> {
+        self.image = Some(Arc::new(Image::read(directory).map_err(SetupError::Image)?));
+        Ok(())
+    }
+
+    /// Runs the server as this user, or the program if there is no server.
+    ///
+    /// # Errors
+    /// If the user does not exist, or is another one and this process is not root.
+    pub fn set_user(&mut self, name: &str) -> Result<(), SetupError> {
+        self.user = User::find(name).map_err(SetupError::User)?;
+        Ok(())
+    }
+
+    /// Makes this the program that [`protection`](crate::external::protection()) runs. Call
+    /// [`shut_down`](crate::external::shut_down) at the end.
+    ///
+    /// # Errors
+    /// If strace or the temporary directory is not available, or there is a server and tracing is off.
+    ///
+    /// # Panics
+    /// If a program is already installed.
+    pub fn install(mut self) -> Result<(), SetupError> {
+        if self.is_traced {
+            trace::check_available().map_err(SetupError::Tracing)?;
+        } else if self.has_server() {
+            return Err(SetupError::Server("a server needs tracing"));
+        }
+        // An executable may be a version manager's shim. Replace it with the interpreter that it selects.
+        self.command_line.resolve_shim();
+        let image = self.image.as_deref();
+        self.command_line.resolve_arguments(if self.server.is_some() { None } else { image });
+        if let Some(Ok(server)) = &mut self.server {
+            server.resolve_shim();
+            server.resolve_arguments(image);
+        }
+        self.allowed = forms_in_trace(&self.allowed);
+        let user = self.user.clone();
+        INSTALLED.set(self).expect("a process tests one external program");
+        let root = workspace::open()?;
+        library::install(&root, user.as_ref())?;
+        user.map_or(Ok(()), |user| user.check_access(&root)).map_err(SetupError::User)
+    }
+
+    /// The installed program, if any.
+    pub fn installed() -> Option<&'static Self> {
+        INSTALLED.get()
+    }
+
+    /// The request file of the installed program, if that is an HTTP service.
+    pub(crate) fn http() -> Option<&'static RequestFile> {
+        Self::installed()?.http.as_ref()
+    }
+
+    pub(super) const fn has_server(&self) -> bool {
+        self.server.is_some()
+    }
+
+    pub(super) const fn has_simulated_clock(&self) -> bool {
+        clock::IS_SUPPORTED && !self.uses_real_clock
+    }
+
+    pub(super) fn command_line(&self, role: Role) -> Result<&CommandLine, SetupError> {
+        match (&self.server, role) {
+            (Some(server), Role::Server) => {
+                server.as_ref().map_err(|name| SetupError::NotFound(name.clone()))
+            }
+            _ => Ok(&self.command_line),
+        }
+    }
+
+    /// Whether nodes in this role keep the state. `--image` and `--user` apply only to those.
+    fn keeps_state(&self, role: Role) -> bool {
+        role == Role::Server || !self.has_server()
+    }
+
+    pub(super) fn image(&self, role: Role) -> Option<&Image> {
+        if self.keeps_state(role) { self.image.as_deref() } else { None }
+    }
+
+    /// Advice to append if a process exits at its first boot. Empty if `--image` cannot help.
+    pub(super) fn image_advice(role: Role) -> &'static str {
+        match Self::installed() {
+            Some(program) if program.keeps_state(role) && program.image.is_none() => {
+                "; its working directory starts empty, so provide any files that it needs there with --image"
+            }
+            _ => "",
+        }
+    }
+
+    /// Advice to append if a process has timed out. Empty if `--real-clock` cannot help.
+    pub(super) fn clock_advice() -> &'static str {
+        if Self::installed().is_some_and(Self::has_simulated_clock) {
+            "; if it waits for a clock to move, try --real-clock"
+        } else {
+            ""
+        }
+    }
+
+    pub(super) fn user(&self, role: Role) -> Option<&User> {
+        if self.keeps_state(role) { self.user.as_ref() } else { None }
+    }
+}
+
+/// The absolute form of each path, both with and without its symbolic links resolved. The trace resolves
+/// links in descriptors but not in path arguments, so either form can appear.
+fn forms_in_trace(paths: &[PathBuf]) -> Vec<PathBuf> {
+    let unresolved: Vec<PathBuf> = paths.iter().flat_map(absolute).collect();
+    let mut forms: Vec<PathBuf> = unresolved.iter().filter_map(|path| resolve_links(path)).collect();
+    forms.extend(unresolved);
+    forms
+}
+
+/// Like `canonicalize`, for a path whose last components may not exist yet.
+fn resolve_links(path: &Path) -> Option<PathBuf> {
+    path.ancestors().find_map(|ancestor| {
+        let resolved = ancestor.canonicalize().ok()?;
+        let rest = path.strip_prefix(ancestor).ok()?;
+        Some(resolved.join(rest))
+    })
+}

@@ -1,0 +1,110 @@
+//! What is known about one violation, as sentences for a report.
+
+use super::repetition::Incident;
+use crate::external::command::settings::Config;
+use crate::external::files::directory::Directory;
+use crate::external::process::stderr::mentions_certificate;
+use crate::outcome::Outcome;
+use crate::plan::Action;
+use crate::program::attacks::Attack;
+use crate::program::prelude::*;
+use crate::units::FaultId;
+use std::path::Path;
+use std::sync::Arc;
+
+/// The evidence for one violation.
+#[derive(Clone, Debug, Default)]
+pub struct Diagnosis {
+    /// Descriptions of all file operations that the crashes behind the violation lost, the most relevant
+    /// first.
+    pub lost: Vec<String>,
+    /// The first and the last lines of standard error, if the program exited or is blamed for a refusal.
+    pub stderr: Vec<String>,
+    /// A short account of those crashes and their losses, one sentence each. Empty if no crash is known to be
+    /// involved. If replicas accepted a message twice and no crash of their server explains it, this
+    /// describes their requests instead.
+    pub crashes: Vec<String>,
+    /// Whether the node did something twice without crashing in between.
+    pub needs_no_crash: bool,
+    /// If the node accepted a message twice: the kind of the second packet, and how many newer ones it had
+    /// accepted by then.
+    pub repetition: Option<String>,
+    /// The files that the most relevant crash left.
+    pub(super) files: Option<Arc<Directory>>,
+    /// The planned crashes that `crashes` names, the likeliest cause first.
+    pub(super) blamed_crashes: Vec<FaultId>,
+    /// Whether `crashes` only suggests where to look, and blames neither a race nor a fault.
+    pub(super) is_only_advice: bool,
+    /// Whether a crash really lost the record of the repeated action, or found it unwritten.
+    pub(super) has_evidence: bool,
+    pub(super) incident: Option<Incident>,
+    /// Whether a replica began a TLS handshake, and none ever accepted a message.
+    pub(super) has_only_tls_handshakes: bool,
+    /// The replica whose stall began before the violation.
+    pub(super) stalled: Option<NodeId>,
+}
+
+impl Diagnosis {
+    /// Whether it names a race or a fault.
+    pub fn blames_race_or_fault(&self) -> bool {
+        !self.crashes.is_empty() && !self.is_only_advice
+    }
+
+    /// Whether faults are suspected only because they preceded the violation.
+    pub fn suspects_faults(&self) -> bool {
+        let is_repetition = self.incident.is_some_and(|incident| incident.earlier.is_some());
+        let is_explained = is_repetition && self.blamed_crashes.is_empty();
+        !self.has_evidence && !self.needs_no_crash && !is_explained
+    }
+
+    /// A sentence that denies a race and a fault, if a message was accepted twice without either.
+    pub fn describe_plain_repetition(&self, plan: &Plan, outcome: &Outcome) -> Option<String> {
+        let incident = self.incident?;
+        let earlier = incident.earlier?;
+        let second = incident.violating;
+        if incident.is_overlap() || self.blames_race_or_fault() || follows_fault(plan, outcome, second.at) {
+            return None;
+        }
+        Some(format!(
+            "no race or fault is needed: {} got the copy after {} had answered",
+            second.node, earlier.node
+        ))
+    }
+
+    /// A sentence with the simulated date, if a rejected certificate may be the cause.
+    pub fn describe_start_date(&self, plan: &Plan) -> Option<String> {
+        if !self.has_only_tls_handshakes && !mentions_certificate(&self.stderr) {
+            return None;
+        }
+        Some(plan.config.read::<Config>().ok()?.certificate_advice())
+    }
+
+    /// A sentence for each fault of `plan` that the diagnosis does not name already.
+    pub fn describe_other_faults(&self, plan: &Plan) -> Vec<String> {
+        let clock_errors = plan.initial_clock_faults().into_iter().map(|fault| fault.what);
+        let unnamed = plan.faults.iter().filter(|fault| !self.blamed_crashes.contains(&fault.id));
+        let stalls = self.stalled.map(|node| format!("{node} was cut off from the server in a stall"));
+        clock_errors.chain(unnamed.map(|fault| plan.fault_sentence(fault))).chain(stalls).collect()
+    }
+
+    /// Creates `folder` with the files that the crash left. Returns false if no traced crash preceded the
+    /// violation.
+    ///
+    /// # Errors
+    /// If `folder` exists or cannot be written.
+    pub fn write_files(&self, folder: &Path) -> std::io::Result<bool> {
+        self.files.as_ref().map_or(Ok(false), |files| files.write_to(folder).map(|()| true))
+    }
+}
+
+/// Whether any fault had taken effect by `at`.
+pub(super) fn follows_fault(plan: &Plan, outcome: &Outcome, at: SimTime) -> bool {
+    let is_earlier_stall = |action: &Action| is_stall(action) && action.at_us <= at.as_us();
+    outcome.fault_spans.iter().any(|span| span.from <= at)
+        || !plan.initial_clock_faults().is_empty()
+        || plan.actions.iter().any(is_earlier_stall)
+}
+
+pub(super) fn is_stall(action: &Action) -> bool {
+    matches!(action.act.read(), Ok(Attack::Stall { .. }))
+}

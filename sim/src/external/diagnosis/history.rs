@@ -1,0 +1,203 @@
+//! Follows the crashes of one node and the actions that it must not repeat, and selects the crashes that can
+//! explain a violation. [`cause`] turns those crashes into sentences.
+//!
+//! The usual violation is a repetition, such as accepting a message twice. The request that performed the
+//! action first should have stored that fact, so the suspects are the crashes between the two occurrences.
+//!
+//! If replicas share a server, the server stores that fact. Its history then also records the acceptances of
+//! all its replicas, and its own crashes are the suspects.
+
+use super::cause::{self, Crash, FirstRequest};
+use super::evidence::Diagnosis;
+use super::invariants::NoExit;
+use super::server_use::Acceptance;
+use crate::external::boot::event::{ProgramEvent, Step};
+use crate::external::command::settings::is_traced;
+use crate::external::files::losses::RequestWork;
+use crate::external::files::operation::Operation;
+use crate::ledger::observer::Line;
+use crate::program::prelude::*;
+use crate::program::{Accepted, Delivers};
+use crate::recovery::READY;
+use crate::sorted::SortedMap;
+use crate::words::time;
+use std::sync::Arc;
+
+/// Completes the phrase "the request that first ..." in a report about an acceptance.
+const ACCEPTED: &str = "accepted the message";
+
+fn is_about_refusals(invariant: &str) -> bool {
+    [Accepted::ID, Delivers::ID].contains(&invariant)
+}
+
+/// Something that a node must do at most once.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum AtMostOnceAction {
+    Acceptance(MessageId),
+    /// Giving `number` to a packet for the receiver `to`.
+    Number {
+        to: NodeId,
+        number: u64,
+    },
+}
+
+/// One occurrence of an [`AtMostOnceAction`].
+struct Occurrence {
+    /// The number of crashes before it, which is also the index of the next one in [`History::crashes`].
+    crashes_before: usize,
+    /// The request that performed it. A report on a later repetition calls this the first request.
+    first_request: FirstRequest,
+}
+
+/// One node's history up to the violation.
+#[derive(Default)]
+pub struct History {
+    crashes: Vec<Crash>,
+    /// The operations since the latest answer.
+    unanswered: Vec<Operation>,
+    /// The file operations of the latest request that was answered. The node's next action is attributed to
+    /// this request.
+    latest_request: Arc<RequestWork>,
+    /// The latest occurrence of each action.
+    occurrences: SortedMap<AtMostOnceAction, Occurrence>,
+    /// The previous occurrence of the action that the node's latest event repeats. It is reset at every
+    /// event, so a violation finds it set only if the violating event itself is a repetition.
+    repeated: Option<Occurrence>,
+    /// The number of crashes when the node last became ready.
+    crash_count_when_ready: usize,
+    /// The program's standard error, if it has exited since it last became ready.
+    stderr: Vec<String>,
+    /// The program's standard error when it last refused a new packet.
+    stderr_at_refusal: Vec<String>,
+}
+
+impl History {
+    /// Updates the history with an event of `node`.
+    pub fn record_event(&mut self, node: NodeId, line: &Line<'_>) {
+        self.repeated = None;
+        match *line.event {
+            Event::Ready { .. } => {
+                self.crash_count_when_ready = self.crashes.len();
+                self.stderr.clear();
+            }
+            Event::Died { death: kind, fault, .. } => {
+                let interrupted = std::mem::take(&mut self.unanswered);
+                self.crashes.push(Crash::new(node, line.at, kind, fault, interrupted));
+            }
+            _ => {}
+        }
+        if let Some(NodeEvent::Acted { message, .. }) = line.event.seen::<NodeEvent>() {
+            self.record_action(AtMostOnceAction::Acceptance(message), ACCEPTED);
+        }
+        if let Some((_, step)) = ProgramEvent::node_and_step(line.event) {
+            self.record_step(step);
+        }
+    }
+
+    fn record_step(&mut self, step: Step) {
+        match (step, self.crashes.last_mut()) {
+            // A boot begins with these two steps, which report what the latest crash left and what it lost.
+            (Step::Started(files), Some(crash)) if is_traced() => crash.files = Some(files),
+            (Step::Lost(losses), Some(crash)) => crash.losses = losses,
+            (Step::File(operation), _) => self.unanswered.push(operation),
+            (Step::Answered(request), _) => {
+                self.unanswered.clear();
+                self.latest_request = request;
+            }
+            (Step::Numbered { to, number }, _) => {
+                self.record_action(AtMostOnceAction::Number { to, number }, "used the number")
+            }
+            (Step::Exited { stderr, .. }, _) => self.stderr = stderr,
+            (Step::Stderr(stderr), _) => self.stderr_at_refusal = stderr,
+            _ => {}
+        }
+    }
+
+    fn record_action(&mut self, action: AtMostOnceAction, description: &'static str) {
+        let first_request =
+            FirstRequest { action: description, work: Arc::clone(&self.latest_request), is_at_server: false };
+        self.repeated =
+            self.occurrences.insert(action, Occurrence { crashes_before: self.crashes.len(), first_request });
+    }
+
+    pub fn has_repeated_without_crash(&self) -> bool {
+        self.repeated.as_ref().is_some_and(|earlier| earlier.crashes_before == self.crashes.len())
+    }
+
+    /// Explains a violation at this point of the history.
+    pub fn diagnose(&self, invariant: &str) -> Diagnosis {
+        let diagnosis = self.blame_crashes(invariant);
+        let stderr = if is_about_refusals(invariant) { &self.stderr_at_refusal } else { &self.stderr };
+        Diagnosis { stderr: stderr.clone(), ..diagnosis }
+    }
+
+    /// Describes the crashes since the node was last known to be correct. If that time is unknown, no crash
+    /// is blamed.
+    fn blame_crashes(&self, invariant: &str) -> Diagnosis {
+        if invariant == READY.id {
+            // The node did not become ready. Any crash since it was last ready may have left files that it
+            // cannot start from.
+            return cause::describe_crashes(&self.crashes[self.crash_count_when_ready..], None);
+        }
+        if invariant == NoExit::ID {
+            // The program exited. The suspect is the crash, if any, that left the files for its current boot.
+            let latest_crash = &self.crashes[self.crashes.len().saturating_sub(1)..];
+            return cause::describe_crashes(latest_crash, None);
+        }
+        let Some(earlier) = &self.repeated else {
+            // The violation is not a repetition, so only show the files that the latest crash left.
+            let files = self.crashes.last().and_then(|crash| crash.files.clone());
+            return Diagnosis { files, ..Diagnosis::default() };
+        };
+        if self.has_repeated_without_crash() {
+            return Diagnosis { needs_no_crash: true, ..Diagnosis::default() };
+        }
+        // Without tracing, it is unknown what the request wrote.
+        let first_request = is_traced().then_some(&earlier.first_request);
+        cause::describe_crashes(self.crashes_since(earlier), first_request)
+    }
+
+    fn crashes_since(&self, occurrence: &Occurrence) -> &[Crash] {
+        &self.crashes[occurrence.crashes_before..]
+    }
+
+    /// In the history of a shared server: records that one of its replicas has accepted a message.
+    pub fn record_replica_acceptance(&mut self, acceptance: &Acceptance) {
+        let first_request =
+            FirstRequest { action: ACCEPTED, work: Arc::clone(&acceptance.work), is_at_server: true };
+        let occurrence = Occurrence { crashes_before: acceptance.server_crashes, first_request };
+        self.repeated = self.occurrences.insert(AtMostOnceAction::Acceptance(acceptance.message), occurrence);
+    }
+
+    /// In the history of a shared server: explains the acceptance that was just recorded. Returns `None` if
+    /// no replica had accepted the message before.
+    pub fn diagnose_replica_acceptance(&self, acceptance: &Acceptance, invariant: &str) -> Option<Diagnosis> {
+        let earlier = self.repeated.as_ref()?;
+        let advice_only =
+            |sentence| Diagnosis { crashes: vec![sentence], is_only_advice: true, ..Diagnosis::default() };
+        // The replicas' calls may already explain the repetition, for example by a race.
+        if !acceptance.causes.is_empty() {
+            return Some(Diagnosis { crashes: acceptance.causes.clone(), ..Diagnosis::default() });
+        }
+        let apart = time(round_down_to_ms(acceptance.since_previous_us));
+        let advice = format!(
+            "the two times are {apart} apart, so look for expiry, eviction, a reply that is ignored, a call \
+             that removes the record, or calls that use different keys"
+        );
+        if self.has_repeated_without_crash() {
+            return Some(advice_only(format!("the server did not crash in between; {advice}")));
+        }
+        let diagnosis = self.diagnose(invariant);
+        if cause::has_request_survived(self.crashes_since(earlier), &earlier.first_request) {
+            let sentence =
+                format!("no crash of the server lost what it wrote for the first acceptance; {advice}");
+            return Some(Diagnosis { lost: diagnosis.lost, files: diagnosis.files, ..advice_only(sentence) });
+        }
+        Some(diagnosis)
+    }
+}
+
+/// Rounds down to whole milliseconds, unless that would give 0. The result is in microseconds.
+fn round_down_to_ms(duration_us: u64) -> u64 {
+    if duration_us < 1_000 { duration_us } else { duration_us / 1_000 * 1_000 }
+}

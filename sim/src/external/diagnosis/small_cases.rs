@@ -1,0 +1,342 @@
+//! Cuts a failing plan down to the message that its violation is about.
+//!
+//! Every run boots real processes, so a search that removes one item at a time is slow. The [`Incident`] shows
+//! which requests mattered and when, which is usually enough to write the minimal case directly. A copy of a
+//! packet becomes a race or a replay at the observed time, whatever attack delivered it, and faults are
+//! selected by their spans.
+//!
+//! Each case is only a guess until it has been run.
+
+use super::evidence::{Diagnosis, follows_fault, is_stall};
+use super::repetition::{Decision, Incident};
+use crate::explore::shrink::{Hints, without_unused_nodes};
+use crate::outcome::{Outcome, Violation};
+use crate::plan::{Action, ClockPlan, Entry, Fault, FaultKind, Plan, When};
+use crate::program::attacks::Attack;
+use crate::program::{Act, Burst, RecordedPacket, ReplayMode, drills};
+use crate::units::{ActionId, FaultId, NodeId, SimTime};
+
+/// The time between two steps of a case that must not overlap.
+const PAUSE_US: u64 = 50_000;
+
+/// A longer time between two requests may be what the failure needs, as with an expiry.
+const LONG_GAP_US: u64 = 10 * PAUSE_US;
+
+/// The number of seeds for a case that depends on chance: on the order of calls, or on what a crash loses.
+const ATTEMPTS: u64 = 4;
+
+/// Simpler plans that may show the same violation.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct SmallCases {
+    /// The message and one later replay of it, with no race and no fault. `None` unless the message was
+    /// accepted twice.
+    pub plain_replay: Option<Plan>,
+    /// The whole plan without its faults. `None` if no fault preceded the violation.
+    pub without_faults: Option<Plan>,
+    /// Where shrinking should start.
+    pub hints: Hints,
+}
+
+impl SmallCases {
+    /// Builds the cases for a violation in a run of `plan`.
+    pub fn new(plan: &Plan, outcome: &Outcome, violation: &Violation, diagnosis: &Diagnosis) -> Self {
+        let mut cases = Self::default();
+        if follows_fault(plan, outcome, violation.at) {
+            let mut calm = without_faults(plan.clone());
+            calm.actions.retain(|action| !is_stall(action));
+            cases.without_faults = Some(calm);
+        }
+        cases.hints.may_end_early = diagnosis.incident.is_some_and(|incident| incident.earlier.is_some());
+        cases.hints.small_cases = drill_cases(plan, violation);
+        let Some(incident) = diagnosis.incident else {
+            cases.hints.small_cases.extend(first_message_alone(plan));
+            return cases;
+        };
+        let Some(builder) = CaseBuilder::new(plan, outcome, incident) else { return cases };
+        // A drill sends messages that the shrinker does not count.
+        cases.hints.needs_message = !drills::is_drill(builder.send);
+        let message_cases = match incident.earlier {
+            Some(earlier) => {
+                cases.plain_replay = Some(without_unused_nodes(&builder.plain_replay(earlier)));
+                builder.repetition_cases(earlier, diagnosis.blamed_crashes.first().copied())
+            }
+            None => builder.refusal_cases(),
+        };
+        cases.hints.small_cases.splice(..0, message_cases);
+        cases
+    }
+}
+
+/// For a program that fails whatever it is asked.
+fn first_message_alone(plan: &Plan) -> Option<Plan> {
+    let send = plan.actions.iter().find_map(|action| {
+        let Ok(Act::Send(burst)) = action.act.read() else { return None };
+        Some(Action { act: Entry::of(&Act::Send(Burst { count: 1, ..burst })), ..action.clone() })
+    })?;
+    let end_us = send.at_us + PAUSE_US;
+    Some(ended_at(without_faults(Plan { actions: vec![send], ..plan.clone() }), end_us))
+}
+
+/// For a violation after the faults have ended: a stall alone, and then with the probe that follows it.
+fn drill_cases(plan: &Plan, violation: &Violation) -> Vec<Plan> {
+    let Some(stall) = plan.actions.iter().position(is_stall) else { return Vec::new() };
+    if violation.at.as_us() < plan.quiesce_us {
+        return Vec::new();
+    }
+    let case = |actions: &[Action]| {
+        let mut case = without_faults(Plan { actions: actions.to_vec(), ..plan.clone() });
+        for (action, at_us) in case.actions.iter_mut().zip(PAUSE_US..) {
+            action.at_us = at_us;
+        }
+        case.quiesce_us = 0;
+        ended_at(case, 2 * PAUSE_US)
+    };
+    let mut cases = vec![case(&plan.actions[stall..=stall]), case(&plan.actions[stall..])];
+    // A client that connects lazily must have a connection before it can lose one.
+    let probes_and_stall: Vec<Action> =
+        plan.actions.iter().filter(|action| drills::is_drill(action)).cloned().collect();
+    cases.push(case(&probes_and_stall));
+    cases
+}
+
+fn without_faults(mut plan: Plan) -> Plan {
+    plan.faults.clear();
+    plan.drop_unused_triggers();
+    for node in &mut plan.nodes {
+        node.clock = ClockPlan::default();
+    }
+    plan
+}
+
+fn with_several_seeds(plan: Plan) -> impl Iterator<Item = Plan> {
+    (0..ATTEMPTS).map(move |attempt| Plan { seed: plan.seed.wrapping_add(attempt), ..plan.clone() })
+}
+
+/// When each node gets the packet in a case.
+#[derive(Clone, Copy)]
+struct Arrivals {
+    original_us: u64,
+    /// The node that gets a copy, and the time.
+    copy: Option<(NodeId, u64)>,
+}
+
+struct CaseBuilder<'a> {
+    plan: &'a Plan,
+    outcome: &'a Outcome,
+    incident: Incident,
+    /// The action that sent the message, and its burst.
+    send: &'a Action,
+    burst: Burst,
+}
+
+impl<'a> CaseBuilder<'a> {
+    /// `None` unless the message is from an ordinary burst, or from a drill that met a race.
+    fn new(plan: &'a Plan, outcome: &'a Outcome, incident: Incident) -> Option<Self> {
+        let send = plan.actions.iter().find(|action| action.id == incident.message.action)?;
+        let burst = match (send.act.read(), send.act.read()) {
+            (Ok(Act::Send(burst)), _) => burst,
+            (_, Ok(Attack::Probe { to } | Attack::Stall { to, .. })) if incident.is_overlap() => {
+                Burst { to, count: 1, every_us: 0, bytes: 0 }
+            }
+            _ => return None,
+        };
+        Some(Self { plan, outcome, incident, send, burst })
+    }
+
+    /// The cases for a message that was accepted twice. Those without a race or a fault come first, so that a
+    /// minimal case has one only if it was needed.
+    fn repetition_cases(&self, earlier: Decision, blamed_crash: Option<FaultId>) -> Vec<Plan> {
+        let observed = self.observed_arrivals(earlier);
+        let mut cases = vec![self.plain_replay(earlier)];
+        if let Some(crash) = blamed_crash.and_then(|crash| self.crash_between(earlier, crash)) {
+            cases.extend(with_several_seeds(crash));
+        }
+        let is_long_gap = self.incident.violating.asked_at.as_us() > earlier.at.as_us() + LONG_GAP_US;
+        let without_faults = without_faults(self.case(observed, Vec::new()));
+        let with_faults = self.cases_with_faults(observed);
+        if self.incident.is_overlap() {
+            cases.extend(self.races(earlier));
+            cases.extend(with_faults);
+            cases.extend(with_several_seeds(without_faults));
+        } else {
+            if is_long_gap {
+                cases.push(without_faults);
+            }
+            cases.extend(with_faults);
+        }
+        cases.push(self.with_original_attacks());
+        cases
+    }
+
+    /// The cases for a message that was refused.
+    fn refusal_cases(&self) -> Vec<Plan> {
+        let arrivals = Arrivals { original_us: self.incident.violating.asked_at.as_us(), copy: None };
+        vec![without_faults(self.case(arrivals, Vec::new()))]
+    }
+
+    fn plain_replay(&self, earlier: Decision) -> Plan {
+        let original_us = earlier.asked_at.as_us();
+        let copy = Some((self.copy_target(earlier), original_us + PAUSE_US));
+        without_faults(self.case(Arrivals { original_us, copy }, Vec::new()))
+    }
+
+    /// The message in a race. The observed times seldom make one, because an idle node answers sooner.
+    fn races(&self, earlier: Decision) -> Vec<Plan> {
+        let (to, target) = (self.burst.to, self.copy_target(earlier));
+        let case = self.plain_replay(earlier);
+        let send = &case.actions[0];
+        let stages = if target == to { 0..1 } else { 0..3 };
+        let race = |after_calls| {
+            let act = Entry::of(&Attack::Race { to, target, after_calls });
+            let actions = vec![Action { act, ..send.clone() }, Action { id: ActionId(1), ..send.clone() }];
+            Plan { actions, ..case.clone() }
+        };
+        stages.map(race).collect()
+    }
+
+    /// The message, then the crash, and then a replay, with a pause between each.
+    fn crash_between(&self, earlier: Decision, crash: FaultId) -> Option<Plan> {
+        let fault = self.plan.faults.iter().find(|fault| fault.id == crash)?;
+        let FaultKind::Crash { down_us, .. } = fault.kind else { return None };
+        let original_us = earlier.asked_at.as_us();
+        let crash_us = original_us + PAUSE_US;
+        let copy = Some((self.copy_target(earlier), crash_us + down_us + PAUSE_US));
+        let mut case = without_faults(self.case(Arrivals { original_us, copy }, Vec::new()));
+        case.faults.push(Fault { at: When::Time { us: crash_us }, until_us: None, ..fault.clone() });
+        if case.protection.server(&case).is_some() {
+            // A replica may refuse the first replay, because only then does it find its connection broken.
+            let replay = case.actions.last()?.clone();
+            case.actions.push(Action { id: ActionId(2), at_us: replay.at_us + LONG_GAP_US, ..replay });
+            case.end_us += LONG_GAP_US;
+        }
+        case.quiesce_us = case.end_us;
+        Some(case)
+    }
+
+    /// The cases with the faults that the requests can have met: first without those of clocks, which seldom
+    /// matter, and then with them.
+    fn cases_with_faults(&self, arrivals: Arrivals) -> Vec<Plan> {
+        let faults = self.faults_since(SimTime::from_us(arrivals.original_us));
+        let mut other_faults = faults.clone();
+        other_faults.retain(|fault| !matches!(fault.kind, FaultKind::Clock { .. }));
+        let mut cases = Vec::new();
+        if !other_faults.is_empty() {
+            cases.push(self.case(arrivals, other_faults));
+        }
+        cases.push(self.case(arrivals, faults));
+        cases
+    }
+
+    /// The faults that were in effect at some time from `start` to the violation. A crash is set to its
+    /// observed time, because its trigger counts operations that the case no longer has.
+    fn faults_since(&self, start: SimTime) -> Vec<Fault> {
+        let mut faults = Vec::new();
+        for fault in &self.plan.faults {
+            let Some(span) = self.outcome.fault_spans.iter().find(|span| span.fault == fault.id) else {
+                continue;
+            };
+            // The error of a clock outlasts the step that caused it.
+            let has_ended = span.until < start && !matches!(fault.kind, FaultKind::Clock { .. });
+            if has_ended || span.from > self.incident.violating.at {
+                continue;
+            }
+            faults.push(match fault.kind {
+                FaultKind::Crash { .. } => {
+                    Fault { at: When::Time { us: span.from.as_us() }, until_us: None, ..fault.clone() }
+                }
+                _ => fault.clone(),
+            });
+        }
+        faults
+    }
+
+    fn observed_arrivals(&self, earlier: Decision) -> Arrivals {
+        let times_us = [earlier.asked_at.as_us(), self.incident.violating.asked_at.as_us()];
+        let original_us = times_us[0].min(times_us[1]);
+        // The attacker needs the original to have been sent.
+        let copy_us = times_us[0].max(times_us[1]).max(original_us + 1);
+        Arrivals { original_us, copy: Some((self.copy_target(earlier), copy_us)) }
+    }
+
+    /// The node that accepted the message besides its receiver, or else the receiver.
+    fn copy_target(&self, earlier: Decision) -> NodeId {
+        let violating = self.incident.violating.node;
+        if violating == self.burst.to { earlier.node } else { violating }
+    }
+
+    fn latency_us(&self, a: NodeId, b: NodeId) -> Option<u64> {
+        let link = self.plan.links.iter().find(|link| (link.a, link.b) == (a.min(b), a.max(b)))?;
+        Some(link.latency_us)
+    }
+
+    /// A plan in which only the message and its copy arrive, at these times.
+    fn case(&self, arrivals: Arrivals, faults: Vec<Fault>) -> Plan {
+        let to = self.burst.to;
+        // If another node gets the copy, it can send the message too, which saves a node.
+        let other_node = arrivals.copy.map(|(target, _)| target).filter(|target| *target != to);
+        let from = other_node.filter(|node| self.latency_us(*node, to).is_some()).unwrap_or(self.send.node);
+        let departure_us = |from, to, arrival_us: u64| {
+            arrival_us.saturating_sub(self.latency_us(from, to).unwrap_or_default())
+        };
+        let send = Action {
+            id: ActionId(0),
+            at_us: departure_us(from, to, arrivals.original_us),
+            node: from,
+            act: Entry::of(&Act::Send(Burst { count: 1, ..self.burst })),
+        };
+        let mut actions = vec![send];
+        let mut last_arrival_us = arrivals.original_us;
+        if let Some((target, arrival_us)) = arrivals.copy {
+            let (attacker, act) = if target == to {
+                let packet = RecordedPacket { from, to, number: 0, manner: ReplayMode::Plain };
+                (from, Entry::of(&Act::Replay(packet)))
+            } else {
+                let attacker = if from == target { to } else { from };
+                (attacker, Entry::of(&Attack::Redirect { from, to, number: 0, target }))
+            };
+            let at_us = departure_us(attacker, target, arrival_us);
+            actions.push(Action { id: ActionId(1), at_us, node: attacker, act });
+            last_arrival_us = arrival_us;
+        }
+        // A fault may have to last as long as the request that met it.
+        let last_us = if faults.is_empty() { last_arrival_us } else { self.incident.violating.at.as_us() };
+        let end_us = last_us.max(last_arrival_us) + PAUSE_US;
+        let mut case = Plan { actions, faults, ..self.plan.clone() };
+        for link in &mut case.links {
+            link.jitter_us = 0;
+        }
+        case.change_crash_model(|model| model.recent_replays = 0);
+        ended_at(case, end_us)
+    }
+
+    /// The message with every fault and every attack that was armed when it was sent or later. This covers
+    /// copies that a plain replay cannot imitate, such as altered ones and retries.
+    fn with_original_attacks(&self) -> Plan {
+        let offset_us = self.burst.every_us.saturating_mul(self.incident.message.ordinal.into());
+        let sent_us = self.send.at_us.saturating_add(offset_us);
+        let violated_us = self.incident.violating.at.as_us();
+        let act = Entry::of(&Act::Send(Burst { count: 1, ..self.burst }));
+        let mut case = self.plan.clone();
+        case.faults = self.faults_since(SimTime::from_us(sent_us));
+        case.actions.retain(|action| {
+            let sends_messages = action.act.number("count") > 0;
+            action.id == self.send.id || (!sends_messages && (sent_us..=violated_us).contains(&action.at_us))
+        });
+        for action in case.actions.iter_mut().filter(|action| action.id == self.send.id) {
+            *action = Action { at_us: sent_us, act: act.clone(), ..*action };
+        }
+        ended_at(case, violated_us + PAUSE_US)
+    }
+}
+
+/// Ends a plan and its faults by `end_us`.
+fn ended_at(mut plan: Plan, end_us: u64) -> Plan {
+    plan.end_us = end_us;
+    plan.quiesce_us = plan.quiesce_us.min(end_us);
+    for fault in &mut plan.faults {
+        fault.until_us = fault.until_us.map(|until_us| until_us.min(end_us));
+    }
+    plan.drop_unused_triggers();
+    plan
+}

@@ -1,0 +1,95 @@
+//! Decides what a program may touch outside its disk. State kept there would survive every simulated crash.
+//!
+//! Each check returns an error, which ends the run as INCOMPLETE, unless the path is allowed or is shared
+//! memory that the node owns. A node comes to own shared memory by creating it, unless it existed before
+//! Groundhog started or another node owns it.
+
+use super::Recorder;
+use super::parse::Call;
+use crate::external::system::file_name;
+use crate::external::system::shared_memory::SharedObject;
+use std::path::{Path, PathBuf};
+
+/// Paths that hold no state of the program. The C library contacts the last three to look up user names.
+const STATELESS: &[&str] = &[
+    "/dev/null",
+    "/dev/zero",
+    "/dev/tty",
+    "/dev/random",
+    "/dev/urandom",
+    "/proc",
+    "/run/systemd/userdb",
+    "/var/lib/sss/pipes",
+    "/var/run/nscd",
+];
+
+/// Name prefixes of the cache directories of interpreters.
+const CACHES: &[&str] = &["__pycache__", "node-compile-cache", "v8-compile-cache", "hsperfdata_"];
+
+/// The end of the error message for shared memory that the node does not own.
+const NOT_ITS_OWN: &str =
+    "which is shared memory of another node or program; give each node its own, for example with {port}";
+
+/// Absolute paths that the program may change, in addition to `STATELESS` and `CACHES`.
+pub struct AllowedPaths {
+    /// The paths of `--allow`, and those that Groundhog provides, such as `TMPDIR`.
+    pub listed: Vec<PathBuf>,
+}
+
+impl AllowedPaths {
+    /// Whether the path is listed, holds no state, or is in the cache of an interpreter.
+    pub(super) fn contains(&self, path: &Path) -> bool {
+        let is_cache = |name: &str| CACHES.iter().any(|cache| name.starts_with(cache));
+        self.is_listed(path)
+            || STATELESS.iter().any(|allowed| path.starts_with(allowed))
+            || path.iter().any(|name| is_cache(&name.to_string_lossy()))
+    }
+
+    /// Whether the path is at or below a listed one. `STATELESS` and `CACHES` do not count.
+    pub(super) fn is_listed(&self, path: &Path) -> bool {
+        self.listed.iter().any(|allowed| path.starts_with(allowed))
+    }
+}
+
+impl Recorder {
+    /// Checks a change to a path that is not on the node's disk.
+    pub(super) fn check_change(&self, path: &Path) -> Result<(), String> {
+        // Pipes and other anonymous files have no absolute path.
+        if path.is_relative() || self.allowed.contains(path) {
+            return Ok(());
+        }
+        let name = file_name::encode(path);
+        match SharedObject::containing(path) {
+            Some(object) if self.shared_memory.owns(&object) => Ok(()),
+            Some(_) => Err(format!("the program writes to {name}, {NOT_ITS_OWN}")),
+            None => Err(format!(
+                "the program writes to {name}, outside its working directory, where crashes cannot be simulated; \
+                 if that path holds no state, pass it to --allow, and to start on a copy of existing state, use --image"
+            )),
+        }
+    }
+
+    /// Like [`check_change`](Self::check_change), for a call that may have created the path.
+    pub(super) fn check_creation(&mut self, path: &Path) -> Result<(), String> {
+        if !self.allowed.contains(path)
+            && let Some(object) = SharedObject::containing(path)
+        {
+            // If the object cannot become this node's, the check below fails.
+            self.shared_memory.claim(object);
+        }
+        self.check_change(path)
+    }
+
+    /// Checks a call such as `shmget` that returned `id`. The object must be private or belong to this node.
+    pub(super) fn check_system_v(&mut self, call: &Call<'_>, id: u64) -> Result<(), String> {
+        let Some(object) = SharedObject::returned_by(call.name, id) else { return Ok(()) };
+        let is_private = call.argument(0).has_flag("IPC_PRIVATE");
+        if is_private || call.has_flag("IPC_CREAT") {
+            self.shared_memory.claim(object.clone());
+        }
+        if is_private || self.shared_memory.owns(&object) {
+            return Ok(());
+        }
+        Err(format!("the program uses {} with the key {}, {NOT_ITS_OWN}", call.name, call.argument(0).text))
+    }
+}

@@ -1,0 +1,155 @@
+//! Prepares the directories, the clocks and the command of one boot.
+//!
+//! [`Process`](super::Process) adds the standard streams to the command and spawns it.
+
+use crate::external::command::ExternalProgram;
+use crate::external::command::Role;
+use crate::external::files::directory::Directory;
+use crate::external::files::trace::{self, AllowedPaths, Recorder};
+use crate::external::preload::clock::{ClockReading, SharedClock};
+use crate::external::preload::library::{self, descriptor_path};
+use crate::external::preload::random::SharedGenerator;
+use crate::external::system::port::Ports;
+use crate::external::system::workspace::{self, NodeDirectory};
+use std::ffi::{OsStr, OsString};
+use std::io::{self, PipeWriter};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The subdirectories that become the program's working directory and its `TMPDIR`.
+const DISK: &str = "disk";
+const SCRATCH: &str = "tmp";
+
+/// What to start, and where.
+pub struct Launch<'a> {
+    pub program: &'a ExternalProgram,
+    pub role: Role,
+    pub home: &'a NodeDirectory,
+    pub ports: Ports,
+    /// The node's clocks at the start.
+    pub now: ClockReading,
+    /// The seed of a server's random bytes. With `None`, the process gets real random bytes from the kernel.
+    pub random_seed: Option<u64>,
+}
+
+/// A command that lacks only its standard streams, and the means to observe it and to set its clocks.
+pub struct PreparedCommand {
+    pub command: Command,
+    /// `None` if tracing is off.
+    pub recorder: Option<Recorder>,
+    /// `None` if the program sees the real clocks.
+    pub clock: Option<SharedClock>,
+}
+
+impl Launch<'_> {
+    /// Writes `contents` to the working directory and builds the command. `trace` receives the output of
+    /// strace, and `stdout` the program's answers.
+    pub fn prepare(
+        &self,
+        contents: &Directory,
+        trace: &PipeWriter,
+        stdout: &PipeWriter,
+    ) -> io::Result<PreparedCommand> {
+        let Self { program, role, home, ports, now, random_seed } = *self;
+        let command_line = program.command_line(role).map_err(io::Error::other)?;
+        self.create_directories(contents)?;
+        let disk = home.join(DISK);
+        let clock = program.has_simulated_clock().then(|| SharedClock::new(home, now)).transpose()?;
+        let generator =
+            random_seed.map(|seed| SharedGenerator::new(home, seed, program.user(role))).transpose()?;
+        let mut environment: Vec<_> = clock.iter().map(SharedClock::variable).collect();
+        environment.extend(generator.as_ref().map(SharedGenerator::variable));
+        if clock.is_some() {
+            environment.extend(library::environment(program.user(role))?);
+        }
+        if let Some(user) = program.user(role) {
+            environment.extend(user.environment(&home.join(SCRATCH)));
+        }
+
+        let (mut command, recorder) = if program.is_traced {
+            let mut command = self.strace_command(environment, trace)?;
+            command.arg(&command_line.executable);
+            let clock_file = clock.as_ref().map(|clock| clock.path.clone());
+            let shared_files = clock_file.into_iter().chain(generator.map(|generator| generator.path));
+            (command, Some(self.recorder(contents, stdout, shared_files)?))
+        } else {
+            let mut command = Command::new(&command_line.executable);
+            command.envs(environment);
+            if let Some(user) = program.user(role) {
+                user.apply_to(&mut command);
+            }
+            (command, None)
+        };
+        command.args(command_line.arguments_with(ports));
+        command.current_dir(&disk).env("PWD", &disk);
+        for scratch_variable in ["TMPDIR", "XDG_RUNTIME_DIR"] {
+            command.env(scratch_variable, home.join(SCRATCH));
+        }
+        Ok(PreparedCommand { command, recorder, clock })
+    }
+
+    /// The strace command that writes to `trace`, still without the program to run.
+    fn strace_command(&self, environment: Vec<(&str, OsString)>, trace: &PipeWriter) -> io::Result<Command> {
+        let mut options = Vec::new();
+        // `-E` sets a variable for the program alone. The preloaded library must not affect strace itself.
+        for (name, value) in environment {
+            let assignment = [name.as_ref(), value.as_os_str()].join(OsStr::new("="));
+            options.extend(["-E".into(), assignment]);
+        }
+        let user = self.program.user(self.role);
+        if let Some(account) = user.and_then(|user| user.account.as_ref()) {
+            options.extend(["-u".into(), account.name.clone().into()]);
+        }
+        let trace_path = descriptor_path(trace)?;
+        // To save time, strace is told to skip real flushes. That is unnecessary on a tmpfs, where they cost
+        // nothing.
+        let flushes_are_free = workspace::is_in_memory(&self.home.join(DISK));
+        let mut command = trace::strace(&trace_path, flushes_are_free, &options);
+        // strace can switch only to a user with an account.
+        if let Some(user) = user.filter(|user| user.account.is_none()) {
+            command.args(user.setpriv_command());
+        }
+        Ok(command)
+    }
+
+    /// The recorder for the trace of a program that starts on `contents` and answers on `stdout`.
+    fn recorder(
+        &self,
+        contents: &Directory,
+        stdout: &PipeWriter,
+        shared_files: impl Iterator<Item = PathBuf>,
+    ) -> io::Result<Recorder> {
+        let mut allowed = AllowedPaths { listed: self.program.allowed.to_vec() };
+        allowed.listed.push(self.home.join(SCRATCH));
+        // The preloaded library writes to these.
+        allowed.listed.extend(shared_files);
+        // The recorder must recognise writes to standard output. The trace names that pipe as its link in
+        // `/proc` does, such as `pipe:[7]`.
+        let stdout_name = descriptor_path(stdout)?.read_link()?;
+        Ok(Recorder::new(self.home.join(DISK), contents.clone(), stdout_name, allowed, self.ports.port))
+    }
+
+    fn create_directories(&self, contents: &Directory) -> io::Result<()> {
+        let give_to_user =
+            |path: &Path| self.program.user(self.role).map_or(Ok(()), |user| user.chown_recursively(path));
+        // Without tracing, the simulated disk is not used, so the files of the previous boot are kept.
+        if self.program.is_traced || !self.home.join(DISK).exists() {
+            self.home.replace(DISK, |path| contents.write_to(path).and_then(|()| give_to_user(path)))?;
+        }
+        self.home.replace(SCRATCH, |path| {
+            workspace::create_private_directory(path).and_then(|()| give_to_user(path))
+        })
+    }
+}
+
+/// The variables that let a Python service run as it does from the user's shell.
+pub(in crate::external) fn service_environment() -> io::Result<[(&'static str, OsString); 2]> {
+    // In `gunicorn app:app`, the module is in the user's directory, but the service starts elsewhere.
+    let mut module_path = std::env::current_dir()?.into_os_string();
+    if let Some(inherited) = std::env::var_os("PYTHONPATH") {
+        module_path.push(":");
+        module_path.push(inherited);
+    }
+    // Python would otherwise hold back what it prints to a pipe.
+    Ok([("PYTHONPATH", module_path), ("PYTHONUNBUFFERED", "1".into())])
+}

@@ -1,0 +1,168 @@
+//! Reads the three pipes of a running program: its standard output, its standard error and its trace.
+//!
+//! A [`Recorder`] turns the trace into file operations, and also extracts the program's writes to standard
+//! output. With tracing, answers are taken from those writes and not from the pipe, because only the trace
+//! shows which file operations preceded an answer.
+
+use super::stderr::StderrExcerpt;
+use crate::external::files::trace::{Batch, Recorder};
+use crate::external::protocol::{MAX_ANSWER_BYTES, excerpt, extra_output};
+use crate::external::system::pipe::{self, Deadline, Lines, Pipe};
+use crate::external::system::threads::Threads;
+use std::io::PipeWriter;
+use std::time::Duration;
+
+/// How long the trace may lag behind a change to the real directory.
+const TRACE_LAG: Duration = Duration::from_secs(2);
+
+/// While the trace lags behind, the real directory is compared again at least this often.
+const TRACE_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Bytes pass through two stages: `read_pipes` buffers them, and `process_buffered` turns them into answers
+/// and file operations.
+pub struct ProcessOutput {
+    stdout: Pipe,
+    stderr: Pipe,
+    stderr_excerpt: StderrExcerpt,
+    trace: Pipe,
+    /// The write end of the trace pipe. It is kept open because strace opens it through `/proc`.
+    _trace_writer: PipeWriter,
+    /// `None` if tracing is off.
+    recorder: Option<Recorder>,
+    /// The standard output that has been processed, but not yet taken as an answer.
+    answers: Lines,
+    /// Whether standard output is the log of an HTTP service, which may contain anything.
+    pub is_log: bool,
+    /// Whether the program has used a server that Groundhog did not start.
+    pub uses_outside_server: bool,
+}
+
+impl ProcessOutput {
+    pub fn new(
+        stdout: Pipe,
+        stderr: Pipe,
+        trace: Pipe,
+        trace_writer: PipeWriter,
+        recorder: Option<Recorder>,
+    ) -> Self {
+        Self {
+            stdout,
+            stderr,
+            stderr_excerpt: StderrExcerpt::default(),
+            trace,
+            _trace_writer: trace_writer,
+            recorder,
+            answers: Lines::default(),
+            is_log: false,
+            uses_outside_server: false,
+        }
+    }
+
+    pub fn treat_as_log(&mut self) {
+        self.is_log = true;
+        self.allow_any_output();
+    }
+
+    /// Stops requiring a read before each line.
+    pub fn allow_any_output(&mut self) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.allow_any_output();
+        }
+    }
+
+    /// Takes the next complete line of standard output, if there is one.
+    pub fn next_line(&mut self) -> Result<Option<Vec<u8>>, String> {
+        if !self.is_log && self.answers.pending().len() > MAX_ANSWER_BYTES {
+            let start = excerpt(self.answers.pending());
+            return Err(format!("the program's answer is longer than {MAX_ANSWER_BYTES} bytes: {start}"));
+        }
+        Ok(self.answers.next_line().map(<[u8]>::to_vec))
+    }
+
+    /// The file operations since the previous call. There are none if tracing is off.
+    pub fn take_operations(&mut self) -> Result<Batch, String> {
+        let batch = self.recorder.as_mut().map_or(Ok(Batch::default()), Recorder::take_operations)?;
+        self.uses_outside_server |= batch.outside_server.is_some();
+        Ok(batch)
+    }
+
+    /// The number of attempts to connect to `{port}` since the previous call.
+    pub fn take_connection_attempts(&mut self) -> u64 {
+        self.recorder.as_mut().map_or(0, |recorder| std::mem::take(&mut recorder.sockets.connection_attempts))
+    }
+
+    /// Whether the trace shows that the program listens on `{port}`.
+    pub fn is_listening(&self) -> bool {
+        self.recorder.as_ref().is_some_and(|recorder| recorder.sockets.is_listening)
+    }
+
+    /// Processes the next buffered line of the trace, or all buffered standard output if tracing is off.
+    /// Threads that appear in the trace are added to `threads`. Returns false if nothing was buffered.
+    pub fn process_buffered(&mut self, threads: &mut Threads) -> Result<bool, String> {
+        let Some(recorder) = &mut self.recorder else { return Ok(self.move_stdout_to_answers()) };
+        let line = self.trace.lines.next_line();
+        let written_to_stdout =
+            line.map(|line| recorder.record(&String::from_utf8_lossy(line))).transpose()?;
+        threads.extend(recorder.take_new_threads());
+        // Discard what came through the pipe, because the same bytes appear in the trace.
+        self.stdout.lines.keep_last(0);
+        let Some(written_to_stdout) = written_to_stdout else { return Ok(false) };
+        self.add_output(&written_to_stdout);
+        Ok(true)
+    }
+
+    fn add_output(&mut self, bytes: &[u8]) {
+        self.answers.extend(bytes);
+        if self.is_log {
+            self.stderr.lines.extend(bytes);
+        }
+    }
+
+    /// Returns false if there was nothing to move.
+    fn move_stdout_to_answers(&mut self) -> bool {
+        if self.stdout.lines.pending().is_empty() {
+            return false;
+        }
+        let output = std::mem::take(&mut self.stdout.lines);
+        self.add_output(output.pending());
+        true
+    }
+
+    /// Waits at most `wait` for output on any pipe. Returns whether one was ready.
+    pub fn read_pipes(&mut self, deadline: &mut Deadline, wait: Duration) -> Result<bool, String> {
+        let read = pipe::read_ready([&mut self.trace, &mut self.stdout, &mut self.stderr], deadline, wait);
+        self.stderr_excerpt.take_from(&mut self.stderr.lines);
+        read.map_err(|error| format!("cannot read from the program: {error}"))
+    }
+
+    /// Fails if there is unread output, which would be taken for the answer to the next request.
+    pub fn check_no_extra_output(&self) -> Result<(), String> {
+        match self.answers.pending() {
+            extra @ [_, ..] if !self.is_log => Err(extra_output(extra)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks that the trace explains everything in the real directory, and waits for a trace that lags
+    /// behind.
+    pub fn verify(&mut self, threads: &mut Threads) -> Result<(), String> {
+        let mut deadline = Deadline::after(TRACE_LAG);
+        self.read_pipes(&mut deadline, Duration::ZERO)?;
+        loop {
+            while self.process_buffered(threads)? {}
+            let Some(recorder) = &mut self.recorder else { return Ok(()) };
+            let Some(path) = recorder.unexplained_change()? else { return Ok(()) };
+            if deadline.has_passed() {
+                return Err(format!("{path} changed in a way that the trace does not show"));
+            }
+            self.read_pipes(&mut deadline, TRACE_POLL_INTERVAL)?;
+        }
+    }
+
+    /// The first and the last lines of standard error.
+    pub fn stderr_lines(&mut self) -> Vec<String> {
+        // Whatever has been read is still worth reporting if this fails.
+        let _ = self.read_pipes(&mut Deadline::after(Duration::ZERO), Duration::ZERO);
+        self.stderr_excerpt.lines()
+    }
+}

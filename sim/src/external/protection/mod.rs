@@ -1,0 +1,229 @@
+//! Presents the external program to the simulator as the protection `exec`.
+//!
+//! It has two layers. [`Proxy`] is a [`Program`], so it gets the workload, the attacks and the invariants
+//! that every program has. [`Supervised`] wraps the result to add what real processes and a shared server
+//! need.
+
+mod crash_times;
+mod replays;
+mod restrictions;
+
+use crate::external::boot::sessions::{self, Session};
+use crate::external::boot::with_world;
+use crate::external::command::settings;
+use crate::external::diagnosis::invariants::{NoExit, NumberOnce};
+use crate::external::gate::{self, faults, generate, server};
+use crate::external::node;
+use crate::external::protocol::NUMBER_BITS;
+use crate::external::protocol::wire;
+use crate::invariants::InvariantSelection;
+use crate::metrics::Instrument;
+use crate::plan::keys::program::{EXEC, ExecKeys, ServerKeys};
+use crate::plan::{Draft, Fault, FaultDescription, PlanError, Scenario};
+use crate::program::attacks::Attack;
+use crate::program::plan_fields::PlanFields;
+use crate::program::prelude::*;
+use crate::program::{Abilities, default_invariants, protected};
+use crate::protection::{EXTERNAL_ID, Protected, Protection, Setup, Vocabulary};
+use crate::world::network::Frame;
+use crate::world::{Node, World};
+use bytes::Bytes;
+use serde_json::{Map, Value};
+use std::sync::Arc;
+
+/// The protection `exec`, whose nodes run the [installed](crate::external::ExternalProgram::install) program.
+pub fn protection() -> Protected {
+    let inner = protected(Proxy);
+    let mut vocabulary = inner.vocabulary().clone();
+    vocabulary.sections.push(ServerKeys::SECTION);
+    Supervised { inner, vocabulary }.into()
+}
+
+/// A [`Program`] that forwards its work to a real process.
+struct Proxy;
+
+impl Program for Proxy {
+    const ID: &'static str = EXTERNAL_ID;
+    const SECTIONS: &'static [Section] = &[ExecKeys::SECTION.before(&EXEC.cpu_us)];
+    const OPTIONAL_SECTIONS: &'static [Section] = &[ExecKeys::SECTION.starting_at(&EXEC.cpu_us)];
+
+    /// A plan does not depend on the program, so it has every attack. An attack has no effect unless the
+    /// program declares the matching ability, such as `authenticates`.
+    fn abilities(&self) -> Abilities {
+        Abilities::new().authenticates(wire::forged).retries().number_bits(NUMBER_BITS)
+    }
+
+    /// Returns the packet with its unsigned field changed, for a replay.
+    fn altered(&self, packet: &Bytes) -> Bytes {
+        wire::altered(packet)
+    }
+
+    fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
+        restrictions::conflict(scenario)
+    }
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        match with_world(&peer, |world| PlanFields::of(&world.plan).server) {
+            Some(server) if server == peer.id() => Box::pin(server::run(peer)),
+            server => {
+                let has_server = server.is_some();
+                Box::pin(node::run(peer, has_server))
+            }
+        }
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant>> {
+        let mut invariants = default_invariants();
+        // The list is ordered by severity. Insert these after its first entry, `program/acted-once`. A reused
+        // number also causes refusals, so it must outrank their invariants.
+        invariants.splice(1..1, [judged(NumberOnce::default()), judged(NoExit::default())]);
+        invariants
+    }
+}
+
+/// Adds what a [`Program`] has no hooks for: replays that are timed to follow crashes, plan restrictions, a
+/// server, and stopping processes.
+struct Supervised {
+    inner: Protected,
+    vocabulary: Vocabulary,
+}
+
+impl Protection for Supervised {
+    fn is_external(&self) -> bool {
+        true
+    }
+
+    fn draw(&self, draft: &mut Draft) {
+        if settings::has_server() {
+            generate::add_server(draft);
+        }
+        self.inner.draw(draft);
+        generate::add_attacks_and_faults(draft);
+        replays::generate(draft);
+        crash_times::spread(draft);
+        generate::add_drills(draft);
+        let timed_boots: u8 = settings::sample(draft, &EXEC.timed_boots);
+        // Unless the scenario gives boots a duration, the load and the faults wait until a node is ready.
+        draft.own.change(|fields: &mut PlanFields| fields.instant_boots = timed_boots == 0);
+        // This key has become actions. In the configuration, a report would name it as part of a failure.
+        draft.config.change(|config: &mut Map<String, Value>| _ = config.shift_remove("overlaps"));
+    }
+
+    fn check(&self, plan: &Plan) -> Result<(), PlanError> {
+        // The inner protection does not know the faults of the gate, so it checks the plan without them.
+        let without_gate_faults = restrictions::check_server(plan)?;
+        self.inner.check(without_gate_faults.as_ref().unwrap_or(plan))?;
+        restrictions::check(plan)
+    }
+
+    fn server(&self, plan: &Plan) -> Option<NodeId> {
+        PlanFields::of(plan).server
+    }
+
+    fn told_fault(&self, plan: &Plan, fault: &Fault, json: &Entry) -> FaultDescription {
+        faults::describe(plan, json).unwrap_or_else(|| self.inner.told_fault(plan, fault, json))
+    }
+
+    fn begin_fault(&self, world: &mut World, index: usize) -> bool {
+        faults::begin(world, index);
+        // Returning true asks the world to call `end_fault` at the fault's planned end.
+        true
+    }
+
+    fn end_fault(&self, world: &mut World, index: usize) {
+        faults::end(world, index);
+    }
+
+    fn act(&self, world: &mut World, action_index: u32, repetition: u32) {
+        self.inner.act(world, action_index, repetition);
+        faults::update_stall(world);
+    }
+
+    fn due(&self, world: &mut World, timer_number: u32) {
+        self.inner.due(world, timer_number);
+        faults::update_stall(world);
+    }
+
+    /// Breaks the connections of a crashed node, and kills its processes.
+    fn died(&self, world: &mut World, node: NodeId) {
+        self.inner.died(world, node);
+        if settings::has_server() {
+            gate::with_gate(world, |gate| gate.node_crashed(node));
+        }
+        if let Err(cause) = sessions::with(node, Session::stop) {
+            world.abort(cause);
+        }
+    }
+
+    /// Kills all processes at the end of a run.
+    fn over(&self, world: &mut World) {
+        self.inner.over(world);
+        gate::remove();
+        if let Err(cause) = sessions::take_all().try_for_each(|mut session| session.stop()) {
+            world.abort(cause);
+        }
+    }
+
+    fn id(&self) -> &str {
+        self.inner.id()
+    }
+
+    fn vocabulary(&self) -> &Vocabulary {
+        &self.vocabulary
+    }
+
+    /// Describes an action for reports. For an attack, adds the ability that the program must declare.
+    fn told(&self, node: NodeId, act: &Entry) -> String {
+        let description = self.inner.told(node, act);
+        let declaration = match act.read::<Attack>() {
+            Ok(Attack::Forge { .. }) => "authenticates",
+            Ok(Attack::Retry { .. }) => "retries",
+            Ok(Attack::Race { to, target, .. }) if to == target => "concurrent",
+            Ok(Attack::NumberGaps { .. }) => "number_bits",
+            _ => return description,
+        };
+        format!("only if the program declares {declaration}: {description}")
+    }
+
+    // The remaining methods only delegate.
+
+    fn at_rest_us(&self, plan: &Plan) -> u64 {
+        self.inner.at_rest_us(plan)
+    }
+
+    fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError> {
+        self.inner.set_up(plan, invariants)
+    }
+
+    fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
+        self.inner.conflict(scenario)
+    }
+
+    fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
+        self.inner.instrument(plan)
+    }
+
+    fn live(&self, node: Node) -> BoxFuture<'static, ()> {
+        self.inner.live(node)
+    }
+
+    fn first_due_us(&self, world: &World, action_index: u32) -> u64 {
+        self.inner.first_due_us(world, action_index)
+    }
+
+    fn unfinished(&self, world: &World) -> u64 {
+        self.inner.unfinished(world)
+    }
+
+    fn has_instant_boots(&self, plan: &Plan) -> bool {
+        self.inner.has_instant_boots(plan)
+    }
+
+    fn ready(&self, world: &mut World, node: NodeId) {
+        self.inner.ready(world, node);
+    }
+
+    fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
+        self.inner.received(world, frame, duplicate);
+    }
+}

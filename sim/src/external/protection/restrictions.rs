@@ -1,0 +1,104 @@
+//! Rejects the scenario keys and the plans that cannot work with an external program.
+//!
+//! Some faults never work, such as disk errors. Others need tracing, because the simulated disk is not used
+//! without it. The faults of the gate need `--server`.
+
+use crate::external::command::settings::{can_be_positive, has_server, is_traced};
+use crate::external::gate::faults;
+use crate::plan::check::{ensure, ensure_in_range};
+use crate::plan::crash_model::Point;
+use crate::plan::keys::properties::{ExecSupport, NO_CASE_FOLDING, NO_DISK_ERRORS};
+use crate::plan::scenario::WAIT_US;
+use crate::plan::{Death, DiskFault, Fault, FaultKind, Plan, PlanError, Scenario, When, keys};
+use crate::program::Act;
+use crate::program::plan_fields::PlanFields;
+
+/// Each node needs two processes and five descriptors, in every parallel run.
+const MAX_NODES: usize = 32;
+
+const NEEDS_TRACE: &str = "--no-trace supports only process crashes between requests";
+
+/// Finds a key that is enabled although it cannot work. Returns its path and the reason.
+pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+    let mut enabled = scenario.protection.vocabulary().keys().filter(|key| can_be_positive(scenario, key));
+    enabled.find_map(|key| {
+        let reason = match keys::all().find(|properties| properties.key.path == key.path)?.exec {
+            ExecSupport::Never(reason) => reason,
+            ExecSupport::IfTraced if !is_traced() => NEEDS_TRACE,
+            ExecSupport::IfTraced | ExecSupport::Always => return None,
+        };
+        Some((key.path, format!("must be 0: {reason}")))
+    })
+}
+
+/// Checks the server's node and the faults of its gate. Returns `None` if the plan has no server.
+/// Otherwise returns the plan without those faults, because the inner protection checks it next and does not
+/// know them.
+pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
+    let PlanFields { server, call_latency_us, .. } =
+        plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
+    let Some(server) = server else {
+        ensure(!has_server(), "server", "this plan has no server; remove --server")?;
+        return Ok(None);
+    };
+    ensure(has_server(), "server", "this plan has a server; add --server COMMAND")?;
+    ensure(server.index() < plan.nodes.len(), "server", format_args!("there is no {server}"))?;
+    let is_linked = plan.links.iter().any(|link| link.a == server || link.b == server);
+    ensure(
+        !is_linked,
+        "server",
+        format_args!("{server} must have no links, because it exchanges no packets"),
+    )?;
+    ensure_in_range("call_latency_us", call_latency_us, 0, WAIT_US.end().unsigned_abs())?;
+    let mut without_gate_faults = plan.clone();
+    without_gate_faults.faults.clear();
+    for fault in &plan.faults {
+        match &fault.kind {
+            // The only faults that `exec` defines itself are those of the gate.
+            FaultKind::Own(entry) => faults::check(plan, fault, entry)?,
+            _ => without_gate_faults.faults.push(fault.clone()),
+        }
+    }
+    Ok(Some(without_gate_faults))
+}
+
+/// Applies the restrictions of [`conflict`] to a plan, which may have been edited, and limits its number of
+/// nodes.
+pub fn check(plan: &Plan) -> Result<(), PlanError> {
+    ensure(
+        plan.nodes.len() <= MAX_NODES,
+        "nodes",
+        format_args!("an external program can have at most {MAX_NODES}"),
+    )?;
+    ensure(plan.profile.disk_capacity_bytes == 0, "disk_capacity_bytes", NO_DISK_ERRORS)?;
+    ensure(!plan.profile.disk_ignores_case, "disk_ignores_case", NO_CASE_FOLDING)?;
+    for fault in &plan.faults {
+        let subject = format_args!("fault {}", fault.id.0);
+        if let FaultKind::Disk { fault: disk_fault, .. } = &fault.kind {
+            ensure(lets_call_succeed(disk_fault), subject, NO_DISK_ERRORS)?;
+        }
+        ensure(is_traced() || !uses_disk(plan, fault), subject, NEEDS_TRACE)?;
+    }
+    let restores_disk = || plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Act::PutBack(_))));
+    ensure(is_traced() || !restores_disk(), "put-back", NEEDS_TRACE)
+}
+
+/// Whether the file operation that the fault hits still succeeds.
+const fn lets_call_succeed(fault: &DiskFault) -> bool {
+    use DiskFault::{FlippedBit, LyingFlush, MisdirectedWrite, Slow, Stuck, WriteBack};
+    matches!(
+        fault,
+        FlippedBit | LyingFlush | MisdirectedWrite | Slow { .. } | Stuck { fails: false } | WriteBack
+    )
+}
+
+/// Whether the fault affects the simulated disk, or is timed by one of its operations.
+fn uses_disk(plan: &Plan, fault: &Fault) -> bool {
+    let affects_disk =
+        matches!(fault.kind, FaultKind::Disk { .. } | FaultKind::Crash { death: Death::Power, .. });
+    affects_disk
+        || matches!(fault.at, When::Operation { .. })
+        || plan
+            .trigger(fault)
+            .is_some_and(|trigger| matches!(trigger.on, Point::Operation(_) | Point::OperationKind(_)))
+}
