@@ -13,6 +13,7 @@ use crate::external::files::trace::Batch;
 use crate::external::gate::replica::{Calls, Expectation, TurnFacts};
 use crate::external::process::{OutputLine, Turn, TurnEnd};
 use crate::external::protocol::Decision;
+use crate::external::system::port;
 use crate::program::Packet;
 
 const NO_ANSWER_ADVICE: &str = "end each answer with a newline and flush it, or raise --answer-timeout";
@@ -152,6 +153,9 @@ impl ProgramNode {
         let Some(oldest) = self.pending.values().next() else {
             return Ok("the program stays busy after its answer".to_owned());
         };
+        if self.service.as_ref().is_some_and(|service| port::is_bound_only_on_ipv6(service.port())) {
+            return Ok("the service listens only on ::1; make it listen on 127.0.0.1:{listen}".to_owned());
+        }
         let (problem, advice) = match (&self.service, &oldest.task) {
             (None, _) => (format!("the program did not answer {}", oldest.text), NO_ANSWER_ADVICE),
             (Some(_), Task::Open) => (

@@ -4,7 +4,7 @@
 //! listens on the odd port above it, which acts as a machine-wide lock on the pair.
 
 use std::io;
-use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, TcpListener, TcpStream};
 use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -75,6 +75,15 @@ impl Port {
         listener.set_nonblocking(true)?;
         Ok(listener)
     }
+}
+
+/// Whether something listens on this port of `::1`, but nothing on that of 127.0.0.1.
+pub fn is_bound_only_on_ipv6(number: u16) -> bool {
+    let is_bound = |address: IpAddr| {
+        let probe = TcpListener::bind((address, number)).map(stop_listening);
+        probe.is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
+    };
+    is_bound(Ipv6Addr::LOCALHOST.into()) && !is_bound(Ipv4Addr::LOCALHOST.into())
 }
 
 /// Makes the kernel refuse connections at once. Closing is not enough, because a process that another thread

@@ -17,7 +17,7 @@ use crate::external::system::port::Port;
 use crate::external::system::socket::Socket;
 use crate::program::Packet;
 use crate::sorted::SortedMap;
-use response::Response;
+use response::{Response, ResponseReader};
 use std::io;
 use std::net::{Ipv4Addr, TcpStream};
 
@@ -36,7 +36,7 @@ struct Exchange {
     socket: Socket,
     /// The port by which the service's trace identifies the connection.
     port: u16,
-    received: Vec<u8>,
+    response: ResponseReader,
 }
 
 /// Groundhog's side of one boot of a service.
@@ -84,7 +84,7 @@ impl Service {
             Ok(Exchange {
                 port: stream.local_addr()?.port(),
                 socket: Socket::new(stream)?,
-                received: Vec::new(),
+                response: ResponseReader::new(),
             })
         };
         let mut exchange = self.connect().and_then(open).map_err(|error| {
@@ -115,8 +115,7 @@ impl Service {
         for (&request, exchange) in self.exchanges.iter_mut() {
             exchange.socket.flush();
             let Some(received) = exchange.socket.receive() else { continue };
-            exchange.received.extend(received.bytes);
-            let Some(response) = Response::parse(&exchange.received, received.is_last)? else { continue };
+            let Some(response) = exchange.response.feed(&received.bytes, received.is_last)? else { continue };
             let verdict = verdict_of(self.file, &response);
             // A refusal takes effect last, because a line later in the turn may still report an act.
             let response_position =
