@@ -9,6 +9,7 @@
 //! | `renamed` | Old names of items that were renamed in place |
 //! | `entry_options`, `plan_extensions`, `streams_plan` | How later additions are stored in the released types of a plan |
 //! | `plan_format_1` | The migration of plans that 0.1.0 wrote |
+//! | `request_file` | The request files of 0.1.4 |
 //! | `streams_model`, `text` | Released functions that have since been replaced |
 
 mod entry_options;
@@ -24,6 +25,8 @@ mod plan_extensions;
 pub mod plan_format_1;
 #[doc(hidden)]
 pub mod renamed;
+#[cfg(feature = "external")]
+pub mod request_file;
 #[cfg(feature = "streams")]
 mod streams_methods;
 #[cfg(feature = "streams")]

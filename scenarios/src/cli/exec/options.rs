@@ -82,6 +82,9 @@ impl ProgramOptions {
         }
         if let Some(file) = &self.http {
             program.set_http(file)?;
+            for warning in program.http_warnings() {
+                crate::support::print::text::err(format_args!("warning: --http: {warning}\n"));
+            }
         }
         if let Some(directory) = &self.image {
             program.set_image(directory)?;

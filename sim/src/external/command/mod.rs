@@ -131,6 +131,12 @@ impl ExternalProgram {
         Ok(())
     }
 
+    /// What the request file may have got wrong.
+    #[doc(hidden)]
+    pub fn http_warnings(&self) -> &[String] {
+        self.http.as_ref().map_or(&[], |file| &file.warnings)
+    }
+
     /// Reads the files that are durable before the first boot: on the server's disk if there is one, and
     /// otherwise on each node's.
     ///

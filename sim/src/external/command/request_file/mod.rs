@@ -1,0 +1,149 @@
+//! The file of `--http`, which describes the request for a packet and how to tell that the service has acted.
+
+mod acted;
+mod checks;
+mod fields;
+pub(in crate::external) mod placeholders;
+mod render;
+mod sections;
+mod signature;
+#[cfg(test)]
+mod tests;
+
+pub(in crate::external) use acted::Acted;
+
+use crate::compat::request_file::is_request_file_of_0_1_4;
+use crate::external::protocol::Header;
+use fields::{Body, HeaderName, HeaderValue, Reasons, RequestLine, Statuses};
+use placeholders::{FROM, ID, NUMBER, UNSIGNED, UUID, uuid_for, words_around_ids};
+use serde::{Deserialize, Deserializer};
+use signature::Signature;
+use std::collections::BTreeMap;
+use std::path::Path;
+use toml::de::DeTable;
+
+/// The refusal reason of a request whose connection the service closes without a response.
+pub const NO_RESPONSE: &str = "no-response";
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RequestFile {
+    request: RequestLine,
+    #[serde(default)]
+    headers: BTreeMap<HeaderName, HeaderValue>,
+    #[serde(default)]
+    body: Body,
+    signature: Option<Signature>,
+    pub(in crate::external) acted: Acted,
+    /// The statuses after which a provider stops retrying.
+    #[serde(default, deserialize_with = "some_statuses")]
+    pub(in crate::external) acknowledged: Option<Vec<u16>>,
+    #[serde(default)]
+    expected_refusals: Reasons,
+    #[serde(skip)]
+    pub(super) warnings: Vec<String>,
+}
+
+fn some_statuses<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<u16>>, D::Error> {
+    Statuses::deserialize(deserializer).map(|statuses| Some(statuses.0))
+}
+
+impl RequestFile {
+    pub(in crate::external) fn read(path: &Path) -> Result<Self, String> {
+        let in_file = |problem: String| format!("{}: {problem}", path.display());
+        let text = std::fs::read_to_string(path).map_err(|error| in_file(error.to_string()))?;
+        let mut file = Self::parse(&text).map_err(in_file)?;
+        file.warnings = file.warnings.into_iter().map(in_file).collect();
+        Ok(file)
+    }
+
+    fn parse(text: &str) -> Result<Self, String> {
+        let at = |offset: usize, problem: &str| {
+            let line = text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
+            format!("line {line}: {problem}")
+        };
+        // The whole error would quote its line, which may hold the key of the signature.
+        let describe =
+            |error: toml::de::Error| at(error.span().map_or(0, |span| span.start), error.message());
+        let table = DeTable::parse(text).map_err(describe)?;
+        if let Some((offset, problem)) = sections::misplaced_key(text, table.get_ref()) {
+            return Err(at(offset, &problem));
+        }
+        let mut file: Self = toml::from_str(text).map_err(describe)?;
+        file.check()?;
+        if let Some(problem) = file.unreplaced_elsewhere() {
+            return Err(problem);
+        }
+        for problem in file.unreplaced_in_request() {
+            if !is_request_file_of_0_1_4(text) {
+                return Err(problem);
+            }
+            file.warnings.push(format!("{problem}, so it is sent as text"));
+        }
+        Ok(file)
+    }
+
+    /// The name and the template of each part of the request.
+    fn parts(&self) -> impl Iterator<Item = (String, &str)> {
+        let path = ("the path".to_owned(), self.request.path.as_str());
+        let headers =
+            self.headers.iter().map(|(name, value)| (format!("the header {}", name.0), value.0.as_str()));
+        let body = ("the body".to_owned(), self.body.0.as_str());
+        [path].into_iter().chain(headers).chain([body])
+    }
+
+    fn has_any(&self, placeholders: &[&str]) -> bool {
+        self.parts()
+            .any(|(_, template)| placeholders.iter().any(|placeholder| template.contains(placeholder)))
+    }
+
+    pub(in crate::external) const fn is_signed(&self) -> bool {
+        self.signature.is_some()
+    }
+
+    #[allow(dead_code)]
+    pub(in crate::external) fn has_unsigned(&self) -> bool {
+        self.has_any(&[UNSIGNED])
+    }
+
+    /// The part of the request that an altered replay changes, such as "the header Event-Id".
+    #[allow(dead_code)]
+    pub(in crate::external) fn unsigned_field(&self) -> Option<String> {
+        let parts = self.parts().filter(|(_, template)| template.contains(UNSIGNED));
+        parts.map(|(name, _)| name).reduce(|names, name| format!("{names} and {name}"))
+    }
+
+    /// Whether only `{number}` tells events apart, so that no two senders may use the same number.
+    #[allow(dead_code)]
+    pub(in crate::external) fn needs_shared_numbers(&self) -> bool {
+        self.has_any(&[NUMBER]) && !self.has_any(&[ID, UUID, FROM])
+    }
+
+    /// The distinct words, in lower case, by which a line of `acted.command` may name this packet's event.
+    #[allow(dead_code)]
+    pub(in crate::external) fn names_of(&self, packet: &Header) -> Vec<String> {
+        let uuid = uuid_for(&packet.id);
+        let mut names = vec![packet.id.to_lowercase(), uuid.replace('-', ""), uuid];
+        for (_, template) in self.parts() {
+            names.extend(words_around_ids(template, packet).map(|word| word.to_lowercase()));
+        }
+        names.sort();
+        names.dedup();
+        names
+    }
+
+    /// Advice for a message that was accepted twice, if a cached answer would look the same.
+    pub(in crate::external) const fn cached_answer_advice(&self) -> Option<&'static str> {
+        match self.acted {
+            Acted::Status(_) => Some(
+                "a status cannot tell an act from a cached answer; if the service repeats its answers, use \
+                 `acted = { log = \"...\" }`",
+            ),
+            Acted::Log(_) | Acted::Command(_) => None,
+        }
+    }
+
+    pub(in crate::external) fn expected_refusals(&self) -> Vec<String> {
+        self.expected_refusals.0.clone()
+    }
+}

@@ -1,0 +1,62 @@
+//! The placeholders of the request file, and their values.
+
+use crate::external::protocol::Header;
+use crate::external::system::port;
+use sha2::{Digest, Sha256};
+
+pub(super) const ID: &str = "{id}";
+pub(super) const UUID: &str = "{uuid}";
+pub(super) const NUMBER: &str = "{number}";
+pub(super) const FROM: &str = "{from}";
+const STAMP_MS: &str = "{stamp_ms}";
+const STAMP_S: &str = "{stamp_s}";
+pub(super) const UNSIGNED: &str = "{unsigned}";
+pub(super) const SIGNATURE: &str = "{signature}";
+pub(super) const BODY: &str = "{body}";
+
+/// The placeholders that [`fill`] replaces.
+pub(super) const OF_PACKET: [&str; 7] = [ID, UUID, NUMBER, FROM, STAMP_MS, STAMP_S, UNSIGNED];
+
+/// The placeholders of commands.
+pub(super) const PORTS: [&str; 3] = [port::PLACEHOLDER, "{port2}", port::LISTEN_PLACEHOLDER];
+
+/// The known placeholders that `text` contains.
+pub(super) fn found_in(text: &str) -> impl Iterator<Item = &'static str> {
+    let known = OF_PACKET.into_iter().chain([SIGNATURE, BODY]).chain(PORTS);
+    known.filter(|placeholder| text.contains(placeholder))
+}
+
+/// Replaces the placeholders for a packet's fields. Their values consist of hexadecimal digits and hyphens,
+/// so they need no escaping anywhere. All other text, including braces, stays as it is written.
+pub(super) fn fill(template: &str, packet: &Header) -> String {
+    template
+        .replace(ID, &packet.id)
+        .replace(UUID, &uuid_for(&packet.id))
+        .replace(NUMBER, &packet.number.to_string())
+        .replace(FROM, &packet.from.to_string())
+        .replace(STAMP_MS, &packet.stamp_ms.to_string())
+        .replace(STAMP_S, &(packet.stamp_ms / 1000).to_string())
+        .replace(UNSIGNED, &packet.unsigned.to_string())
+}
+
+/// A UUID that depends only on `id`. It has the form of version 4, which some services insist on.
+pub(super) fn uuid_for(id: &str) -> String {
+    let hex = const_hex::encode(Sha256::digest(id));
+    format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[12..15], &hex[15..18], &hex[18..30])
+}
+
+/// Whether a character continues a word, so that an id next to it is not whole.
+pub(in crate::external) fn is_in_word(character: char) -> bool {
+    character.is_alphanumeric() || character == '-'
+}
+
+/// The whole words that `template` forms around the packet's id and UUID.
+pub(super) fn words_around_ids(template: &str, packet: &Header) -> impl Iterator<Item = String> {
+    template.match_indices(ID).chain(template.match_indices(UUID)).map(|(index, _)| {
+        let before = fill(&template[..index], packet);
+        let rest = fill(&template[index..], packet);
+        let start = before.trim_end_matches(is_in_word).len();
+        let end = rest.len() - rest.trim_start_matches(is_in_word).len();
+        format!("{}{}", &before[start..], &rest[..end])
+    })
+}
