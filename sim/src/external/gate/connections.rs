@@ -3,8 +3,8 @@
 //! What the replica writes to a connection is sent to the server as a [`Call`], and the server's replies are
 //! written back. Nothing here waits: [`replica`](super::replica) decides when each step happens.
 
+use super::wording::describe_call;
 use super::{Call, ConnectionId, Gate, with_peer_gate};
-use crate::external::boot::event::printable;
 use crate::external::system::port::{self, Port};
 use crate::external::system::socket::{Received, Socket};
 use crate::program::Peer;
@@ -18,7 +18,7 @@ struct Client {
     socket: Socket,
     /// Whether a fault has broken it. The socket stays open until the replica uses it.
     is_broken: bool,
-    /// The printable text of the latest call of the current request, until a reply arrives.
+    /// The text of the latest call of the current request, until a reply arrives.
     unanswered: Option<String>,
 }
 
@@ -88,7 +88,7 @@ impl Connections {
                     activity.abandoned_call |= client.unanswered.is_some();
                 }
                 if !bytes.is_empty() {
-                    client.unanswered = Some(printable(&bytes));
+                    client.unanswered = Some(describe_call(&bytes));
                 }
                 activity.calls.push(Call { connection, bytes, is_last, messages: messages.to_vec() });
             }

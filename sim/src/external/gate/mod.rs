@@ -17,6 +17,7 @@ pub(super) mod generate;
 mod mailbox;
 pub(super) mod replica;
 pub(super) mod server;
+mod wording;
 
 use crate::external::boot::with_world;
 use crate::plan::{Dice, Plan};

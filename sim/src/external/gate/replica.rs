@@ -5,9 +5,10 @@
 //! meets, which permit it to refuse packets.
 
 use super::connections::{Activity, Connections};
+use super::wording::{describe_call, describe_reply};
 use super::{Call, ToReplica, ToServer, mailbox, with_peer_gate};
 use crate::external::boot::Boot;
-use crate::external::boot::event::{Step, printable};
+use crate::external::boot::event::Step;
 use crate::external::system::port::Port;
 use crate::program::drills::StallManner;
 use crate::program::tested_topics::TopicReport;
@@ -136,7 +137,7 @@ impl Replica {
                 let is_open = self.connections.is_open(connection);
                 if is_open && !bytes.is_empty() {
                     let from = with_peer_gate(&self.peer, |gate| gate.server);
-                    boot.report(Step::Replied { from, text: printable(&bytes) });
+                    boot.report(Step::Replied { from, text: describe_reply(&bytes) });
                 }
                 self.connections.write_reply(connection, &bytes, is_last)
             }
@@ -169,7 +170,7 @@ impl Replica {
         }
         if self.stall().is_some() {
             for call in calls.iter().filter(|call| !call.bytes.is_empty()) {
-                self.report_fault(boot, Step::CallLost { text: printable(&call.bytes) });
+                self.report_fault(boot, Step::CallLost { text: describe_call(&call.bytes) });
             }
         }
         // Only an answer shows that the request has given up. A pool's other connections time out too.

@@ -6,8 +6,9 @@
 //! The file operations of the turn are repeated on the simulated disk, and a reply leaves once those that
 //! preceded it have completed. The replica thus waits for the simulated disk as it would for a real one.
 
+use super::wording::{describe_call, describe_reply};
 use super::{Call, ConnectionId, ToReplica, ToServer, faults, mailbox, with_peer_gate};
-use crate::external::boot::event::{Step, printable};
+use crate::external::boot::event::Step;
 use crate::external::boot::{Boot, Stop, with_world};
 use crate::external::command::ExternalProgram;
 use crate::external::command::Role;
@@ -124,7 +125,7 @@ impl Server {
             self.boot.report(Step::Called {
                 from,
                 connection: connection.number,
-                text: printable(&bytes),
+                text: describe_call(&bytes),
                 is_tls_handshake: bytes.starts_with(&TLS_HANDSHAKE),
             });
             for message in messages {
@@ -231,7 +232,7 @@ impl Server {
         }
         let to = connection.replica;
         if !bytes.is_empty() && with_world(peer, |world| faults::loses_reply(world, to)) {
-            self.boot.report(Step::ReplyLost { to, text: printable(&bytes) });
+            self.boot.report(Step::ReplyLost { to, text: describe_reply(&bytes) });
             peer.observe(&TopicReport::Tried(Topic::LostReplies));
             return with_peer_gate(peer, |gate| gate.break_connections(|other| other == connection));
         }

@@ -1,0 +1,146 @@
+//! Shows calls and replies as one line of words, for the timeline and the diagram.
+//!
+//! The protocols of Redis and PostgreSQL are recognised by their framing, and anything else is shown as its
+//! printable bytes. No verdict depends on the result.
+
+use crate::external::boot::event::printable;
+
+pub(super) fn describe_call(bytes: &[u8]) -> String {
+    describe(bytes, postgres_call)
+}
+
+pub(super) fn describe_reply(bytes: &[u8]) -> String {
+    describe(bytes, postgres_reply)
+}
+
+/// Returns the text of a PostgreSQL message with this tag and body, if it is worth showing.
+type PostgresText = fn(u8, &[u8]) -> Option<Vec<u8>>;
+
+fn describe(bytes: &[u8], postgres_text: PostgresText) -> String {
+    let words = redis_words(bytes).or_else(|| postgres_words(bytes, postgres_text));
+    printable(words.as_deref().unwrap_or(bytes))
+}
+
+/// Flattens values in the Redis protocol, RESP. A semicolon separates pipelined commands or replies.
+fn redis_words(mut bytes: &[u8]) -> Option<Vec<u8>> {
+    let mut words = Vec::new();
+    // The number of elements that the current command or reply still lacks.
+    let mut missing: usize = 0;
+    while let Some((&kind, rest)) = bytes.split_first() {
+        let (line, rest) = rest.split_at(rest.windows(2).position(|pair| pair == b"\r\n")?);
+        bytes = &rest[2..];
+        if !words.is_empty() {
+            words.extend_from_slice(if missing == 0 { b"; " } else { b" " });
+        }
+        missing = missing.saturating_sub(1);
+        let length = || str::from_utf8(line).ok()?.parse::<usize>().ok();
+        match (kind, line) {
+            (b'$' | b'*', b"-1") | (b'_', b"") => words.extend(b"(nil)"),
+            (b'*' | b'~' | b'%', b"0") => words.extend(b"(empty)"),
+            (b'*' | b'~' | b'>', _) => missing = missing.saturating_add(length()?),
+            (b'%', _) => missing = missing.saturating_add(length()?.saturating_mul(2)),
+            (b'$' | b'=', _) => {
+                // The rest of a large value comes in a later call.
+                let (value, rest) = bytes.split_at(length()?.min(bytes.len()));
+                words.extend(if value.is_empty() { b"\"\"" } else { value });
+                bytes = rest.get(2..).unwrap_or_default();
+            }
+            (b'+' | b'-' | b':' | b',' | b'#' | b'(', _) => words.extend(line),
+            _ => return None,
+        }
+    }
+    Some(words)
+}
+
+/// Joins the texts of PostgreSQL messages. Each has a tag, a length that includes itself, and a body.
+fn postgres_words(mut bytes: &[u8], text_of: PostgresText) -> Option<Vec<u8>> {
+    let mut texts = Vec::new();
+    while let Some((&tag, rest)) = bytes.split_first() {
+        let (length, rest) = rest.split_first_chunk()?;
+        let (body, rest) = rest.split_at_checked(u32::from_be_bytes(*length).checked_sub(4)? as usize)?;
+        texts.extend(text_of(tag, body));
+        bytes = rest;
+    }
+    (!texts.is_empty()).then(|| texts.join(&b' '))
+}
+
+fn postgres_call(tag: u8, body: &[u8]) -> Option<Vec<u8>> {
+    let mut strings = body.splitn(3, |byte| *byte == 0);
+    match tag {
+        // Query, and Parse with the name of the statement first.
+        b'Q' => Some(strings.next()?.to_vec()),
+        b'P' => Some(strings.nth(1)?.to_vec()),
+        // Bind has two names, the formats of the parameters, and their values.
+        b'B' => {
+            let (format_count, rest) = strings.nth(2)?.split_first_chunk()?;
+            postgres_values(rest.get(2 * usize::from(u16::from_be_bytes(*format_count))..)?)
+        }
+        _ => None,
+    }
+}
+
+fn postgres_reply(tag: u8, body: &[u8]) -> Option<Vec<u8>> {
+    let mut strings = body.split(|byte| *byte == 0);
+    match tag {
+        // CommandComplete, DataRow, and ErrorResponse, whose field `M` is the message.
+        b'C' => Some(strings.next()?.to_vec()),
+        b'D' => postgres_values(body),
+        b'E' => Some([b"ERROR: ", strings.find_map(|field| field.strip_prefix(b"M"))?].concat()),
+        _ => None,
+    }
+}
+
+/// Shows a counted list of values as a tuple, unless it is empty. A binary value is shown in hexadecimal.
+fn postgres_values(bytes: &[u8]) -> Option<Vec<u8>> {
+    let (count, mut bytes) = bytes.split_first_chunk()?;
+    let mut values = Vec::new();
+    for _ in 0..u16::from_be_bytes(*count) {
+        let (length, rest) = bytes.split_first_chunk()?;
+        let length = usize::try_from(i32::from_be_bytes(*length)).ok();
+        let (value, rest) = rest.split_at_checked(length.unwrap_or(0))?;
+        values.push(match str::from_utf8(value) {
+            _ if length.is_none() => "NULL".to_owned(),
+            Ok(text) if !text.contains('\0') => text.to_owned(),
+            _ => value.iter().fold("0x".to_owned(), |text, byte| text + &format!("{byte:02x}")),
+        });
+        bytes = rest;
+    }
+    (!values.is_empty()).then(|| format!("({})", values.join(", ")).into_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn redis_is_shown_as_words() {
+        let pipeline = b"*3\r\n$3\r\nSET\r\n$3\r\n1-7\r\n$0\r\n\r\n*1\r\n$4\r\nEXEC\r\n";
+        assert_eq!(describe_call(pipeline), "SET 1-7 \"\"; EXEC");
+        assert_eq!(describe_call(b"*2\r\n$3\r\nSET\r\n$900\r\nabc"), "SET abc");
+        assert_eq!(
+            describe_reply(b"+OK\r\n$-1\r\n*2\r\n:1\r\n_\r\n-ERR no\r\n"),
+            "OK; (nil); 1 (nil); ERR no"
+        );
+    }
+
+    #[test]
+    fn postgres_is_shown_as_statements_values_and_results() {
+        let framed = |messages: &[&[u8]]| -> Vec<u8> {
+            let frame =
+                |bytes: &&[u8]| [&bytes[..1], &(bytes.len() as u32 + 3).to_be_bytes(), &bytes[1..]].concat();
+            messages.iter().flat_map(frame).collect()
+        };
+        let bind = b"B\0s\0\0\x01\0\0\0\x02\0\0\0\x031-7\xff\xff\xff\xff\0\0";
+        assert_eq!(describe_call(&framed(&[b"Ps\0SELECT $1\0\0\0", bind, b"S"])), "SELECT $1 (1-7, NULL)");
+        assert_eq!(describe_call(&framed(&[b"QCOMMIT\0"])), "COMMIT");
+        let row = b"D\0\x01\0\0\0\x02\0\x07";
+        assert_eq!(describe_reply(&framed(&[row, b"CSELECT 1\0", b"ZI"])), "(0x0007) SELECT 1");
+        assert_eq!(describe_reply(&framed(&[b"ESERROR\0Mduplicate key\0\0"])), "ERROR: duplicate key");
+    }
+
+    #[test]
+    fn other_bytes_are_shown_if_they_are_printable() {
+        assert_eq!(describe_call(b"SET 1-7 1 NX\r\n"), "SET 1-7 1 NX");
+        assert_eq!(describe_reply(b"$x\r\nQ\0\0\0\0"), "$x Q");
+    }
+}
