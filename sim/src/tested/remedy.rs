@@ -55,6 +55,7 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         | Topic::BlockingForgeries
         | Topic::LongerRuns
         | Topic::CrashAfterSkip
+        | Topic::SeparateCrashes
         | Topic::OutsideServer
         | Topic::RealClock
         | Topic::IgnoredClock
@@ -88,7 +89,7 @@ pub(super) const fn for_unavailable_topic(topic: Topic, is_external: bool) -> &'
         (Topic::LongOutages | Topic::ClientTimeouts, _) => {
             "it was still waiting when the stall reached its limit, so give it a timeout or raise server.stall_ms"
         }
-        (Topic::CrashAfterSkip | Topic::RealTimers, _) => "not supported",
+        (Topic::CrashAfterSkip | Topic::SeparateCrashes | Topic::RealTimers, _) => "not supported",
         (Topic::OutsideServer, _) => "start it with --server",
         (Topic::RealClock, _) => "remove --real-clock; needs 64-bit Linux with glibc",
         (Topic::IgnoredClock, _) => "take the time from at_ms",

@@ -45,6 +45,7 @@ topics! {
     LostReplies = "lost-replies", "lost replies of the server";
     LongOutages = "long-outages", "refused connections until a replica gives up";
     ClientTimeouts = "client-timeouts", "timeouts of calls to the server";
+    SeparateCrashes = "separate-crashes", "a crash of one server alone";
     Overlaps = "overlaps", "one packet twice in one process at the same time";
     RealTimers = "real-timers", "expiry that uses file timestamps";
     LongRuns = "long-runs", "replays after 1,000 newer messages";
@@ -75,6 +76,7 @@ impl Topic {
             Self::BlockingForgeries
                 | Self::LongerRuns
                 | Self::CrashAfterSkip
+                | Self::SeparateCrashes
                 | Self::OutsideServer
                 | Self::RealClock
                 | Self::IgnoredClock

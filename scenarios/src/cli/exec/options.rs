@@ -23,9 +23,9 @@ pub struct ProgramOptions {
     /// Let the program see the machine's clocks instead of its node's simulated ones
     #[arg(long)]
     real_clock: bool,
-    /// Run this server on one more node. It listens on {port}, and the program reaches it at its own {port}
+    /// Run this server on one more node. It listens on {port}, and the program reaches it at its own {port}. Repeat it for more servers, at {port2} and so on
     #[arg(long, value_name = "COMMAND", conflicts_with = "no_trace")]
-    server: Option<String>,
+    server: Vec<String>,
     /// Test an HTTP service that listens on {listen}, with the request that this TOML file describes
     #[arg(long, value_name = "FILE")]
     http: Option<PathBuf>,
@@ -75,10 +75,10 @@ impl ProgramOptions {
         program.answer_timeout = self.answer_timeout.unwrap_or(program.answer_timeout);
         program.is_traced = !self.no_trace;
         program.uses_real_clock = self.real_clock;
-        if let Some(command) = &self.server {
+        for command in &self.server {
             let words = shlex::split(command)
                 .ok_or("--server: the command ends inside quotes or after a backslash")?;
-            program.set_server(&words.into_iter().map(OsString::from).collect::<Vec<_>>())?;
+            program.add_server(&words.into_iter().map(OsString::from).collect::<Vec<_>>())?;
         }
         if let Some(file) = &self.http {
             program.set_http(file)?;

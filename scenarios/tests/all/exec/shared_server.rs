@@ -42,6 +42,9 @@ fn wrong_options_are_rejected() {
         ("--server redis-server -- sh", "must contain {port}"),
         ("--server '' -- sh {port}", "the command is empty"),
         (r#"--server 'redis "a' -- sh {port}"#, "ends inside quotes"),
+        ("--server a --server b -- sh {port}", "reaches b at 127.0.0.1:{port2}"),
+        ("--server a -- sh {port} {port2}", "{port2} leads to no server"),
+        ("--server a --server 'env {port2}' -- sh {port} {port2}", "its own port is {port}, not {port2}"),
         ("--server redis-server --no-trace -- sh {port}", "cannot be used with"),
         ("--image missing -- sh", "--image: cannot read missing"),
         ("--image . -- sh", "link is neither an ordinary file nor a directory"),
@@ -190,5 +193,43 @@ fn a_plan_needs_its_server_but_does_not_name_it() {
         &format!("replay plan.json {}", with_server(NO_MODE, NO_MODE)),
         exit::ERROR,
         "must have no links",
+    );
+}
+
+/// The end of a command line whose clients use only the second of two servers, which has this command.
+fn with_second_server(command: &str, client_modes: &str) -> String {
+    format!(
+        "--server 'python3 -S id_server.py {{port}} hangs' --server '{command}' -- python3 id_client.py {{port2}} \
+         {{port}} {client_modes}"
+    )
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn two_servers_have_their_own_ports_faults_and_names() {
+    let project = project();
+    let second = "python3 -S id_server.py {port}";
+    let servers = with_second_server(second, "retries gives-up");
+    // Seed 1 stalls the first server, and seed 3 the second.
+    project.assert_run(
+        &format!("{STALL} --seed 1 --check {servers}"),
+        exit::SUCCESS,
+        "a crash of one server alone",
+    );
+    let text = project.assert_run(
+        &format!("{STALL} --seed 3 {servers}"),
+        exit::FAILED,
+        "its connection to id_server.py #2 had failed",
+    );
+    assert!(text.contains(&format!("hangs' --server '{second}'")), "{text}");
+    project.assert_run(
+        &format!("replay out/stall-3/acted-once.json {}", with_server(NO_MODE, NO_MODE)),
+        exit::ERROR,
+        "it needs a 2nd --server",
+    );
+    project.assert_run(
+        &format!("{STALL} --seed 0 {}", with_second_server("false", NO_MODE)),
+        exit::INCOMPLETE,
+        "false exited while the servers were starting (exit status: 1)",
     );
 }

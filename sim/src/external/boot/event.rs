@@ -3,6 +3,7 @@
 //! They appear in the timeline and in the sequence diagram. The invariants of `exec` and the diagnosis of a
 //! failure read them.
 
+use crate::external::command::ExternalProgram;
 use crate::external::files::directory::Directory;
 use crate::external::files::losses::{Loss, RequestWork};
 use crate::external::files::operation::Operation;
@@ -36,20 +37,21 @@ pub enum Step {
     Exited { status: ExitStatus, was_ready: bool, stderr: Vec<String> },
     /// The server takes calls from now on.
     Listening,
-    /// The server gets a call from a replica.
+    /// The server gets a call from a replica. If there are several servers, the text of a call or a reply
+    /// begins with the name of one.
     Called { from: NodeId, connection: u64, text: String, is_tls_handshake: bool },
     /// A replica gets a reply from the server.
-    Replied { from: NodeId, text: String },
+    Replied { from: NodeId, server_index: usize, text: String },
     /// The server's reply will never arrive.
     ReplyLost { to: NodeId, text: String },
     /// A replica has tried to connect during an outage.
-    ConnectionRefused,
+    ConnectionRefused { server_index: usize },
     /// A replica finds that a connection to the server is broken.
-    Disconnected,
+    Disconnected { server_index: usize },
     /// A replica has made a call that will never reach the server.
-    CallLost { text: String },
+    CallLost { server_index: usize, text: String },
     /// A timer of a replica has ended its wait for a reply.
-    GaveUp,
+    GaveUp { server_index: usize },
 }
 
 /// Shortens a call or a reply to one line: its printable ASCII characters, with one space for each run of
@@ -101,10 +103,10 @@ impl ProgramEvent {
             Step::Called { .. } => (61, "server-call"),
             Step::Replied { .. } => (62, "server-reply"),
             Step::ReplyLost { .. } => (63, "lost-reply"),
-            Step::ConnectionRefused => (64, "connect"),
-            Step::Disconnected => (65, "connection"),
+            Step::ConnectionRefused { .. } => (64, "connect"),
+            Step::Disconnected { .. } => (65, "connection"),
             Step::CallLost { .. } => (72, "lost-call"),
-            Step::GaveUp => (73, "timeout"),
+            Step::GaveUp { .. } => (73, "timeout"),
         }
     }
 }
@@ -146,14 +148,21 @@ impl Reported for ProgramEvent {
             Step::Numbered { to, number } => write!(out, "{number} for {to}"),
             Step::Exited { status, .. } => write!(out, "with {status}"),
             Step::Listening => out.write_str("as the server"),
-            Step::Called { from, text, .. } | Step::Replied { from, text } => {
+            Step::Called { from, text, .. } | Step::Replied { from, text, .. } => {
                 write!(out, "from n{}: {text}", from.0)
             }
             Step::ReplyLost { to, text } => write!(out, "to n{}: {text}", to.0),
-            Step::ConnectionRefused => out.write_str("is refused"),
-            Step::Disconnected => out.write_str("to the server is broken"),
-            Step::CallLost { text } => write!(out, "to the server: {text}"),
-            Step::GaveUp => out.write_str("of a call to the server"),
+            Step::ConnectionRefused { server_index } => match ExternalProgram::server_name(*server_index) {
+                Some(name) => write!(out, "to {name} is refused"),
+                None => out.write_str("is refused"),
+            },
+            Step::Disconnected { server_index } => {
+                write!(out, "to {} is broken", ExternalProgram::describe_server(*server_index))
+            }
+            Step::CallLost { text, .. } => write!(out, "to the server: {text}"),
+            Step::GaveUp { server_index } => {
+                write!(out, "of a call to {}", ExternalProgram::describe_server(*server_index))
+            }
         }
     }
 }
@@ -168,13 +177,13 @@ impl Observation for ProgramEvent {
             Step::Called { from, connection, text, .. } => {
                 Some(DiagramStep::Call { from: *from, connection: *connection, label: text })
             }
-            Step::Replied { from, text } => Some(DiagramStep::Arrow { from: *from, label: text }),
+            Step::Replied { from, text, .. } => Some(DiagramStep::Arrow { from: *from, label: text }),
             Step::Asked(message) => Some(DiagramStep::Request(*message)),
             Step::ReplyLost { .. }
-            | Step::ConnectionRefused
-            | Step::Disconnected
+            | Step::ConnectionRefused { .. }
+            | Step::Disconnected { .. }
             | Step::CallLost { .. }
-            | Step::GaveUp => Some(DiagramStep::Fault),
+            | Step::GaveUp { .. } => Some(DiagramStep::Fault),
             Step::Started(_) | Step::Answered(_) | Step::Stderr(_) | Step::Listening => {
                 Some(DiagramStep::Routine)
             }

@@ -36,6 +36,8 @@ pub const SEED_PURPOSE: u64 = 0;
 /// Why a boot ended without a simulated crash.
 pub enum Stop {
     Exited(ExitStatus),
+    /// One of several servers has exited: its index and its status.
+    ServerExited(usize, ExitStatus),
     /// The program answered `open` with `"ready":false`.
     NotReady,
     /// The run cannot continue, for this reason.
@@ -115,12 +117,15 @@ impl Boot {
                 self.abort(format!("in the server, {cause}"))
             }
             Stop::Aborted(cause) => self.abort(cause),
-            Stop::Exited(status) => self.handle_exit(status),
+            Stop::Exited(status) => self.handle_exit(status, None),
+            Stop::ServerExited(index, status) => {
+                self.handle_exit(status, ExternalProgram::server_name(index))
+            }
             Stop::NotReady => self.peer.exit_and_restart("not-ready"),
         }
     }
 
-    fn handle_exit(&self, status: ExitStatus) {
+    fn handle_exit(&self, status: ExitStatus, server_name: Option<String>) {
         // If a process fails to start and no fault explains that, the command itself is probably wrong.
         if !self.is_ready && !self.has_met_fault {
             let advice = ExternalProgram::image_advice(self.role);
@@ -129,12 +134,18 @@ impl Boot {
                     format!("the service exited before it listened on {{listen}} ({status}){advice}")
                 }
                 Role::Program => format!("the program exited before its first answer ({status}){advice}"),
-                Role::Server => {
-                    format!("the server exited before it listened on {{port}} ({status}){advice}")
-                }
+                Role::Server => match server_name {
+                    Some(name) if status.success() => {
+                        format!("{name} exited; each of several servers must stay in the foreground")
+                    }
+                    Some(name) => format!("{name} exited while the servers were starting ({status}){advice}"),
+                    None => format!("the server exited before it listened on {{port}} ({status}){advice}"),
+                },
             });
         }
-        let stderr = self.with_session(Session::stderr);
+        let mut stderr = self.with_session(Session::stderr);
+        // The servers share their standard error, so it does not show which one has exited.
+        stderr.extend(server_name.map(|name| format!("[{name} exited]")));
         self.report(Step::Exited { status, was_ready: self.is_ready, stderr });
         self.peer.exit_and_restart("exited");
     }

@@ -28,6 +28,8 @@ thread_local! {
 pub struct Session {
     /// `None` while the node is down.
     pub process: Option<Process>,
+    /// The ports of its latest boot. At the server's node, they reach the servers without the gate.
+    pub ports: Ports,
     /// The node's real directory. It is the same at every boot, in case the program stores absolute paths.
     home: Option<NodeDirectory>,
     /// Whether the initial files of `--image` have been put on its disk, which happens at the first boot
@@ -70,7 +72,9 @@ impl Session {
             Some(home) => home,
             None => NodeDirectory::new()?,
         };
-        let launch = Launch { program, role, home: self.home.insert(home), ports, now, random_seed };
+        self.ports = ports;
+        let launch =
+            Launch { program, role, home: self.home.insert(home), ports: &self.ports, now, random_seed };
         self.process = Some(Process::start(&launch, contents)?);
         Ok(())
     }

@@ -4,7 +4,7 @@
 //! The executable and the arguments that name existing paths are therefore made absolute.
 
 use crate::external::files::image::Image;
-use crate::external::system::port::Ports;
+use crate::external::system::port::{self, Ports};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Component, Path, PathBuf, absolute};
@@ -15,7 +15,7 @@ const CODE_OPTIONS: [&str; 5] = ["-cp", "-classpath", "--class-path", "--module-
 
 #[derive(Clone, Debug)]
 pub(in crate::external) struct CommandLine {
-    pub executable: PathBuf,
+    executable: PathBuf,
     arguments: Vec<OsString>,
 }
 
@@ -45,12 +45,19 @@ impl CommandLine {
         self.arguments.iter().any(|argument| argument.to_str().is_some_and(|text| text.contains(placeholder)))
     }
 
-    /// The arguments, with `ports` in place of their placeholders.
-    pub fn arguments_with(&self, ports: Ports) -> impl Iterator<Item = OsString> {
-        self.arguments.iter().map(move |argument| match argument.to_str() {
+    pub fn find_unknown_placeholder(&self, server_count: usize) -> Option<String> {
+        self.arguments
+            .iter()
+            .find_map(|argument| port::find_unknown_placeholder(argument.to_str()?, server_count))
+    }
+
+    /// The executable and the arguments, with `ports` in place of their placeholders.
+    pub fn words(&self, ports: &Ports) -> Vec<OsString> {
+        let arguments = self.arguments.iter().map(|argument| match argument.to_str() {
             Some(text) => ports.substitute(text).into(),
             None => argument.clone(),
-        })
+        });
+        [self.executable.clone().into()].into_iter().chain(arguments).collect()
     }
 
     /// If the executable is a version manager's shim, replaces it with the interpreter that it selects.

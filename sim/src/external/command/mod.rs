@@ -5,17 +5,19 @@
 
 pub(super) mod line;
 pub(super) mod request_file;
+pub(super) mod servers;
 pub(super) mod settings;
 
 use crate::external::files::image::Image;
 use crate::external::files::trace;
 use crate::external::preload::clock;
 use crate::external::preload::library;
-use crate::external::system::port;
+use crate::external::system::port::{self, Ports};
 use crate::external::system::user::User;
 use crate::external::system::workspace;
 use line::CommandLine;
 use request_file::RequestFile;
+use servers::Server;
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::{Path, PathBuf, absolute};
@@ -28,8 +30,7 @@ static INSTALLED: OnceLock<ExternalProgram> = OnceLock::new();
 #[derive(Clone, Debug)]
 pub struct ExternalProgram {
     command_line: CommandLine,
-    /// The command of `--server`. The error is the name of an executable that was not found.
-    server: Option<Result<CommandLine, OsString>>,
+    servers: Vec<Server>,
     /// The file of `--http`.
     http: Option<RequestFile>,
     /// The initial files of `--image`.
@@ -69,6 +70,9 @@ pub enum SetupError {
     /// The server cannot be used with this program.
     #[error("--server: {0}")]
     Server(&'static str),
+    /// The placeholders for ports do not match the servers.
+    #[error("--server: {0}")]
+    Placeholder(String),
     /// The program cannot be tested as an HTTP service.
     #[error("--http: {0}")]
     Http(String),
@@ -89,7 +93,7 @@ impl ExternalProgram {
     pub fn new(name: &OsStr, arguments: &[OsString]) -> Result<Self, SetupError> {
         Ok(Self {
             command_line: CommandLine::new(name, arguments).map_err(SetupError::NotFound)?,
-            server: None,
+            servers: Vec::new(),
             http: None,
             image: None,
             user: None,
@@ -101,19 +105,56 @@ impl ExternalProgram {
     }
 
     /// Adds a node that runs a server, which all other nodes reach at `{port}`. If the executable is missing,
-    /// each run reports that.
+    /// each run reports that. This replaces any earlier server.
     ///
     /// # Errors
     /// If `words` is empty, or no argument of the program has `{port}`.
     pub fn set_server(&mut self, words: &[OsString]) -> Result<(), SetupError> {
-        let (name, arguments) = words.split_first().ok_or(SetupError::Server("the command is empty"))?;
-        if !self.command_line.has_placeholder(port::PLACEHOLDER) {
+        let server = Server::new(words)?;
+        if !self.uses_port(0) {
             return Err(SetupError::Server(
                 "the program reaches the server at 127.0.0.1:{port}, so one of its arguments after `--` must contain {port}",
             ));
         }
-        self.server = Some(CommandLine::new(name, arguments));
+        self.servers = vec![server];
         Ok(())
+    }
+
+    /// Like [`set_server`](Self::set_server), but keeps the earlier servers, and runs this one on the same node.
+    /// The program reaches the second at `{port2}`, and so on. In `words`, `{port}` is the server's own port.
+    ///
+    /// # Errors
+    /// If `words` is empty, or no argument of the program has this server's placeholder.
+    pub fn add_server(&mut self, words: &[OsString]) -> Result<(), SetupError> {
+        if self.servers.is_empty() {
+            return self.set_server(words);
+        }
+        let server = Server::new(words)?;
+        if !self.uses_port(self.servers.len()) {
+            let placeholder = port::placeholder(self.servers.len());
+            return Err(SetupError::Placeholder(format!(
+                "the program reaches {} at 127.0.0.1:{placeholder}, so one of its arguments after `--` must \
+                 contain {placeholder}",
+                server.name
+            )));
+        }
+        self.servers.push(server);
+        Ok(())
+    }
+
+    fn check_placeholders(&self) -> Result<(), String> {
+        if let Some(unknown) = self.command_line.find_unknown_placeholder(self.servers.len()) {
+            return Err(format!(
+                "{unknown} leads to no server; {{port}} leads to the first --server, {{port2}} to the second, and so on"
+            ));
+        }
+        let mut server_commands = self.servers.iter().flat_map(|server| &server.command_line);
+        match server_commands.find_map(|command_line| command_line.find_unknown_placeholder(1)) {
+            Some(unknown) => {
+                Err(format!("in every server's command, its own port is {{port}}, not {unknown}"))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Treats the program as an HTTP service that listens on `{listen}`. The TOML file describes the request
@@ -160,11 +201,13 @@ impl ExternalProgram {
     /// [`shut_down`](crate::external::shut_down) at the end.
     ///
     /// # Errors
-    /// If strace or the temporary directory is not available, or there is a server and tracing is off.
+    /// If strace or the temporary directory is not available, there is a server and tracing is off, or a
+    /// placeholder has no server.
     ///
     /// # Panics
     /// If a program is already installed.
     pub fn install(mut self) -> Result<(), SetupError> {
+        self.check_placeholders().map_err(SetupError::Placeholder)?;
         if self.is_traced {
             trace::check_available().map_err(SetupError::Tracing)?;
         } else if self.has_server() {
@@ -173,8 +216,8 @@ impl ExternalProgram {
         // An executable may be a version manager's shim. Replace it with the interpreter that it selects.
         self.command_line.resolve_shim();
         let image = self.image.as_deref();
-        self.command_line.resolve_arguments(if self.server.is_some() { None } else { image });
-        if let Some(Ok(server)) = &mut self.server {
+        self.command_line.resolve_arguments(if self.has_server() { None } else { image });
+        for server in self.servers.iter_mut().flat_map(|server| &mut server.command_line) {
             server.resolve_shim();
             server.resolve_arguments(image);
         }
@@ -197,19 +240,39 @@ impl ExternalProgram {
     }
 
     pub(super) const fn has_server(&self) -> bool {
-        self.server.is_some()
+        !self.servers.is_empty()
+    }
+
+    /// The name of a server in reports. It is `None` for the only one, which needs none.
+    pub(super) fn server_name(index: usize) -> Option<String> {
+        let servers = Self::installed().map_or(&[][..], |program| &program.servers);
+        if index == 0 && servers.len() <= 1 {
+            return None;
+        }
+        let name = servers.get(index).map_or("server", |server| &server.name);
+        let is_unique = servers.iter().filter(|server| server.name == name).count() == 1;
+        Some(if is_unique { name.to_owned() } else { format!("{name} #{}", index + 1) })
+    }
+
+    /// How a sentence refers to a server.
+    pub(super) fn describe_server(index: usize) -> String {
+        Self::server_name(index).unwrap_or_else(|| "the server".to_owned())
+    }
+
+    /// Whether the program's command has the placeholder of the server at this index.
+    pub(super) fn uses_port(&self, server_index: usize) -> bool {
+        self.command_line.has_placeholder(&port::placeholder(server_index))
     }
 
     pub(super) const fn has_simulated_clock(&self) -> bool {
         clock::IS_SUPPORTED && !self.uses_real_clock
     }
 
-    pub(super) fn command_line(&self, role: Role) -> Result<&CommandLine, SetupError> {
-        match (&self.server, role) {
-            (Some(server), Role::Server) => {
-                server.as_ref().map_err(|name| SetupError::NotFound(name.clone()))
-            }
-            _ => Ok(&self.command_line),
+    /// The executable and the arguments of one boot.
+    pub(super) fn words(&self, role: Role, ports: &Ports) -> Result<Vec<OsString>, SetupError> {
+        match role {
+            Role::Program => Ok(self.command_line.words(ports)),
+            Role::Server => servers::words(&self.servers, &ports.servers),
         }
     }
 

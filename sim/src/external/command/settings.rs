@@ -46,6 +46,10 @@ pub fn has_server() -> bool {
     ExternalProgram::installed().is_some_and(ExternalProgram::has_server)
 }
 
+pub fn server_count() -> usize {
+    ExternalProgram::installed().map_or(0, |program| program.servers.len())
+}
+
 /// Samples a key that has one value per plan. Every call returns the same value.
 pub fn sample<T: TryFrom<i64>>(draft: &Draft, key: &Key) -> T {
     let mut random_stream = draft.dice(key.path, 0);

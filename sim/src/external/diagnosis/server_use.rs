@@ -5,10 +5,11 @@
 //! acceptance.
 
 use crate::external::boot::event::{ProgramEvent, Step};
+use crate::external::command::ExternalProgram;
 use crate::external::files::losses::RequestWork;
 use crate::ledger::observer::Line;
 use crate::program::prelude::*;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use std::sync::Arc;
 
 /// How a request has used the server. If a replica handles several at once, its calls count for all of them.
@@ -18,8 +19,8 @@ struct Request {
     message: Option<MessageId>,
     /// When its first call reached the server.
     first_call_at: Option<SimTime>,
-    /// Whether a connection has failed, and no reply has arrived since.
-    has_met_fault: bool,
+    /// The indices of the servers to which a connection has failed, and from which no reply has arrived since.
+    failed_servers: SortedSet<usize>,
     /// What the server did to its files for the request's calls.
     work: Arc<RequestWork>,
     /// How often the server had crashed when it finished the request's latest call.
@@ -102,12 +103,19 @@ impl ServerUse {
                     request.server_crashes = server_crashes;
                 }
             }
-            Step::ConnectionRefused | Step::Disconnected | Step::CallLost { .. } | Step::GaveUp => {
-                self.requests_of(node).iter_mut().for_each(|request| request.has_met_fault = true);
+            Step::ConnectionRefused { server_index }
+            | Step::Disconnected { server_index }
+            | Step::CallLost { server_index, .. }
+            | Step::GaveUp { server_index } => {
+                self.requests_of(node)
+                    .iter_mut()
+                    .for_each(|request| _ = request.failed_servers.insert(server_index));
             }
             // The server's reply has reached the replica, so its connection works.
-            Step::Replied { .. } => {
-                self.requests_of(node).iter_mut().for_each(|request| request.has_met_fault = false);
+            Step::Replied { server_index, .. } => {
+                self.requests_of(node)
+                    .iter_mut()
+                    .for_each(|request| _ = request.failed_servers.remove(&server_index));
             }
             _ => {}
         }
@@ -166,9 +174,10 @@ impl ServerUse {
 fn causes_without_crash(first: &AcceptingRequest, second: &AcceptingRequest) -> Vec<String> {
     let mut causes = Vec::new();
     for AcceptingRequest { replica, at, request } in [first, second] {
-        if request.has_met_fault {
+        if let Some(&server_index) = request.failed_servers.first() {
+            let server = ExternalProgram::describe_server(server_index);
             causes.push(format!(
-                "{replica} accepted the message (t={at}) although its connection to the server had failed"
+                "{replica} accepted the message (t={at}) although its connection to {server} had failed"
             ));
         } else if request.message.is_some() && request.first_call_at.is_none() {
             causes.push(format!(

@@ -26,52 +26,63 @@ struct Client {
 #[derive(Default)]
 pub(super) struct Activity {
     pub calls: Vec<Call>,
-    /// Whether it made a call on a broken connection, which is now closed.
-    pub used_broken_connection: bool,
-    /// Whether it closed a connection on which it was waiting for a reply.
-    pub abandoned_call: bool,
+    /// The broken connections on which it made a call. They are now closed.
+    pub used_broken: Vec<ConnectionId>,
+    /// The connections that it closed while it was waiting for a reply on them.
+    pub abandoned: Vec<ConnectionId>,
 }
 
-/// The listener on the replica's `{port}`, and the connections that it has accepted.
-pub(super) struct Connections {
+/// The port at which a replica reaches one server.
+struct Entrance {
     port: Port,
     /// `None` during an outage, so that the kernel refuses connections.
     listener: Option<TcpListener>,
+}
+
+/// The listeners on the replica's ports, and the connections that they have accepted.
+pub(super) struct Connections {
+    /// One for each server.
+    entrances: Vec<Entrance>,
     clients: SortedMap<ConnectionId, Client>,
 }
 
 impl Connections {
-    pub(super) const fn new(port: Port) -> Self {
-        Self { port, listener: None, clients: SortedMap::new() }
+    pub(super) fn new(ports: Vec<Port>) -> Self {
+        let entrances = ports.into_iter().map(|port| Entrance { port, listener: None }).collect();
+        Self { entrances, clients: SortedMap::new() }
     }
 
-    pub(super) const fn is_listening(&self) -> bool {
-        self.listener.is_some()
+    /// The index of the server that `port` leads to, if that port refuses connections.
+    pub(super) fn refusing_server(&self, port: u16) -> Option<usize> {
+        self.entrances.iter().position(|entrance| entrance.port.number == port && entrance.listener.is_none())
     }
 
-    pub(super) fn set_listening(&mut self, should_listen: bool) -> Result<(), String> {
-        if should_listen && self.listener.is_none() {
-            self.listener = Some(self.port.listen().map_err(gate_error)?);
-        } else if !should_listen && let Some(listener) = self.listener.take() {
-            port::stop_listening(listener);
+    /// Listens only for the servers that the replica can reach.
+    pub(super) fn update_listeners(&mut self, peer: &Peer) -> Result<(), String> {
+        for (server_index, Entrance { port, listener }) in self.entrances.iter_mut().enumerate() {
+            let is_reachable = with_peer_gate(peer, |gate| gate.is_reachable(peer.id(), server_index));
+            if is_reachable && listener.is_none() {
+                *listener = Some(port.listen().map_err(gate_error)?);
+            } else if !is_reachable && let Some(listener) = listener.take() {
+                port::stop_listening(listener);
+            }
         }
         Ok(())
     }
 
-    /// Accepts all connections that are waiting at the listener.
+    /// Accepts all connections that are waiting at the listeners.
     pub(super) fn accept_waiting(&mut self, peer: &Peer) -> Result<(), String> {
-        let Some(listener) = &self.listener else { return Ok(()) };
-        loop {
-            let stream = match listener.accept() {
-                Ok((stream, _)) => stream,
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
-                Err(error) => return Err(gate_error(error)),
-            };
-            let replica = peer.id();
-            let connection = with_peer_gate(peer, |gate| open_to_server(gate, replica));
-            let socket = Socket::new(stream).map_err(gate_error)?;
-            self.clients.insert(connection, Client { socket, is_broken: false, unanswered: None });
+        for (server_index, entrance) in self.entrances.iter().enumerate() {
+            for stream in entrance.listener.iter().flat_map(TcpListener::incoming) {
+                if stream.as_ref().is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
+                    break;
+                }
+                let socket = stream.and_then(Socket::new).map_err(gate_error)?;
+                let connection = with_peer_gate(peer, |gate| open_to_server(gate, peer.id(), server_index));
+                self.clients.insert(connection, Client { socket, is_broken: false, unanswered: None });
+            }
         }
+        Ok(())
     }
 
     /// Reads what the replica has written, and drops finished connections. `messages` identifies the packets
@@ -81,14 +92,16 @@ impl Connections {
         self.clients.retain(|&connection, client| {
             if let Some(Received { bytes, is_last }) = client.socket.receive() {
                 if client.is_broken {
-                    activity.used_broken_connection |= !bytes.is_empty();
+                    if !bytes.is_empty() {
+                        activity.used_broken.push(connection);
+                    }
                     return false;
                 }
-                if is_last {
-                    activity.abandoned_call |= client.unanswered.is_some();
+                if is_last && client.unanswered.is_some() {
+                    activity.abandoned.push(connection);
                 }
                 if !bytes.is_empty() {
-                    client.unanswered = Some(describe_call(&bytes));
+                    client.unanswered = Some(describe_call(connection.server_index, &bytes));
                 }
                 activity.calls.push(Call { connection, bytes, is_last, messages: messages.to_vec() });
             }
@@ -120,6 +133,12 @@ impl Connections {
         self.clients.values().find_map(|client| client.unanswered.as_ref())
     }
 
+    /// The connections on which such a call waits.
+    pub(super) fn waiting(&self) -> Vec<ConnectionId> {
+        let waiting = self.clients.iter().filter(|(_, client)| client.unanswered.is_some());
+        waiting.map(|(connection, _)| *connection).collect()
+    }
+
     pub(super) fn forget_unanswered_calls(&mut self) {
         self.clients.values_mut().for_each(|client| client.unanswered = None);
     }
@@ -140,16 +159,18 @@ impl Connections {
         self.clients.values().any(|client| client.is_broken)
     }
 
-    /// Closes the broken connections. This is used if the replica stays blocked without touching them.
-    pub(super) fn close_broken(&mut self) {
-        self.clients.retain(|_, client| !client.is_broken);
+    /// Closes and returns the broken connections. This is used if the replica stays blocked without touching
+    /// them.
+    pub(super) fn close_broken(&mut self) -> Vec<ConnectionId> {
+        let closed = self.clients.remove_matching(|_, client| client.is_broken);
+        closed.into_iter().map(|(connection, _)| connection).collect()
     }
 }
 
 /// Opens the simulated connection to the server for a real one that was just accepted.
-fn open_to_server(gate: &mut Gate, replica: NodeId) -> ConnectionId {
-    let connection = gate.open_connection(replica);
-    if !gate.is_reachable(replica) {
+fn open_to_server(gate: &mut Gate, replica: NodeId, server_index: usize) -> ConnectionId {
+    let connection = gate.open_connection(replica, server_index);
+    if !gate.is_reachable(replica, server_index) {
         // An outage has begun since the listener was last updated.
         gate.break_connections(|other| other == connection);
     }

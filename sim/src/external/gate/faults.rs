@@ -3,39 +3,69 @@
 //! A plan stores each [`GateFault`] as JSON in a `FaultKind::Own`. The world calls [`begin`] and [`end`], and
 //! in between the [`Gate`] consults the fault for every connection, call and reply.
 
-use super::{Gate, with_gate};
-use crate::external::command::settings::has_server;
+use super::{ConnectionId, Gate, with_gate};
+use crate::external::command::ExternalProgram;
+use crate::external::command::settings::{has_server, server_count};
 use crate::ledger::event::Event;
 use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
-use crate::plan::{Entry, Fault, FaultDescription, FaultKind, Plan, PlanError};
-use crate::program::drills::{self, StallManner};
+use crate::plan::{Entry, Fault, FaultDescription, FaultKind, Plan, PlanError, is_default};
+use crate::program::drills::{self, CurrentStall, StallManner};
 use crate::units::NodeId;
 use crate::words::{nth, time};
 use crate::world::World;
 use serde::{Deserialize, Serialize};
+use std::fmt::Display;
 
-/// A fault that affects the replica `node`, or all replicas if `node` is the server.
+/// A fault between one server and the replica `node`, or all replicas if `node` is the server's node.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum GateFault {
     /// Breaks the connections, and refuses new ones.
-    Outage { node: NodeId },
+    Outage {
+        node: NodeId,
+        #[serde(default, skip_serializing_if = "is_default")]
+        server_index: usize,
+    },
     /// Lets `skip` replies pass, and breaks the connection of the next one.
-    LostReply { node: NodeId, skip: u32 },
+    LostReply {
+        node: NodeId,
+        skip: u32,
+        #[serde(default, skip_serializing_if = "is_default")]
+        server_index: usize,
+    },
     /// Adds `delay_us` to the latency of each call.
-    SlowCalls { node: NodeId, delay_us: u64 },
+    SlowCalls {
+        node: NodeId,
+        delay_us: u64,
+        #[serde(default, skip_serializing_if = "is_default")]
+        server_index: usize,
+    },
 }
 
 impl GateFault {
     const fn node(self) -> NodeId {
         match self {
-            Self::Outage { node } | Self::LostReply { node, .. } | Self::SlowCalls { node, .. } => node,
+            Self::Outage { node, .. } | Self::LostReply { node, .. } | Self::SlowCalls { node, .. } => node,
         }
     }
 
-    fn affects(self, replica: NodeId, server: NodeId) -> bool {
-        self.node() == replica || self.node() == server
+    const fn server_index(self) -> usize {
+        match self {
+            Self::Outage { server_index, .. }
+            | Self::LostReply { server_index, .. }
+            | Self::SlowCalls { server_index, .. } => server_index,
+        }
     }
+
+    fn affects(self, replica: NodeId, server_index: usize, server_node: NodeId) -> bool {
+        self.server_index() == server_index && [replica, server_node].contains(&self.node())
+    }
+}
+
+/// Fails if a fault or a stall names a server that was not given.
+pub fn check_server_index(subject: impl Display, index: usize) -> Result<(), PlanError> {
+    let number = (index as u64).saturating_add(1);
+    ensure(index < server_count(), subject, format_args!("it needs a {} --server", nth(number)))
 }
 
 /// Validates a fault of a plan. `entry` is its JSON.
@@ -47,6 +77,7 @@ pub fn check(plan: &Plan, fault: &Fault, entry: &Entry) -> Result<(), PlanError>
         subject,
         format_args!("there is no {}", gate_fault.node()),
     )?;
+    check_server_index(subject, gate_fault.server_index())?;
     match gate_fault {
         GateFault::SlowCalls { delay_us, .. } => ensure_in_range(subject, delay_us, 0, MAX_RUN_US),
         _ => Ok(()),
@@ -59,18 +90,26 @@ pub fn describe(plan: &Plan, entry: &Entry) -> Option<FaultDescription> {
     let node = fault.node();
     let replica =
         if plan.protection.server(plan) == Some(node) { "any replica".to_owned() } else { node.to_string() };
+    let server = ExternalProgram::describe_server(fault.server_index());
+    // The only server goes without saying.
+    let mention = |preposition: &str| {
+        ExternalProgram::server_name(fault.server_index())
+            .map(|name| format!(" {preposition} {name}"))
+            .unwrap_or_default()
+    };
     Some(match fault {
         GateFault::Outage { .. } => {
-            FaultDescription::lasting("outage", node, format!("the server is out of reach of {replica}"))
+            FaultDescription::lasting("outage", node, format!("{server} is out of reach of {replica}"))
         }
         GateFault::LostReply { skip, .. } => {
-            let description = format!("the {} reply to {replica} is lost", nth(u64::from(skip) + 1));
+            let description =
+                format!("the {} reply{} to {replica} is lost", nth(u64::from(skip) + 1), mention("of"));
             FaultDescription::lasting("lost-reply", node, description)
         }
         GateFault::SlowCalls { delay_us, .. } => FaultDescription::lasting(
             "slow-calls",
             node,
-            format!("the calls of {replica} are delayed by {}", time(delay_us)),
+            format!("the calls of {replica}{} are delayed by {}", mention("to"), time(delay_us)),
         ),
     })
 }
@@ -90,7 +129,9 @@ pub fn begin(world: &mut World, index: usize) {
         gate.faults.insert(index, fault);
         if let GateFault::Outage { .. } = fault {
             let server = gate.server;
-            gate.break_connections(|connection| fault.affects(connection.replica, server));
+            gate.break_connections(|connection| {
+                fault.affects(connection.replica, connection.server_index, server)
+            });
         }
     });
 }
@@ -109,18 +150,20 @@ pub fn update_stall(world: &World) {
     with_gate(world, |gate| {
         let previous = std::mem::replace(&mut gate.stall, stall);
         // An outage breaks the connections at once. Silence does so at its end, because they have lost bytes.
-        if let (None, Some((replica, StallManner::Outage))) | (Some((replica, StallManner::Silence)), None) =
-            (previous, stall)
+        if let (None, Some(stall @ CurrentStall { manner: StallManner::Outage, .. }))
+        | (Some(stall @ CurrentStall { manner: StallManner::Silence, .. }), None) = (previous, stall)
         {
-            gate.break_connections(|connection| connection.replica == replica);
+            gate.break_connections(|connection| {
+                connection.replica == stall.replica && connection.server_index == stall.server_index
+            });
         }
     });
 }
 
 /// Counts a reply to a replica, and returns whether it is lost. A lost-reply fault ends as soon as it has
 /// lost one reply.
-pub(super) fn loses_reply(world: &mut World, replica: NodeId) -> bool {
-    let Some(index) = with_gate(world, |gate| gate.count_reply(replica)) else { return false };
+pub(super) fn loses_reply(world: &mut World, connection: ConnectionId) -> bool {
+    let Some(index) = with_gate(world, |gate| gate.count_reply(connection)) else { return false };
     // The fault has now had an effect, so it belongs in the outcome.
     world.set_fault_without_effect(world.plan.faults[index].id, false);
     world.end_fault(index);
@@ -128,30 +171,35 @@ pub(super) fn loses_reply(world: &mut World, replica: NodeId) -> bool {
 }
 
 impl Gate {
-    fn faults_affecting(&self, replica: NodeId) -> impl Iterator<Item = GateFault> {
-        self.faults.values().copied().filter(move |fault| fault.affects(replica, self.server))
+    fn faults_affecting(&self, replica: NodeId, server_index: usize) -> impl Iterator<Item = GateFault> {
+        self.faults.values().copied().filter(move |fault| fault.affects(replica, server_index, self.server))
     }
 
-    pub(super) fn stall_of(&self, replica: NodeId) -> Option<StallManner> {
-        self.stall.filter(|(node, _)| *node == replica).map(|(_, manner)| manner)
+    pub(super) fn stall_of(&self, replica: NodeId, server_index: usize) -> Option<StallManner> {
+        self.stall
+            .filter(|stall| stall.replica == replica && stall.server_index == server_index)
+            .map(|stall| stall.manner)
     }
 
-    pub(super) fn is_reachable(&self, replica: NodeId) -> bool {
+    pub(super) fn is_reachable(&self, replica: NodeId, server_index: usize) -> bool {
         self.is_server_ready
-            && self.stall_of(replica) != Some(StallManner::Outage)
-            && !self.faults_affecting(replica).any(|fault| matches!(fault, GateFault::Outage { .. }))
+            && self.stall_of(replica, server_index) != Some(StallManner::Outage)
+            && !self
+                .faults_affecting(replica, server_index)
+                .any(|fault| matches!(fault, GateFault::Outage { .. }))
     }
 
     /// The extra latency of a replica's calls: the longest delay of its active faults.
-    pub(super) fn delay_ns(&self, replica: NodeId) -> u64 {
+    pub(super) fn delay_ns(&self, replica: NodeId, server_index: usize) -> u64 {
         let delay_us = |fault| if let GateFault::SlowCalls { delay_us, .. } = fault { delay_us } else { 0 };
-        self.faults_affecting(replica).map(delay_us).max().unwrap_or(0) * 1_000
+        self.faults_affecting(replica, server_index).map(delay_us).max().unwrap_or(0) * 1_000
     }
 
     /// Counts a reply against the `skip` of each lost-reply fault. Returns the index of the first fault that
     /// has none left, which loses this reply.
-    fn count_reply(&mut self, replica: NodeId) -> Option<usize> {
-        for (index, fault) in self.faults.iter_mut().filter(|(_, fault)| fault.affects(replica, self.server))
+    fn count_reply(&mut self, ConnectionId { replica, server_index, .. }: ConnectionId) -> Option<usize> {
+        for (index, fault) in
+            self.faults.iter_mut().filter(|(_, fault)| fault.affects(replica, server_index, self.server))
         {
             match fault {
                 GateFault::LostReply { skip: 0, .. } => return Some(*index),

@@ -4,7 +4,7 @@
 //! the server.
 
 use super::faults::GateFault;
-use crate::external::command::settings::{can_be_positive, sample};
+use crate::external::command::settings::{can_be_positive, sample, server_count};
 use crate::plan::keys::program::{EXEC, GUARANTEE, LOAD, SERVER, ServerKeys};
 use crate::plan::{Action, Dice, Draft, Draw, Entry, FaultKind, Key, When};
 use crate::program::attacks::{Attack, ReplaySelection};
@@ -129,8 +129,15 @@ pub fn add_drills(draft: &mut Draft) {
     }
     // Any two consecutive seeds try both manners.
     let manner = if draft.seed.is_multiple_of(2) { StallManner::Silence } else { StallManner::Outage };
+    // Each pair of seeds stalls the next server.
+    let server_index = (draft.seed / 2 % server_count() as u64) as usize;
     let target = if has_group_scope(draft) { from } else { to };
-    add_action(draft, at_us, from, &Attack::Stall { to, target, manner, limit_us: stall_ms * 1_000 });
+    add_action(
+        draft,
+        at_us,
+        from,
+        &Attack::Stall { to, target, manner, limit_us: stall_ms * 1_000, server_index },
+    );
     add_probe(draft, at_us + 1, (from, to));
     draft.end_us = draft.end_us.max(at_us + 2);
 }
@@ -140,23 +147,31 @@ pub fn add_drills(draft: &mut Draft) {
 fn add_outage(draft: &mut Draft, target: Target, server: NodeId, dice: &mut Dice) {
     // An outage of the server's node affects every replica.
     let node = if dice.per_mille(TOTAL_OUTAGES_PER_MILLE) { server } else { target.to };
-    let from_us = add_lasting_fault(draft, target, GateFault::Outage { node }, dice);
+    let fault = GateFault::Outage { node, server_index: pick_server(dice) };
+    let from_us = add_lasting_fault(draft, target, fault, dice);
     add_action(draft, from_us + 1, target.to, &Attack::ReplayAccepted(REPLAYED_IN_OUTAGE));
     add_race(draft, target, 0, dice);
 }
 
 /// Loses one of the first replies that the target's receiver gets after the target is sent.
 fn add_lost_reply(draft: &mut Draft, target: Target, dice: &mut Dice) {
-    let fault = GateFault::LostReply { node: target.to, skip: dice.below(REPLIES_AHEAD) as u32 };
+    let skip = dice.below(REPLIES_AHEAD) as u32;
+    let fault = GateFault::LostReply { node: target.to, skip, server_index: pick_server(dice) };
     let until_us = Some(draft.chaos_us);
     draft.fault(When::Time { us: target.sent_us }, until_us, FaultKind::Own(Entry::of(&fault)));
 }
 
 /// Delays the calls of the target's receiver, and lets a second replica race against it.
 fn add_slow_calls(draft: &mut Draft, target: Target, dice: &mut Dice) {
-    let fault = GateFault::SlowCalls { node: target.to, delay_us: draft.roll(&SERVER.delay_us, dice) };
+    let delay_us = draft.roll(&SERVER.delay_us, dice);
+    let fault = GateFault::SlowCalls { node: target.to, delay_us, server_index: pick_server(dice) };
     add_lasting_fault(draft, target, fault, dice);
     add_race(draft, target, 0, dice);
+}
+
+/// Picks the index of a server. With only one, it samples nothing, which would change the later choices.
+fn pick_server(dice: &mut Dice) -> usize {
+    if server_count() > 1 { dice.below(server_count() as u64) as usize } else { 0 }
 }
 
 /// Whether the guarantee is that the replicas as a group act on a message at most once.

@@ -8,6 +8,9 @@
 //! learns of that only when it uses one. Groundhog can therefore tell which packet's decision met the fault,
 //! and allow the replica to refuse that packet.
 //!
+//! Several servers share that node and its turns. Each connection leads to one of them, identified by its index
+//! among the `--server` options, and faults other than crashes affect one at a time.
+//!
 //! This file holds the simulated part: the calls and replies in flight. [`replica`] and [`server`] connect it
 //! to the real sockets at either end. A [`Mailbox`] holds the items for one end until they are due.
 
@@ -20,9 +23,10 @@ pub(super) mod server;
 mod wording;
 
 use crate::external::boot::with_world;
+use crate::external::command::settings::server_count;
 use crate::plan::{Dice, Plan};
 use crate::program::Peer;
-use crate::program::drills::StallManner;
+use crate::program::drills::CurrentStall;
 use crate::program::plan_fields::PlanFields;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{MessageId, NodeId, SimTime};
@@ -46,6 +50,7 @@ thread_local! {
 pub(super) struct ConnectionId {
     replica: NodeId,
     number: u64,
+    server_index: usize,
 }
 
 /// What a replica has done on a connection. Without bytes, it has only opened or ended it.
@@ -77,12 +82,20 @@ pub(super) enum ToReplica {
     Broken(ConnectionId),
 }
 
-/// The path between one replica and the server. Each direction keeps its order.
+impl ToReplica {
+    const fn connection(&self) -> ConnectionId {
+        match self {
+            Self::Reply { connection, .. } | Self::Broken(connection) => *connection,
+        }
+    }
+}
+
+/// The paths between one replica and the servers. Each direction of a path keeps its order.
 struct Route {
     latencies: Dice,
-    /// When the latest call and the latest reply arrive. Later ones must not overtake them.
-    last_call_due: SimTime,
-    last_reply_due: SimTime,
+    /// For each server, when the latest call and the latest reply arrive. Later ones must not overtake them.
+    last_call_due: Vec<SimTime>,
+    last_reply_due: Vec<SimTime>,
     replies: Mailbox<ToReplica>,
     /// The calls that the server has not finished.
     calls_in_flight: u64,
@@ -112,8 +125,7 @@ pub(super) struct Gate {
     connection_count: u64,
     /// The active faults, by their index in the plan.
     faults: SortedMap<usize, GateFault>,
-    /// The replica that is cut off from the server until it answers, and how.
-    stall: Option<(NodeId, StallManner)>,
+    stall: Option<CurrentStall>,
 }
 
 /// Calls `action` with the gate, which is created on first use. The run must have a server.
@@ -140,8 +152,8 @@ impl Gate {
         let fields = PlanFields::of(plan);
         let route = |index: usize| Route {
             latencies: Dice::new(plan.seed, "call-latency", index as u64),
-            last_call_due: SimTime(0),
-            last_reply_due: SimTime(0),
+            last_call_due: vec![SimTime(0); server_count()],
+            last_reply_due: vec![SimTime(0); server_count()],
             replies: Mailbox::default(),
             calls_in_flight: 0,
             messages: Vec::new(),
@@ -179,40 +191,42 @@ impl Gate {
         self.now.plus_ns(latency_ns.max(1))
     }
 
-    fn open_connection(&mut self, replica: NodeId) -> ConnectionId {
+    fn open_connection(&mut self, replica: NodeId, server_index: usize) -> ConnectionId {
         self.connection_count += 1;
-        let connection = ConnectionId { replica, number: self.connection_count };
+        let connection = ConnectionId { replica, number: self.connection_count, server_index };
         self.intact.insert(connection);
         connection
     }
 
     /// Sends a call to the server, unless its connection is broken or silent.
     fn send_call(&mut self, call: Call) {
-        let replica = call.connection.replica;
-        if !self.intact.contains(&call.connection) || self.stall_of(replica).is_some() {
+        let ConnectionId { replica, server_index, .. } = call.connection;
+        if !self.intact.contains(&call.connection) || self.stall_of(replica, server_index).is_some() {
             return;
         }
-        let arrival = self.sample_arrival(replica).plus_ns(self.delay_ns(replica));
+        let arrival = self.sample_arrival(replica).plus_ns(self.delay_ns(replica, server_index));
         let route = self.route(replica);
         route.calls_in_flight += 1;
-        route.last_call_due = route.last_call_due.max(arrival);
-        let due = route.last_call_due;
+        let due = route.last_call_due[server_index].max(arrival);
+        route.last_call_due[server_index] = due;
         self.calls.post(due, ToServer::Call(call));
     }
 
     /// Sends a reply or the news of a broken connection to a replica.
-    fn send_to_replica(&mut self, replica: NodeId, item: ToReplica) {
+    fn send_to_replica(&mut self, item: ToReplica) {
+        let ConnectionId { replica, server_index, .. } = item.connection();
         let arrival = self.sample_arrival(replica);
         let route = self.route(replica);
-        route.last_reply_due = route.last_reply_due.max(arrival);
-        route.replies.post(route.last_reply_due, item);
+        let due = route.last_reply_due[server_index].max(arrival);
+        route.last_reply_due[server_index] = due;
+        route.replies.post(due, item);
     }
 
     /// Delays the next reply to a replica, so that another one can decide a copy of its packet meanwhile.
-    fn hold_next_reply(&mut self, replica: NodeId) {
+    fn hold_next_reply(&mut self, ConnectionId { replica, server_index, .. }: ConnectionId) {
         let due = self.now.plus_ns(self.max_latency_us * 1_000 * HELD_LATENCIES);
-        let route = self.route(replica);
-        route.last_reply_due = route.last_reply_due.max(due);
+        let last_reply_due = &mut self.route(replica).last_reply_due[server_index];
+        *last_reply_due = due.max(*last_reply_due);
     }
 
     /// Whether the simulation still has a call or a reply of this replica to carry.
@@ -235,7 +249,7 @@ impl Gate {
         for connection in affected {
             self.intact.remove(&connection);
             self.calls.post(self.now, ToServer::Broken(connection));
-            self.send_to_replica(connection.replica, ToReplica::Broken(connection));
+            self.send_to_replica(ToReplica::Broken(connection));
         }
     }
 

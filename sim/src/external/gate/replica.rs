@@ -6,13 +6,14 @@
 
 use super::connections::{Activity, Connections};
 use super::wording::{describe_call, describe_reply};
-use super::{Call, ToReplica, ToServer, mailbox, with_peer_gate};
+use super::{Call, ConnectionId, ToReplica, ToServer, mailbox, with_peer_gate};
 use crate::external::boot::Boot;
 use crate::external::boot::event::Step;
 use crate::external::system::port::Port;
-use crate::program::drills::StallManner;
+use crate::program::drills::CurrentStall;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};
+use crate::sorted::SortedSet;
 use crate::units::{Life, MessageId};
 use std::time::Duration;
 
@@ -62,23 +63,22 @@ pub struct Replica {
 
 impl Replica {
     /// At the first boot, waits until the server is ready, as a deployment would. A restart does not wait.
-    pub async fn new(peer: Peer, port: Port) -> Self {
+    pub async fn new(peer: Peer, ports: Vec<Port>) -> Self {
         let mut interval = FIRST_POLL;
         let is_first_boot = peer.life() == Life(0);
         while is_first_boot && !with_peer_gate(&peer, |gate| gate.is_server_ready) {
             peer.host().sleep(interval).await;
             interval = LONGEST_POLL.min(interval * 2);
         }
-        let connections = Connections::new(port);
+        let connections = Connections::new(ports);
         Self { peer, connections, messages: Vec::new(), has_met_fault: false, has_met_stall: false }
     }
 
-    /// Listens on `{port}` only if the server is reachable, and writes the bytes of earlier replies that the
+    /// Listens only for the servers that are reachable, and writes the bytes of earlier replies that the
     /// sockets could not take yet.
     pub fn prepare_turn(&mut self) -> Result<(), String> {
-        let is_reachable = with_peer_gate(&self.peer, |gate| gate.is_reachable(self.peer.id()));
         self.connections.flush();
-        self.connections.set_listening(is_reachable)
+        self.connections.update_listeners(&self.peer)
     }
 
     /// Records which packets the replica is deciding, and whether its calls skip their latency.
@@ -105,7 +105,7 @@ impl Replica {
         with_peer_gate(&self.peer, |gate| {
             if gate.has_traffic(replica) {
                 Expectation::Traffic
-            } else if gate.stall_of(replica).is_some() {
+            } else if gate.stall.is_some_and(|stall| stall.replica == replica) {
                 Expectation::StallEnd
             } else if self.unanswered_call().is_some() {
                 Expectation::Reply { needs_real_time: gate.server_needs_real_time }
@@ -125,8 +125,8 @@ impl Replica {
     }
 
     pub fn close_broken_connections(&mut self, boot: &mut Boot) {
-        self.connections.close_broken();
-        self.report_fault(boot, Step::Disconnected);
+        let closed = self.connections.close_broken();
+        self.report_disconnected(boot, &closed);
     }
 
     /// Passes a reply or a broken connection on to the replica's real socket. Returns whether the replica can
@@ -137,7 +137,12 @@ impl Replica {
                 let is_open = self.connections.is_open(connection);
                 if is_open && !bytes.is_empty() {
                     let from = with_peer_gate(&self.peer, |gate| gate.server);
-                    boot.report(Step::Replied { from, text: describe_reply(&bytes) });
+                    let server_index = connection.server_index;
+                    boot.report(Step::Replied {
+                        from,
+                        server_index,
+                        text: describe_reply(server_index, &bytes),
+                    });
                 }
                 self.connections.write_reply(connection, &bytes, is_last)
             }
@@ -145,7 +150,7 @@ impl Replica {
                 // A replica notices the break at once only if it waits for a reply on that connection.
                 let was_awaiting_reply = self.connections.mark_broken(connection);
                 if was_awaiting_reply {
-                    self.report_fault(boot, Step::Disconnected);
+                    self.report_disconnected(boot, &[connection]);
                 }
                 was_awaiting_reply
             }
@@ -154,50 +159,61 @@ impl Replica {
 
     /// Reads the calls of the turn that has just ended, and reports the faults that the replica met in it.
     pub fn read_calls(&mut self, boot: &mut Boot, turn: TurnFacts) -> Result<Calls, String> {
-        let was_waiting = turn.was_started_by_timer && self.unanswered_call().is_some();
+        let waiting = self.connections.waiting();
         let connection_attempts = boot.with_process(|process| Ok(process.take_connection_attempts()))?;
-        if connection_attempts > 0 && !self.connections.is_listening() {
-            self.report_fault(boot, Step::ConnectionRefused);
+        // The order of the port numbers differs between runs.
+        let refusing: SortedSet<usize> =
+            connection_attempts.iter().filter_map(|port| self.connections.refusing_server(*port)).collect();
+        for &server_index in refusing.iter() {
+            self.report_fault(boot, server_index, Step::ConnectionRefused { server_index });
         }
         self.connections.accept_waiting(&self.peer)?;
-        let Activity { calls, used_broken_connection, abandoned_call } =
-            self.connections.read_calls(&self.messages);
-        if was_waiting && (abandoned_call || turn.has_answered) {
-            self.report_fault(boot, Step::GaveUp);
+        let Activity { calls, used_broken, abandoned } = self.connections.read_calls(&self.messages);
+        if turn.was_started_by_timer {
+            for server_index in servers_of(if turn.has_answered { &waiting } else { &abandoned }) {
+                self.report_fault(boot, server_index, Step::GaveUp { server_index });
+            }
         }
-        if used_broken_connection {
-            self.report_fault(boot, Step::Disconnected);
-        }
-        if self.stall().is_some() {
-            for call in calls.iter().filter(|call| !call.bytes.is_empty()) {
-                self.report_fault(boot, Step::CallLost { text: describe_call(&call.bytes) });
+        self.report_disconnected(boot, &used_broken);
+        if let Some(CurrentStall { server_index, .. }) = self.stall() {
+            let is_lost =
+                |call: &&Call| call.connection.server_index == server_index && !call.bytes.is_empty();
+            for call in calls.iter().filter(is_lost) {
+                let text = describe_call(server_index, &call.bytes);
+                self.report_fault(boot, server_index, Step::CallLost { server_index, text });
             }
         }
         // Only an answer shows that the request has given up. A pool's other connections time out too.
         if turn.has_answered
             && self.has_met_stall
-            && let Some(manner) = self.stall()
+            && let Some(stall) = self.stall()
         {
-            self.peer.observe(&TopicReport::Tried(manner.topic()));
+            self.peer.observe(&TopicReport::Tried(stall.manner.topic()));
         }
-        Ok(Calls { calls, has_woken_replica: used_broken_connection })
+        Ok(Calls { calls, has_woken_replica: !used_broken.is_empty() })
     }
 
     pub fn send(&self, Calls { calls, .. }: Calls) {
         with_peer_gate(&self.peer, |gate| calls.into_iter().for_each(|call| gate.send_call(call)));
     }
 
-    fn stall(&self) -> Option<StallManner> {
-        with_peer_gate(&self.peer, |gate| gate.stall_of(self.peer.id()))
+    fn stall(&self) -> Option<CurrentStall> {
+        with_peer_gate(&self.peer, |gate| gate.stall).filter(|stall| stall.replica == self.peer.id())
     }
 
-    fn report_fault(&mut self, boot: &mut Boot, step: Step) {
+    fn report_disconnected(&mut self, boot: &mut Boot, connections: &[ConnectionId]) {
+        for server_index in servers_of(connections) {
+            self.report_fault(boot, server_index, Step::Disconnected { server_index });
+        }
+    }
+
+    fn report_fault(&mut self, boot: &mut Boot, server_index: usize, step: Step) {
         // A replica may retry hundreds of times in one stall, which would bury the rest of the timeline.
-        let is_stalled = self.stall().is_some();
-        if !(is_stalled && self.has_met_stall && matches!(step, Step::ConnectionRefused)) {
+        let is_stalled = self.stall().is_some_and(|stall| stall.server_index == server_index);
+        if !(is_stalled && self.has_met_stall && matches!(step, Step::ConnectionRefused { .. })) {
             boot.report(step);
         }
-        self.has_met_stall = is_stalled;
+        self.has_met_stall = is_stalled || (self.has_met_stall && self.stall().is_some());
         self.has_met_fault = true;
         boot.has_met_fault = true;
         self.peer.observe(&ServerAccess::MetFault);
@@ -205,6 +221,11 @@ impl Replica {
             self.peer.observe(&TopicReport::ServerUnavailable);
         }
     }
+}
+
+/// The indices of the servers that these connections lead to.
+fn servers_of(connections: &[ConnectionId]) -> SortedSet<usize> {
+    connections.iter().map(|connection| connection.server_index).collect()
 }
 
 /// Waits for the next delivery to this replica. It is cancel safe.

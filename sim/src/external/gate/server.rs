@@ -1,4 +1,4 @@
-//! One boot of the shared server.
+//! One boot of the shared server, or of several that run as one process tree.
 //!
 //! The gate opens a real connection to the server for each connection of a replica, and passes on one call at
 //! a time. The server then runs for one turn.
@@ -12,10 +12,12 @@ use crate::external::boot::event::Step;
 use crate::external::boot::{Boot, Stop, with_world};
 use crate::external::command::ExternalProgram;
 use crate::external::command::Role;
+use crate::external::command::servers::parse_exit;
+use crate::external::command::settings::server_count;
 use crate::external::files::trace::Batch;
 use crate::external::process::pace;
 use crate::external::process::{Process, Turn, TurnEnd};
-use crate::external::system::port::{Port, Ports};
+use crate::external::system::port::{self, Port, Ports};
 use crate::external::system::socket::{Received, Socket};
 use crate::program::attacks::races;
 use crate::program::tested_topics::TopicReport;
@@ -62,9 +64,13 @@ pub async fn run(peer: Peer) {
 impl Server {
     /// Starts the server, waits until it listens, and then handles the gate's input forever.
     async fn serve(&mut self) -> Result<Infallible, Stop> {
-        let port = Port::reserve()?;
-        self.boot.start(Ports { port: Some(port.number), listen: None })?;
-        self.wait_until_ready().await?;
+        let reservations = (0..server_count()).map(|_| Port::reserve()).collect::<Result<Vec<_>, _>>()?;
+        let ports: Vec<u16> = reservations.iter().map(|port| port.number).collect();
+        self.boot.start(Ports { servers: ports.clone(), listen: None })?;
+        for (index, port) in ports.iter().enumerate() {
+            self.wait_until_listening(index, *port).await?;
+        }
+        self.become_ready()?;
         let mut called_at = self.boot.elapsed();
         loop {
             let shortest_jump = pace::shortest_idle_jump(self.boot.elapsed() - called_at);
@@ -73,8 +79,8 @@ impl Server {
             match input.unwrap_or(ToServer::Tick) {
                 ToServer::Call(call) => {
                     called_at = self.boot.elapsed();
-                    let replica = call.connection.replica;
-                    self.execute_call(call, port.number).await?;
+                    let ConnectionId { replica, server_index, .. } = call.connection;
+                    self.execute_call(call, ports[server_index]).await?;
                     // A replica waits while its calls are in flight, and this one may have had no reply.
                     with_peer_gate(&self.boot.peer, |gate| gate.route(replica).calls_in_flight -= 1);
                 }
@@ -90,26 +96,43 @@ impl Server {
         }
     }
 
-    /// Waits until the process listens on its port and is idle, and then lets the replicas connect.
-    async fn wait_until_ready(&mut self) -> Result<(), Stop> {
-        let turn = self.boot.with_process(Process::wait_until_listening)?;
+    /// Waits until the server at this index listens on its port and is idle. Each server starts only after
+    /// that of the previous one, because real time would otherwise order their file operations.
+    async fn wait_until_listening(&mut self, index: usize, port: u16) -> Result<(), Stop> {
+        let turn = self.boot.with_process(|process| {
+            if index > 0 {
+                // Two servers may exit in one turn.
+                process.allow_concurrent_answers();
+                process.restart_timeout();
+                // An empty line makes the launcher continue.
+                process.send(&[String::new()])?;
+            }
+            process.wait_until_listening(port)
+        })?;
         if let TurnEnd::TimedOut = turn.end {
             let timeout = self.boot.with_process(|process| Ok(process.timeout))?;
+            let server = ExternalProgram::server_name(index).unwrap_or_else(|| "it".to_owned());
             return Err(Stop::Aborted(format!(
-                "nothing listened on {{port}} and became idle within {timeout:?}; pass {{port}} to it as its TCP port, or \
+                "nothing listened on {{port}} and became idle within {timeout:?}; pass {{port}} to {server} as its TCP port, or \
                  raise --answer-timeout{}",
                 ExternalProgram::clock_advice()
             )));
         }
-        self.finish_turn(turn).await?;
+        self.finish_turn(turn).await
+    }
+
+    /// Lets the replicas connect.
+    fn become_ready(&mut self) -> Result<(), String> {
         self.boot.report(Step::Listening);
+        if server_count() > 1 {
+            self.boot.peer.observe(&TopicReport::Unavailable(Topic::SeparateCrashes));
+        }
         let needs_real_time = self.boot.with_process(Process::needs_real_time)?;
         with_peer_gate(&self.boot.peer, |gate| {
             gate.is_server_ready = true;
             gate.server_needs_real_time = needs_real_time;
         });
-        self.boot.become_ready()?;
-        Ok(())
+        self.boot.become_ready()
     }
 
     /// Passes a call to the server, which listens on `port`, unless its connection has broken meanwhile.
@@ -125,7 +148,7 @@ impl Server {
             self.boot.report(Step::Called {
                 from,
                 connection: connection.number,
-                text: describe_call(&bytes),
+                text: describe_call(connection.server_index, &bytes),
                 is_tls_handshake: bytes.starts_with(&TLS_HANDSHAKE),
             });
             for message in messages {
@@ -133,7 +156,12 @@ impl Server {
             }
         }
         if !self.upstreams.contains_key(&connection) {
-            let refused = |error| format!("127.0.0.1:{{port}} does not accept connections: {error}");
+            let refused = |error| {
+                format!(
+                    "127.0.0.1:{} does not accept connections: {error}",
+                    port::placeholder(connection.server_index)
+                )
+            };
             self.upstreams.insert(connection, connect(port).map_err(refused)?);
             // Let the server accept the connection first. Otherwise real time would decide whether the bytes
             // arrive before or after that.
@@ -190,7 +218,7 @@ impl Server {
 
     /// Applies the file operations of a turn, and sends each reply after the operations that preceded it.
     async fn finish_turn(&mut self, turn: Turn) -> Result<(), Stop> {
-        let Turn { mut batch, end, .. } = turn;
+        let Turn { mut batch, lines, end } = turn;
         let replies = self.receive_replies(&batch);
         let mut applied_count = 0;
         for PendingReply { position, connection, bytes, is_last } in replies {
@@ -206,6 +234,9 @@ impl Server {
         // Forget the connections that both sides have closed.
         for (connection, _) in self.upstreams.remove_matching(|_, upstream| upstream.socket.is_finished()) {
             with_peer_gate(&self.boot.peer, |gate| gate.intact.remove(&connection));
+        }
+        if let Some((index, status)) = lines.iter().find_map(|line| parse_exit(&line.bytes)) {
+            return Err(Stop::ServerExited(index, status));
         }
         if let TurnEnd::Exited(status) = end { Err(Stop::Exited(status)) } else { Ok(()) }
     }
@@ -231,8 +262,8 @@ impl Server {
             return;
         }
         let to = connection.replica;
-        if !bytes.is_empty() && with_world(peer, |world| faults::loses_reply(world, to)) {
-            self.boot.report(Step::ReplyLost { to, text: describe_reply(&bytes) });
+        if !bytes.is_empty() && with_world(peer, |world| faults::loses_reply(world, connection)) {
+            self.boot.report(Step::ReplyLost { to, text: describe_reply(connection.server_index, &bytes) });
             peer.observe(&TopicReport::Tried(Topic::LostReplies));
             return with_peer_gate(peer, |gate| gate.break_connections(|other| other == connection));
         }
@@ -241,9 +272,9 @@ impl Server {
             !bytes.is_empty() && with_world(peer, |world| races::copy_after_call(world, to, &messages));
         with_peer_gate(peer, |gate| {
             if starts_race {
-                gate.hold_next_reply(to);
+                gate.hold_next_reply(connection);
             }
-            gate.send_to_replica(to, ToReplica::Reply { connection, bytes, is_last })
+            gate.send_to_replica(ToReplica::Reply { connection, bytes, is_last })
         });
     }
 }

@@ -4,21 +4,26 @@
 //! printable bytes. No verdict depends on the result.
 
 use crate::external::boot::event::printable;
+use crate::external::command::ExternalProgram;
 
-pub(super) fn describe_call(bytes: &[u8]) -> String {
-    describe(bytes, postgres_call)
+pub(super) fn describe_call(server_index: usize, bytes: &[u8]) -> String {
+    describe(server_index, bytes, postgres_call)
 }
 
-pub(super) fn describe_reply(bytes: &[u8]) -> String {
-    describe(bytes, postgres_reply)
+pub(super) fn describe_reply(server_index: usize, bytes: &[u8]) -> String {
+    describe(server_index, bytes, postgres_reply)
 }
 
 /// Returns the text of a PostgreSQL message with this tag and body, if it is worth showing.
 type PostgresText = fn(u8, &[u8]) -> Option<Vec<u8>>;
 
-fn describe(bytes: &[u8], postgres_text: PostgresText) -> String {
+fn describe(server_index: usize, bytes: &[u8], postgres_text: PostgresText) -> String {
     let words = redis_words(bytes).or_else(|| postgres_words(bytes, postgres_text));
-    printable(words.as_deref().unwrap_or(bytes))
+    let text = printable(words.as_deref().unwrap_or(bytes));
+    match ExternalProgram::server_name(server_index) {
+        Some(name) => format!("{name}: {text}"),
+        None => text,
+    }
 }
 
 /// Flattens values in the Redis protocol, RESP. A semicolon separates pipelined commands or replies.
@@ -115,10 +120,10 @@ mod tests {
     #[test]
     fn redis_is_shown_as_words() {
         let pipeline = b"*3\r\n$3\r\nSET\r\n$3\r\n1-7\r\n$0\r\n\r\n*1\r\n$4\r\nEXEC\r\n";
-        assert_eq!(describe_call(pipeline), "SET 1-7 \"\"; EXEC");
-        assert_eq!(describe_call(b"*2\r\n$3\r\nSET\r\n$900\r\nabc"), "SET abc");
+        assert_eq!(describe_call(0, pipeline), "SET 1-7 \"\"; EXEC");
+        assert_eq!(describe_call(0, b"*2\r\n$3\r\nSET\r\n$900\r\nabc"), "SET abc");
         assert_eq!(
-            describe_reply(b"+OK\r\n$-1\r\n*2\r\n:1\r\n_\r\n-ERR no\r\n"),
+            describe_reply(0, b"+OK\r\n$-1\r\n*2\r\n:1\r\n_\r\n-ERR no\r\n"),
             "OK; (nil); 1 (nil); ERR no"
         );
     }
@@ -131,16 +136,16 @@ mod tests {
             messages.iter().flat_map(frame).collect()
         };
         let bind = b"B\0s\0\0\x01\0\0\0\x02\0\0\0\x031-7\xff\xff\xff\xff\0\0";
-        assert_eq!(describe_call(&framed(&[b"Ps\0SELECT $1\0\0\0", bind, b"S"])), "SELECT $1 (1-7, NULL)");
-        assert_eq!(describe_call(&framed(&[b"QCOMMIT\0"])), "COMMIT");
+        assert_eq!(describe_call(0, &framed(&[b"Ps\0SELECT $1\0\0\0", bind, b"S"])), "SELECT $1 (1-7, NULL)");
+        assert_eq!(describe_call(0, &framed(&[b"QCOMMIT\0"])), "COMMIT");
         let row = b"D\0\x01\0\0\0\x02\0\x07";
-        assert_eq!(describe_reply(&framed(&[row, b"CSELECT 1\0", b"ZI"])), "(0x0007) SELECT 1");
-        assert_eq!(describe_reply(&framed(&[b"ESERROR\0Mduplicate key\0\0"])), "ERROR: duplicate key");
+        assert_eq!(describe_reply(0, &framed(&[row, b"CSELECT 1\0", b"ZI"])), "(0x0007) SELECT 1");
+        assert_eq!(describe_reply(0, &framed(&[b"ESERROR\0Mduplicate key\0\0"])), "ERROR: duplicate key");
     }
 
     #[test]
     fn other_bytes_are_shown_if_they_are_printable() {
-        assert_eq!(describe_call(b"SET 1-7 1 NX\r\n"), "SET 1-7 1 NX");
-        assert_eq!(describe_reply(b"$x\r\nQ\0\0\0\0"), "$x Q");
+        assert_eq!(describe_call(0, b"SET 1-7 1 NX\r\n"), "SET 1-7 1 NX");
+        assert_eq!(describe_reply(0, b"$x\r\nQ\0\0\0\0"), "$x Q");
     }
 }

@@ -13,11 +13,11 @@ mod waiting;
 use crate::external::boot::{Boot, Stop, with_world};
 use crate::external::command::ExternalProgram;
 use crate::external::command::Role;
-use crate::external::command::settings::is_traced;
+use crate::external::command::settings::{is_traced, server_count};
 use crate::external::gate::replica::Replica;
 use crate::external::protocol::wire;
 use crate::external::protocol::{NumberBits, Opened};
-use crate::external::system::port::{self, Port, Ports};
+use crate::external::system::port::{Port, Ports};
 use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Abilities, Peer};
@@ -76,7 +76,7 @@ pub async fn run(peer: Peer, has_server: bool) {
 impl ProgramNode {
     /// Starts the program and handles its work until it stops.
     async fn serve(&mut self, has_server: bool) -> Result<Infallible, Stop> {
-        let _own_port = self.start(has_server).await?;
+        let _own_ports = self.start(has_server).await?;
         self.ask_to_open()?;
         self.take_turn().await?;
         loop {
@@ -88,15 +88,16 @@ impl ProgramNode {
 
     /// Starts the process. With a server, `{port}` leads to the gate. Otherwise it is for the program's own
     /// use, and its reservation is returned.
-    async fn start(&mut self, has_server: bool) -> Result<Option<Port>, String> {
-        let mut own_port = reserve_port_if_used()?;
-        let port = own_port.as_ref().map(|port| port.number);
-        if has_server && let Some(gate_port) = own_port.take() {
-            self.replica.insert(Replica::new(self.peer.clone(), gate_port).await).prepare_turn()?;
+    async fn start(&mut self, has_server: bool) -> Result<Vec<Port>, String> {
+        let mut own_ports = reserve_ports()?;
+        let servers = own_ports.iter().map(|port| port.number).collect();
+        if has_server {
+            let gate_ports = std::mem::take(&mut own_ports);
+            self.replica.insert(Replica::new(self.peer.clone(), gate_ports).await).prepare_turn()?;
         }
         self.service = ExternalProgram::http().map(Service::new).transpose()?;
-        self.boot.start(Ports { port, listen: self.service.as_ref().map(Service::port) })?;
-        Ok(own_port)
+        self.boot.start(Ports { servers, listen: self.service.as_ref().map(Service::port) })?;
+        Ok(own_ports)
     }
 
     /// Enables the attacks that the program has declared, reports which ones cannot be tried, and lets the
@@ -151,12 +152,10 @@ impl ProgramNode {
     }
 }
 
-/// Reserves a port if the program's command line contains `{port}`.
-fn reserve_port_if_used() -> Result<Option<Port>, String> {
-    let command_line =
-        ExternalProgram::installed().and_then(|program| program.command_line(Role::Program).ok());
-    let is_used = command_line.is_some_and(|command_line| command_line.has_placeholder(port::PLACEHOLDER));
-    is_used.then(Port::reserve).transpose()
+/// Reserves a port for each server, or one if there is none and the program's command contains `{port}`.
+fn reserve_ports() -> Result<Vec<Port>, String> {
+    let uses_port = ExternalProgram::installed().is_some_and(|program| program.uses_port(0));
+    (0..server_count().max(uses_port.into())).map(|_| Port::reserve()).collect()
 }
 
 /// Events and metrics need static names, so each distinct reason is leaked once.

@@ -25,7 +25,7 @@ pub struct Launch<'a> {
     pub program: &'a ExternalProgram,
     pub role: Role,
     pub home: &'a NodeDirectory,
-    pub ports: Ports,
+    pub ports: &'a Ports,
     /// The node's clocks at the start.
     pub now: ClockReading,
     /// The seed of a server's random bytes. With `None`, the process gets real random bytes from the kernel.
@@ -51,7 +51,7 @@ impl Launch<'_> {
         stdout: &PipeWriter,
     ) -> io::Result<PreparedCommand> {
         let Self { program, role, home, ports, now, random_seed } = *self;
-        let command_line = program.command_line(role).map_err(io::Error::other)?;
+        let words = program.words(role, ports).map_err(io::Error::other)?;
         self.create_directories(contents)?;
         let disk = home.join(DISK);
         let clock = program.has_simulated_clock().then(|| SharedClock::new(home, now)).transpose()?;
@@ -68,19 +68,19 @@ impl Launch<'_> {
 
         let (mut command, recorder) = if program.is_traced {
             let mut command = self.strace_command(environment, trace)?;
-            command.arg(&command_line.executable);
+            command.arg(&words[0]);
             let clock_file = clock.as_ref().map(|clock| clock.path.clone());
             let shared_files = clock_file.into_iter().chain(generator.map(|generator| generator.path));
             (command, Some(self.recorder(contents, stdout, shared_files)?))
         } else {
-            let mut command = Command::new(&command_line.executable);
+            let mut command = Command::new(&words[0]);
             command.envs(environment);
             if let Some(user) = program.user(role) {
                 user.apply_to(&mut command);
             }
             (command, None)
         };
-        command.args(command_line.arguments_with(ports));
+        command.args(&words[1..]);
         command.current_dir(&disk).env("PWD", &disk);
         for scratch_variable in ["TMPDIR", "XDG_RUNTIME_DIR"] {
             command.env(scratch_variable, home.join(SCRATCH));
@@ -126,7 +126,7 @@ impl Launch<'_> {
         // The recorder must recognise writes to standard output. The trace names that pipe as its link in
         // `/proc` does, such as `pipe:[7]`.
         let stdout_name = descriptor_path(stdout)?.read_link()?;
-        Ok(Recorder::new(self.home.join(DISK), contents.clone(), stdout_name, allowed, self.ports.port))
+        Ok(Recorder::new(self.home.join(DISK), contents.clone(), stdout_name, allowed, &self.ports.servers))
     }
 
     fn create_directories(&self, contents: &Directory) -> io::Result<()> {

@@ -19,6 +19,7 @@ use crate::external::preload::clock::{ClockReading, SharedClock};
 use crate::external::system::pipe::{Deadline, Pipe};
 use crate::external::system::threads::Threads;
 use crate::external::system::workspace::{self, ProcessGroup};
+use crate::sorted::SortedSet;
 use launch::{Launch, PreparedCommand};
 use output::ProcessOutput;
 use rustix::process::{Pid, Signal, kill_process};
@@ -113,6 +114,8 @@ impl Process {
             launch.prepare(contents, &trace_writer, &stdout_writer)?;
         let is_service = launch.role == Role::Program && ExternalProgram::http().is_some();
         let (stdout_writer, stderr_writer) = match launch.role {
+            // The launcher of several servers reports their exits on standard output.
+            Role::Server if launch.ports.servers.len() > 1 => (stdout_writer, stderr_writer),
             // A server's standard output is its log.
             Role::Server => (stderr_writer.try_clone()?, stderr_writer),
             // A service may report an act on either stream, and only standard output is in the trace.
@@ -216,14 +219,17 @@ impl Process {
         result
     }
 
-    /// Runs turns until it listens on `{port}`. Its clocks run ahead meanwhile.
-    pub fn wait_until_listening(&mut self) -> Result<Turn, String> {
+    /// Runs turns until it listens on `port` or prints a line. Its clocks run ahead meanwhile.
+    pub fn wait_until_listening(&mut self, port: u16) -> Result<Turn, String> {
         let mut waited = Duration::ZERO;
         let mut batch = Batch::default();
         loop {
             let turn = self.take_turn()?;
             batch.append(turn.batch);
-            if self.output.is_listening() || !matches!(turn.end, TurnEnd::Asleep) {
+            if self.output.is_listening(port)
+                || !turn.lines.is_empty()
+                || !matches!(turn.end, TurnEnd::Asleep)
+            {
                 return Ok(Turn { batch, ..turn });
             }
             let step = match self.time_until_timer()? {
@@ -296,8 +302,8 @@ impl Process {
         self.time_left -= length;
     }
 
-    /// The number of attempts to connect to `{port}` since the previous call.
-    pub fn take_connection_attempts(&mut self) -> u64 {
+    /// The ports of servers that it has tried to connect to since the previous call.
+    pub fn take_connection_attempts(&mut self) -> SortedSet<u16> {
         self.output.take_connection_attempts()
     }
 

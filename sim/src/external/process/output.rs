@@ -9,6 +9,7 @@ use crate::external::files::trace::{Batch, Recorder};
 use crate::external::protocol::{MAX_ANSWER_BYTES, excerpt, extra_output};
 use crate::external::system::pipe::{self, Deadline, Lines, Pipe};
 use crate::external::system::threads::Threads;
+use crate::sorted::SortedSet;
 use std::io::PipeWriter;
 use std::time::Duration;
 
@@ -86,14 +87,15 @@ impl ProcessOutput {
         Ok(batch)
     }
 
-    /// The number of attempts to connect to `{port}` since the previous call.
-    pub fn take_connection_attempts(&mut self) -> u64 {
-        self.recorder.as_mut().map_or(0, |recorder| std::mem::take(&mut recorder.sockets.connection_attempts))
+    /// The ports of servers that the program has tried to connect to since the previous call.
+    pub fn take_connection_attempts(&mut self) -> SortedSet<u16> {
+        let attempts = self.recorder.as_mut().map(|recorder| &mut recorder.sockets.connection_attempts);
+        attempts.map(std::mem::take).unwrap_or_default()
     }
 
-    /// Whether the trace shows that the program listens on `{port}`.
-    pub fn is_listening(&self) -> bool {
-        self.recorder.as_ref().is_some_and(|recorder| recorder.sockets.is_listening)
+    /// Whether the trace shows that the program listens on this port.
+    pub fn is_listening(&self, port: u16) -> bool {
+        self.recorder.as_ref().is_some_and(|recorder| recorder.sockets.listening.contains(&port))
     }
 
     /// Processes the next buffered line of the trace, or all buffered standard output if tracing is off.

@@ -10,7 +10,7 @@ mod restrictions;
 
 use crate::external::boot::sessions::{self, Session};
 use crate::external::boot::with_world;
-use crate::external::command::settings;
+use crate::external::command::{ExternalProgram, settings};
 use crate::external::diagnosis::invariants::{NoExit, NumberOnce};
 use crate::external::gate::{self, faults, generate, server};
 use crate::external::node;
@@ -180,6 +180,11 @@ impl Protection for Supervised {
             Ok(Attack::Retry { .. }) => "retries",
             Ok(Attack::Race { to, target, .. }) if to == target => "concurrent",
             Ok(Attack::NumberGaps { .. }) => "number_bits",
+            Ok(Attack::Stall { server_index, .. }) => {
+                let name = ExternalProgram::server_name(server_index);
+                return description
+                    + &name.map(|name| format!(" (the server is {name})")).unwrap_or_default();
+            }
             _ => return description,
         };
         format!("only if the program declares {declaration}: {description}")

@@ -11,6 +11,7 @@ use crate::plan::keys::properties::{ExecSupport, NO_CASE_FOLDING, NO_DISK_ERRORS
 use crate::plan::scenario::WAIT_US;
 use crate::plan::{Death, DiskFault, Fault, FaultKind, Plan, PlanError, Scenario, When, keys};
 use crate::program::Act;
+use crate::program::attacks::Attack;
 use crate::program::plan_fields::PlanFields;
 
 /// Each node needs two processes and five descriptors, in every parallel run.
@@ -50,6 +51,11 @@ pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
         format_args!("{server} must have no links, because it exchanges no packets"),
     )?;
     ensure_in_range("call_latency_us", call_latency_us, 0, WAIT_US.end().unsigned_abs())?;
+    for action in &plan.actions {
+        if let Ok(Attack::Stall { server_index, .. }) = action.act.read() {
+            faults::check_server_index(format_args!("action {}", action.id.0), server_index)?;
+        }
+    }
     let mut without_gate_faults = plan.clone();
     without_gate_faults.faults.clear();
     for fault in &plan.faults {

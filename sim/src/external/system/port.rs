@@ -8,26 +8,38 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, TcpListener, TcpStream};
 use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// Replaced with a port in the arguments of a program or a server.
-pub const PLACEHOLDER: &str = "{port}";
+/// The text that is replaced with the port of the server at this index: `{port}`, `{port2}` and so on.
+pub fn placeholder(server_index: usize) -> String {
+    if server_index == 0 { "{port}".to_owned() } else { format!("{{port{}}}", server_index + 1) }
+}
+
+/// Finds a numbered placeholder, such as `{port3}`, that belongs to none of `server_count` servers.
+pub fn find_unknown_placeholder(text: &str, server_count: usize) -> Option<String> {
+    let numbers = text.split("{port").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
+    let mut found =
+        numbers.filter(|number| number.parse::<u64>().is_ok()).map(|number| format!("{{port{number}}}"));
+    found.find(|found| (0..server_count).all(|index| placeholder(index) != *found))
+}
 
 /// Replaced with the port of an HTTP service in its arguments.
 pub const LISTEN_PLACEHOLDER: &str = "{listen}";
 
-/// The values of the two placeholders in one boot.
-#[derive(Clone, Copy)]
+/// The values of the placeholders in one boot.
+#[derive(Clone, Default)]
 pub struct Ports {
-    pub port: Option<u16>,
+    /// The port for each server's [`placeholder`]. Without a server, a program may have one for its own use.
+    pub servers: Vec<u16>,
     pub listen: Option<u16>,
 }
 
 impl Ports {
-    pub fn substitute(self, text: &str) -> String {
+    pub fn substitute(&self, text: &str) -> String {
         let mut text = text.to_owned();
-        for (placeholder, port) in [(PLACEHOLDER, self.port), (LISTEN_PLACEHOLDER, self.listen)] {
-            if let Some(port) = port {
-                text = text.replace(placeholder, &port.to_string());
-            }
+        for (index, port) in self.servers.iter().enumerate() {
+            text = text.replace(&placeholder(index), &port.to_string());
+        }
+        if let Some(port) = self.listen {
+            text = text.replace(LISTEN_PLACEHOLDER, &port.to_string());
         }
         text
     }

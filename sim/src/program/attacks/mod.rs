@@ -48,7 +48,14 @@ pub(crate) enum Attack {
     /// Checks that `to` has recovered. See [`drills`](super::drills).
     Probe { to: NodeId },
     /// Stalls `to` while it decides a message of the node, and then hands it and `target` a copy.
-    Stall { to: NodeId, target: NodeId, manner: StallManner, limit_us: u64 },
+    Stall {
+        to: NodeId,
+        target: NodeId,
+        manner: StallManner,
+        limit_us: u64,
+        #[serde(default, skip_serializing_if = "is_default")]
+        server_index: usize,
+    },
 }
 
 impl Attack {

@@ -47,6 +47,20 @@ pub(in crate::program) struct Stall {
     pub target: NodeId,
     pub manner: StallManner,
     pub limit_us: u64,
+    #[cfg_attr(
+        not(feature = "external"),
+        expect(dead_code, reason = "only external programs share a server")
+    )]
+    pub server_index: usize,
+}
+
+/// The replica that is cut off from a server until it answers, and how.
+#[cfg(feature = "external")]
+#[derive(Clone, Copy)]
+pub(crate) struct CurrentStall {
+    pub replica: NodeId,
+    pub server_index: usize,
+    pub manner: StallManner,
 }
 
 /// The end of a probe, which `recovery/delivers` judges.
@@ -113,11 +127,11 @@ pub(crate) fn is_drill(action: &Action) -> bool {
     matches!(action.act.read(), Ok(Attack::Probe { .. } | Attack::Stall { .. }))
 }
 
-/// The replica that is stalled, and how.
 #[cfg(feature = "external")]
-pub(crate) fn current_stall(world: &World) -> Option<(NodeId, StallManner)> {
+pub(crate) fn current_stall(world: &World) -> Option<CurrentStall> {
     let drill = world.protection_state::<Transport>().drills.unfinished.values().next()?;
-    drill.began.and(drill.stall).map(|stall| (drill.to, stall.manner))
+    let Stall { server_index, manner, .. } = drill.began.and(drill.stall)?;
+    Some(CurrentStall { replica: drill.to, server_index, manner })
 }
 
 /// Makes the current stall end as if it had reached its limit.

@@ -41,8 +41,8 @@ impl From<Attack> for ParsedAction {
             Attack::NumberGaps { to, count, every_us } => Self::NumberGaps { to, count, every_us },
             Attack::Race { to, target, after_calls } => Self::Race { to, target, after_calls },
             Attack::Probe { to } => Self::Drill { to, stall: None },
-            Attack::Stall { to, target, manner, limit_us } => {
-                Self::Drill { to, stall: Some(Stall { target, manner, limit_us }) }
+            Attack::Stall { to, target, manner, limit_us, server_index } => {
+                Self::Drill { to, stall: Some(Stall { target, manner, limit_us, server_index }) }
             }
         }
     }

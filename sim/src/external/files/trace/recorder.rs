@@ -95,13 +95,13 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// `directory` holds the initial contents of `root`, and `port` is the value of `{port}`.
+    /// `directory` holds the initial contents of `root`, and `ports` the values of `{port}` and so on.
     pub fn new(
         root: PathBuf,
         directory: Directory,
         stdout: PathBuf,
         allowed: AllowedPaths,
-        port: Option<u16>,
+        ports: &[u16],
     ) -> Self {
         Self {
             parser: Parser::default(),
@@ -111,7 +111,7 @@ impl Recorder {
             allowed,
             directory,
             mappings: Mappings::default(),
-            sockets: Sockets::new(port),
+            sockets: Sockets::new(ports),
             shared_memory: SharedMemory::default(),
             batch: Batch::default(),
             flush_starts: SortedMap::new(),

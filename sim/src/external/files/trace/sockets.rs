@@ -15,8 +15,8 @@ use std::path::PathBuf;
 /// The sockets of one boot. Each is known by its name in the trace, such as `socket:[7]`.
 #[derive(Default)]
 pub struct Sockets {
-    /// The value of `{port}`.
-    reserved_port: Option<u16>,
+    /// The values of `{port}`, `{port2}` and so on.
+    reserved_ports: Vec<u16>,
     /// The latest address of each socket that was bound.
     bound: SortedMap<PathBuf, Address>,
     /// Every address that a socket has had.
@@ -28,19 +28,19 @@ pub struct Sockets {
     /// Local ports to which a non-blocking connection began. They are checked later, because the node's own
     /// server may be about to bind them.
     unconfirmed: SortedSet<Address>,
-    /// Whether a socket has listened on the reserved port.
-    pub is_listening: bool,
-    /// The number of attempts to connect to the reserved port.
-    pub connection_attempts: u64,
+    /// The reserved ports on which a socket has listened.
+    pub listening: SortedSet<u16>,
+    /// The reserved ports to which a socket has tried to connect.
+    pub connection_attempts: SortedSet<u16>,
 }
 
 impl Sockets {
-    pub fn new(reserved_port: Option<u16>) -> Self {
-        Self { reserved_port, ..Self::default() }
+    pub fn new(reserved_ports: &[u16]) -> Self {
+        Self { reserved_ports: reserved_ports.to_vec(), ..Self::default() }
     }
 
-    fn is_reserved(&self, address: &Address) -> bool {
-        matches!(address, Address::Port(port) if Some(*port) == self.reserved_port)
+    fn reserved_port(&self, address: &Address) -> Option<u16> {
+        self.reserved_ports.iter().copied().find(|port| *address == Address::Port(*port))
     }
 
     fn record_address(&mut self, socket: PathBuf, address: Address) {
@@ -51,7 +51,7 @@ impl Sockets {
     fn listen(&mut self, socket: PathBuf) {
         // If the socket was not bound, the kernel chooses a port. `Kernel` stands in for that unknown port.
         let address = self.bound.entry(socket).or_insert(Address::Kernel).clone();
-        self.is_listening |= self.is_reserved(&address);
+        self.listening.extend(self.reserved_port(&address));
     }
 
     /// Remembers the peer's port for an accepted connection, which has the new `descriptor`.
@@ -136,8 +136,8 @@ impl Recorder {
     pub(super) fn connect(&mut self, task: &Task, call: &Call<'_>, result: Value<'_>) -> Result<(), String> {
         let address = Address::parse(task, call.argument(1))?;
         let is_in_progress = result.has_flag("EINPROGRESS");
-        if self.sockets.is_reserved(&address) {
-            self.sockets.connection_attempts += 1;
+        if let Some(port) = self.sockets.reserved_port(&address) {
+            self.sockets.connection_attempts.insert(port);
         } else if is_in_progress && matches!(address, Address::Port(_)) {
             self.sockets.unconfirmed.insert(address);
         } else if is_in_progress || result.number().is_ok() {

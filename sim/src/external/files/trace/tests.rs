@@ -20,7 +20,7 @@ fn recorder() -> Recorder {
     let root = "/d".into();
     let stdout = "pipe:[1]".into();
     let allowed = AllowedPaths { listed: vec!["/logs".into()] };
-    Recorder::new(root, Directory::default(), stdout, allowed, Some(RESERVED_PORT))
+    Recorder::new(root, Directory::default(), stdout, allowed, &[RESERVED_PORT])
 }
 
 fn hex(bytes: impl AsRef<[u8]>) -> String {
