@@ -8,9 +8,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, TcpListener, TcpStream};
 use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+/// Replaced with a port in the arguments of a program or a server.
+pub const PLACEHOLDER: &str = "{port}";
+
 /// The text that is replaced with the port of the server at this index: `{port}`, `{port2}` and so on.
 pub fn placeholder(server_index: usize) -> String {
-    if server_index == 0 { "{port}".to_owned() } else { format!("{{port{}}}", server_index + 1) }
+    if server_index == 0 { PLACEHOLDER.to_owned() } else { format!("{{port{}}}", server_index + 1) }
 }
 
 /// Finds a numbered placeholder, such as `{port3}`, that belongs to none of `server_count` servers.
