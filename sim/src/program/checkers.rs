@@ -125,7 +125,7 @@ impl Monitor for ProgramMonitor {
 
     fn observation(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
         match (&mut self.tested_topics, value.downcast_ref::<TopicReport>()) {
-            (Some(tested_topics), Some(report)) => tested_topics.report(node, report),
+            (Some(tested_topics), Some(report)) => tested_topics.report(at, node, report),
             _ => self.checkers.observe(&(node, value), &(at, view), &mut self.unreported),
         }
     }

@@ -31,6 +31,12 @@ pub(crate) enum TopicReport {
         expect(dead_code, reason = "only an external program reports this")
     )]
     ServerUnavailable,
+    /// The program is an HTTP service whose requests are signed.
+    #[cfg_attr(
+        not(feature = "external"),
+        expect(dead_code, reason = "only an external program reports this")
+    )]
+    Signed,
     /// The node has decided this packet.
     Decided { packet: Packet, is_accepted: bool },
 }
@@ -50,10 +56,13 @@ struct NodeHistory {
 /// The topics that one run has exercised so far.
 pub(super) struct TestedTopics {
     is_disk_strict: bool,
+    is_signed: bool,
     server: Option<NodeId>,
     nodes: Vec<NodeHistory>,
-    /// The history of a node at the time when it first accepted each message.
-    accepted: SortedMap<(NodeId, MessageId), NodeHistory>,
+    /// When a node first accepted each message, and its history at that time.
+    accepted: SortedMap<(NodeId, MessageId), (SimTime, NodeHistory)>,
+    /// The numbers of the original packets that were decided, in ascending order, by sender and receiver.
+    decided_numbers: SortedMap<(NodeId, NodeId), Vec<u64>>,
     /// For each receiver, the sender of the first genuine packet that it decided.
     first_senders: SortedMap<NodeId, NodeId>,
     tested: Tested,
@@ -71,8 +80,10 @@ impl TestedTopics {
         Self {
             server,
             is_disk_strict: plan.profile.disk == DiskProfile::Strict,
+            is_signed: false,
             nodes: vec![NodeHistory::default(); plan.nodes.len()],
             accepted: SortedMap::new(),
+            decided_numbers: SortedMap::new(),
             first_senders: SortedMap::new(),
             tested,
         }
@@ -121,16 +132,20 @@ impl TestedTopics {
         }
     }
 
-    pub fn report(&mut self, node: NodeId, report: &TopicReport) {
+    pub fn report(&mut self, at: SimTime, node: NodeId, report: &TopicReport) {
         match report {
             TopicReport::Tried(topic) => self.tested.count(*topic),
             TopicReport::Unavailable(topic) => self.tested.rule_out(*topic),
+            TopicReport::Signed => self.is_signed = true,
             TopicReport::ServerUnavailable => self.nodes[node.index()].has_missed_server = true,
-            TopicReport::Decided { packet, is_accepted } => self.count_decision(node, packet, *is_accepted),
+            TopicReport::Decided { packet, is_accepted } => {
+                self.count_decision(at, node, packet, *is_accepted)
+            }
         }
     }
 
-    fn count_decision(&mut self, node: NodeId, packet: &Packet, is_accepted: bool) {
+    fn count_decision(&mut self, at: SimTime, node: NodeId, packet: &Packet, is_accepted: bool) {
+        self.count_if(Topic::Signatures, self.is_signed);
         if !packet.is_authentic() {
             self.nodes[node.index()].has_decided_forgery = true;
             return self.tested.count(Topic::Forgeries);
@@ -140,12 +155,12 @@ impl TestedTopics {
             // The server never saw this replay, so it does not test what the server remembers.
             self.tested.count(Topic::Outages);
         } else if packet.copy == REPLAYED {
-            self.count_replay(node, packet);
+            self.count_replay(at, node, packet);
         } else if !packet.duplicate {
             self.count_genuine(node, packet);
         }
         if is_accepted {
-            self.accepted.entry((node, packet.id())).or_insert(self.nodes[node.index()]);
+            self.accepted.entry((node, packet.id())).or_insert((at, self.nodes[node.index()]));
         }
     }
 
@@ -165,25 +180,42 @@ impl TestedTopics {
         self.count_if(Topic::Reordering, !packet.in_order && !message.is_repeat);
         self.count_if(Topic::Retries, message.is_repeat && self.accepted.contains_key(&(node, message.id)));
         self.count_if(Topic::NumberGaps, message.skip_to.is_some());
+        if packet.copy == 0 {
+            self.measure_reordering(node, packet);
+        }
+    }
+
+    fn measure_reordering(&mut self, node: NodeId, packet: &Packet) {
+        let decided = self.decided_numbers.entry((packet.sent.sender, node)).or_default();
+        let index = decided.partition_point(|number| *number < packet.sent.number);
+        // A concurrent program can also decide packets out of order that arrived in order.
+        if !packet.in_order {
+            self.tested.record_reordering((decided.len() - index) as u64);
+        }
+        decided.insert(index, packet.sent.number);
     }
 
     /// Counts the topics of a replay. It tests something only if its message has been accepted.
-    fn count_replay(&mut self, node: NodeId, packet: &Packet) {
+    fn count_replay(&mut self, at: SimTime, node: NodeId, packet: &Packet) {
         let receiver = packet.sent.message.to;
-        let Some(at_accept) = self.accepted.get(&(receiver, packet.id())).copied() else { return };
+        let Some((accepted_at, at_accept)) = self.accepted.get(&(receiver, packet.id())).copied() else {
+            return;
+        };
         if node != receiver {
             return self.tested.count(Topic::OtherReceivers);
         }
         let at_replay = self.nodes[node.index()];
         let has_lost_power = at_replay.power_failures > at_accept.power_failures;
         self.tested.count(Topic::Replays);
-        self.count_if(Topic::AlteredReplays, packet.sent.tampering == Some(Tampering::Altered));
+        // The request to a service may have no place for the altered field.
+        let is_altered = packet.sent.tampering == Some(Tampering::Altered);
+        self.count_if(Topic::AlteredReplays, is_altered && !self.tested.is_ruled_out(Topic::AlteredReplays));
         self.count_if(Topic::Crashes, at_replay.crashes > at_accept.crashes);
         self.count_if(Topic::Durability, has_lost_power);
         self.count_if(Topic::StrictDisk, has_lost_power && self.is_disk_strict);
         let newer_packets = at_replay.new_packets - at_accept.new_packets;
         self.count_if(Topic::LongRuns, newer_packets >= LONG_RUN_MESSAGES);
-        self.tested.record_replay_distance(newer_packets);
+        self.tested.record_replay(newer_packets, (at.as_us() - accepted_at.as_us()) / 1_000);
     }
 
     /// Counts the disk faults of all boots, and adds the counts to the outcome.

@@ -10,7 +10,8 @@
 //!
 //! Two topics concern the *distance* of a replay: the number of new packets that its receiver accepted or
 //! refused between the original and the replay. A greater distance is always left untested, so the report
-//! lists `LongRuns` until a replay reaches `LONG_RUN_MESSAGES`, and `LongerRuns` from then on.
+//! lists `LongRuns` until a replay reaches `LONG_RUN_MESSAGES`, and `LongerRuns` from then on. Likewise,
+//! it always states the latest replay and the deepest reordering that happened.
 
 mod remedy;
 mod topic;
@@ -20,7 +21,7 @@ pub(crate) use topic::Topic;
 
 use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
-use crate::words::counted;
+use crate::words::{counted, time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -32,6 +33,12 @@ const UNAVAILABLE: &str = "unavailable";
 
 /// The id of the metric that counts runs by their greatest replay distance.
 const REPLAY_DISTANCE: &str = "replay-distance";
+
+/// The id of the metric that counts runs by the age of their latest replay.
+const REPLAY_AGE: &str = "replay-age";
+
+/// The id of the metric that counts runs by the most packets that overtook another.
+const REORDERING_DEPTH: &str = "reordering-depth";
 
 /// The replay distance from which a replay counts as [`Topic::LongRuns`].
 pub(crate) const LONG_RUN_MESSAGES: u64 = 1_000;
@@ -48,7 +55,20 @@ pub struct Untested {
     pub remedy: String,
 }
 
-/// Joins topics into the text of the `not tested` line. Topics with the same remedy share one mention of it.
+/// Formats the `not tested` part of a summary, with a line for each topic. `wrap` gets the text of a line and
+/// its indentation.
+#[doc(hidden)]
+pub fn listing(topics: &[Untested], wrap: impl Fn(&str, usize) -> String) -> String {
+    const LABEL: &str = "not tested   ";
+    let line = |(index, topic): (usize, &Untested)| {
+        let label = if index == 0 { LABEL } else { "" };
+        let text = wrap(&format!("{} ({})", topic.what, topic.remedy), LABEL.len() + 2);
+        format!("{label:width$}{text}\n", width = LABEL.len())
+    };
+    topics.iter().enumerate().map(line).collect()
+}
+
+/// Joins topics into one line of text. Topics with the same remedy share one mention of it.
 pub fn sentence(topics: &[Untested]) -> String {
     // Each remedy with the descriptions of its topics, in order of first appearance.
     let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
@@ -77,6 +97,12 @@ pub struct Tested {
     /// The greatest distance of any replay.
     #[serde(default)]
     replay_distance: Option<u32>,
+    /// The longest time from the acceptance of a packet to the decision about its replay.
+    #[serde(default)]
+    replay_age_ms: Option<u32>,
+    /// The most packets that overtook another of their sender. `None` in the counts of 0.1.4 and before.
+    #[serde(default)]
+    reordering_depth: Option<u32>,
 }
 
 impl Tested {
@@ -90,7 +116,7 @@ impl Tested {
             tried.remove(&Topic::Overlaps);
             tried.remove(&Topic::CpuTime);
         }
-        Self { tried, unavailable: BTreeMap::new(), replay_distance: None }
+        Self { tried, reordering_depth: Some(0), ..Self::default() }
     }
 
     /// Whether the program runs in another process. Only such programs have the topic `CpuTime`.
@@ -98,10 +124,13 @@ impl Tested {
         self.tried.contains_key(&Topic::CpuTime)
     }
 
-    /// Whether the topic is out of reach because the program is an HTTP service. Only a service has the caveat
-    /// `Signatures`.
-    fn is_beyond_service(&self, topic: Topic) -> bool {
-        topic.needs_json_lines() && self.unavailable.contains_key(&Topic::Signatures)
+    /// Whether the program is an HTTP service. Only a service tries `Signatures`, or rules them out.
+    fn is_service(&self) -> bool {
+        self.tried.contains_key(&Topic::Signatures) || self.is_ruled_out(Topic::Signatures)
+    }
+
+    pub(crate) fn is_ruled_out(&self, topic: Topic) -> bool {
+        self.unavailable.contains_key(&topic)
     }
 
     /// Reads the counts back. `find_figure` looks up a metric of one run, or of the total of several.
@@ -112,16 +141,31 @@ impl Tested {
             };
             Topic::ALL.iter().filter_map(|topic| Some((*topic, *counts.get(topic.id())?))).collect()
         };
-        let replay_distance = match find_figure(REPLAY_DISTANCE) {
+        let read_greatest = |id| match find_figure(id) {
             Some(Figure { shape: Shape::Sizes(runs), .. }) => runs.keys().max().copied(),
             _ => None,
         };
-        Self { tried: read_counts(TRIED), unavailable: read_counts(UNAVAILABLE), replay_distance }
+        let mut tested = Self {
+            tried: read_counts(TRIED),
+            unavailable: read_counts(UNAVAILABLE),
+            replay_distance: read_greatest(REPLAY_DISTANCE),
+            replay_age_ms: read_greatest(REPLAY_AGE),
+            reordering_depth: read_greatest(REORDERING_DEPTH),
+        };
+        // 0.1.4 never looked for loss, and counted altered replays that it sent to a service unaltered.
+        if tested.is_service() && tested.reordering_depth.is_none() {
+            tested.tried.insert(Topic::AlteredReplays, 0);
+            tested.rule_out(Topic::AlteredReplays);
+            tested.rule_out(Topic::Loss);
+        }
+        tested
     }
 
     /// Adds the counts of more runs.
     pub fn add(&mut self, more: &Self) {
         self.replay_distance = self.replay_distance.max(more.replay_distance);
+        self.replay_age_ms = self.replay_age_ms.max(more.replay_age_ms);
+        self.reordering_depth = self.reordering_depth.max(more.reordering_depth);
         for (sums, counts) in [(&mut self.tried, &more.tried), (&mut self.unavailable, &more.unavailable)] {
             for (topic, count) in counts {
                 *sums.entry(*topic).or_default() += count;
@@ -144,40 +188,78 @@ impl Tested {
     }
 
     fn remedy(&self, topic: Topic, caller: Caller) -> String {
-        let is_available = !self.unavailable.contains_key(&topic);
-        match (topic, self.replay_distance) {
-            (Topic::LongerRuns, Some(distance)) => {
-                remedy::for_longer_run(distance, caller, self.is_external())
+        let is_external = self.is_external();
+        // With `acknowledged`, senders retry although the service has declared nothing.
+        let is_retried = topic == Topic::Retries && self.is_service() && !self.is_ruled_out(Topic::Loss);
+        match (topic, self.greatest(topic)) {
+            (Topic::LongerRuns, Some(distance)) => remedy::for_longer_run(distance, caller, is_external),
+            (Topic::LaterReplays, Some(age_ms)) => remedy::for_later_replays(age_ms, caller, is_external),
+            (Topic::DeeperReordering, Some(depth)) => {
+                remedy::for_deeper_reordering(depth, caller, is_external)
             }
-            _ if self.is_beyond_service(topic) => "not supported with --http".to_owned(),
-            _ if !is_available => remedy::for_unavailable_topic(topic, self.is_external()).to_owned(),
-            _ => remedy::for_available_topic(topic, caller, self.is_external()),
+            _ if is_retried || !self.is_ruled_out(topic) => {
+                remedy::for_available_topic(topic, caller, is_external)
+            }
+            _ => match remedy::for_service(topic) {
+                Some(remedy) if self.is_service() => remedy.to_owned(),
+                _ => remedy::for_unavailable_topic(topic, is_external).to_owned(),
+            },
+        }
+    }
+
+    /// How far the runs went, for a topic that lies beyond that.
+    const fn greatest(&self, topic: Topic) -> Option<u32> {
+        match topic {
+            Topic::LongRuns | Topic::LongerRuns => self.replay_distance,
+            Topic::LaterReplays => self.replay_age_ms,
+            Topic::DeeperReordering => self.reordering_depth,
+            _ => None,
         }
     }
 
     fn is_untried(&self, topic: Topic) -> bool {
+        let was_tried = |topic| self.tried.get(&topic).is_some_and(|count| *count > 0);
         match topic {
-            // This takes the place of `LongRuns` once that has been tried.
-            Topic::LongerRuns => self.tried.get(&Topic::LongRuns).is_some_and(|count| *count > 0),
-            _ if self.is_beyond_service(topic) => true,
+            // Each of these takes the place of another topic once that has been tried.
+            Topic::LongerRuns => was_tried(Topic::LongRuns),
+            Topic::LaterReplays => self.replay_age_ms.is_some(),
+            Topic::DeeperReordering => was_tried(Topic::Reordering) && self.reordering_depth.is_some(),
+            // The entry for signatures covers it.
+            Topic::Forgeries if self.is_ruled_out(Topic::Signatures) => false,
             _ if topic.is_counted() => self.tried.get(&topic) == Some(&0),
             // The remaining topics are caveats. A run marks a caveat that applies as unavailable.
-            _ => self.unavailable.contains_key(&topic),
+            _ => self.is_ruled_out(topic),
         }
     }
 
     fn describe(&self, topic: Topic) -> String {
-        match (topic, self.replay_distance) {
+        match (topic, self.greatest(topic).map(u64::from)) {
             (Topic::LongRuns | Topic::LongerRuns, Some(distance)) => {
-                format!("replays after more than {}", counted(distance.into(), "newer message"))
+                format!("replays after more than {}", counted(distance, "newer message"))
+            }
+            (Topic::LaterReplays, Some(age_ms)) => {
+                format!(
+                    "replays more than {} after the original, when ids may have expired",
+                    time(age_ms * 1_000)
+                )
+            }
+            (Topic::DeeperReordering, Some(depth)) => {
+                format!("a packet overtaken by more than {}", counted(depth, "newer one"))
             }
             _ => topic.description().to_owned(),
         }
     }
 
-    pub(crate) fn record_replay_distance(&mut self, distance: u64) {
-        let distance = u32::try_from(distance).unwrap_or(u32::MAX);
-        self.replay_distance = self.replay_distance.max(Some(distance));
+    /// Records a replay by the newer packets and the time since its original.
+    pub(crate) fn record_replay(&mut self, distance: u64, age_ms: u64) {
+        // Rounded down to two digits, so that the totals of many runs have few distinct values.
+        let unit_ms = 10_u64.pow(age_ms.max(10).ilog10() - 1);
+        raise(&mut self.replay_age_ms, age_ms / unit_ms * unit_ms);
+        raise(&mut self.replay_distance, distance);
+    }
+
+    pub(crate) fn record_reordering(&mut self, depth: u64) {
+        raise(&mut self.reordering_depth, depth);
     }
 
     /// Records that an attack or a fault reached the program.
@@ -200,11 +282,19 @@ impl Tested {
             // Do not overwrite a program's own metric with the same id.
             outcome.figures.entry(id).or_insert(Figure::new(title, unit, counts));
         }
-        if let Some(distance) = self.replay_distance {
-            // A histogram with one sample, so that the totals count the runs at each distance.
-            let runs = Shape::Sizes([(distance, 1)].into());
-            let figure = Figure::new("Greatest distance of a replay in a run", "messages", runs);
-            outcome.figures.entry(REPLAY_DISTANCE).or_insert(figure);
+        for (id, title, unit, greatest) in [
+            (REPLAY_DISTANCE, "Greatest distance of a replay in a run", "messages", self.replay_distance),
+            (REPLAY_AGE, "Greatest age of a replay in a run", "ms", self.replay_age_ms),
+            (REORDERING_DEPTH, "Deepest reordering in a run", "packets", self.reordering_depth),
+        ] {
+            let Some(greatest) = greatest else { continue };
+            // A histogram with one sample, so that the totals count the runs at each value.
+            let runs = Shape::Sizes([(greatest, 1)].into());
+            outcome.figures.entry(id).or_insert(Figure::new(title, unit, runs));
         }
     }
+}
+
+fn raise(greatest: &mut Option<u32>, value: u64) {
+    *greatest = (*greatest).max(Some(u32::try_from(value).unwrap_or(u32::MAX)));
 }

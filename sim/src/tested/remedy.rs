@@ -8,6 +8,10 @@ use super::Topic;
 use crate::plan::keys::program::{ATTACKS, EXEC, GUARANTEE, LOAD, MAX_LONG_RUN_MESSAGES, SERVER, STORES};
 use crate::plan::keys::{CLOCKS, CRASHES, DISKS, LINKS};
 
+/// The values of `guarantee.horizon_ms` that a remedy suggests, in milliseconds and as they are typed.
+const HORIZONS: [(u32, &str); 4] =
+    [(300_000, "5m"), (3_600_000, "1h"), (86_400_000, "24h"), (604_800_000, "168h")];
+
 /// What ran the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -53,7 +57,10 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         Topic::Overlaps => vec![(EXEC.overlaps.path, "4")],
         Topic::Sweep
         | Topic::BlockingForgeries
+        | Topic::Loss
+        | Topic::LaterReplays
         | Topic::LongerRuns
+        | Topic::DeeperReordering
         | Topic::CrashAfterSkip
         | Topic::SeparateCrashes
         | Topic::OutsideServer
@@ -109,6 +116,55 @@ pub(super) fn for_longer_run(distance: u32, caller: Caller, is_external: bool) -
     let mut keys = if is_external { Vec::new() } else { enabling_settings(Topic::LongRuns) };
     keys.push((ATTACKS.long_run_messages.path, &messages));
     format_settings(&keys, caller)
+}
+
+/// Moves a remedy that needs too many packets for a sweep to the command that runs seeds.
+fn outside_sweep(settings: String, caller: Caller, is_external: bool) -> String {
+    match caller {
+        Caller::Sweep if is_external => format!("groundhog exec {settings} -- COMMAND"),
+        Caller::Sweep => format!("run SCENARIO {settings}"),
+        Caller::Command | Caller::Test => settings,
+    }
+}
+
+/// The remedy for [`Topic::LaterReplays`], if the latest replay came `age_ms` after its original.
+pub(super) fn for_later_replays(age_ms: u32, caller: Caller, is_external: bool) -> String {
+    let Some((_, horizon)) = HORIZONS.iter().find(|(horizon_ms, _)| horizon_ms / 2 >= age_ms) else {
+        return "not supported".to_owned();
+    };
+    // The default scenarios of an external program have replays already.
+    let mut keys = if is_external { Vec::new() } else { vec![(LOAD.replays.path, "20")] };
+    keys.push((GUARANTEE.horizon_ms.path, horizon));
+    let settings = outside_sweep(format_settings(&keys, caller), caller, is_external);
+    format!("if it must refuse them, {settings}")
+}
+
+/// The remedy for [`Topic::DeeperReordering`], if at most `depth` packets overtook another. The jitter is
+/// longer than a burst, so that most of a burst can overtake its first packets.
+pub(super) fn for_deeper_reordering(depth: u32, caller: Caller, is_external: bool) -> String {
+    // Enough to pass a window of 128.
+    const MIN_MESSAGES: u64 = 200;
+    let messages = (u64::from(depth) * 3).next_multiple_of(100).max(MIN_MESSAGES);
+    let jitter = format!("{}ms", messages / 4);
+    let keys = [
+        (LINKS.ordered_per_mille.path, "0"),
+        (LINKS.jitter_us.path, &jitter),
+        (LOAD.messages.path, &messages.to_string()),
+        (LOAD.every_us.path, "100"),
+    ];
+    outside_sweep(format_settings(&keys, caller), caller, is_external)
+}
+
+/// The remedy for a topic that an HTTP service has ruled out, if it differs from that for JSON lines.
+pub(super) const fn for_service(topic: Topic) -> Option<&'static str> {
+    match topic {
+        Topic::Loss => Some("add `acknowledged` to the request file, with `acted.command` or `acted.log`"),
+        Topic::Retries => Some("add `acknowledged` to the request file"),
+        Topic::Signatures => Some("add `signature` to the request file"),
+        Topic::AlteredReplays => Some("put {unsigned} in a header that is not signed"),
+        Topic::NumberGaps | Topic::IgnoredClock => Some("not supported with --http"),
+        _ => None,
+    }
 }
 
 /// The remedy for a topic that nothing rules out, but that no run tried.

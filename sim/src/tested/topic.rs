@@ -35,6 +35,7 @@ macro_rules! topics {
 topics! {
     OutsideServer = "outside-server", "everything that the server behind an allowed socket stores, which survives each crash and seed";
     Replays = "replays", "replays";
+    Loss = "loss", "loss of acknowledged events";
     RealClock = "real-clock", "expiry and clock faults in code that reads the system's clocks";
     IgnoredClock = "ignored-clock", "expiry and clock faults in a process that ignores the simulated clocks, as static and Go executables do";
     BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
@@ -48,13 +49,15 @@ topics! {
     SeparateCrashes = "separate-crashes", "a crash of one server alone";
     Overlaps = "overlaps", "one packet twice in one process at the same time";
     RealTimers = "real-timers", "expiry that uses file timestamps";
+    LaterReplays = "later-replays", "later replays";
     LongRuns = "long-runs", "replays after 1,000 newer messages";
     LongerRuns = "longer-runs", "replays after more messages";
     SeveralSenders = "several-senders", "several senders for one receiver";
     Reordering = "reordering", "reordering";
+    DeeperReordering = "deeper-reordering", "deeper reordering";
     AlteredReplays = "altered-replays", "altered replays";
     ClockSteps = "clock-steps", "clock steps";
-    Signatures = "signatures", "signatures";
+    Signatures = "signatures", "signatures and forged packets";
     Forgeries = "forgeries", "forged packets";
     Retries = "retries", "retries of accepted messages";
     NumberGaps = "number-gaps", "gaps in numbers";
@@ -69,12 +72,16 @@ topics! {
 }
 
 impl Topic {
-    /// Whether runs count how often it was tried. The other topics are the caveats and `LongerRuns`.
+    /// Whether every run counts how often it was tried. The other topics are the caveats, and those that go
+    /// beyond the greatest value that a run reached.
     pub(super) const fn is_counted(self) -> bool {
         !matches!(
             self,
             Self::BlockingForgeries
+                | Self::Loss
+                | Self::LaterReplays
                 | Self::LongerRuns
+                | Self::DeeperReordering
                 | Self::CrashAfterSkip
                 | Self::SeparateCrashes
                 | Self::OutsideServer
@@ -82,14 +89,6 @@ impl Topic {
                 | Self::IgnoredClock
                 | Self::RealTimers
                 | Self::Signatures
-        )
-    }
-
-    /// Whether it needs fields or declarations that an HTTP request file lacks.
-    pub(super) const fn needs_json_lines(self) -> bool {
-        matches!(
-            self,
-            Self::AlteredReplays | Self::Signatures | Self::Forgeries | Self::Retries | Self::NumberGaps
         )
     }
 

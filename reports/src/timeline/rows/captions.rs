@@ -181,6 +181,9 @@ fn step_caption(line: &Line<'_>, step: DiagramStep<'_>) -> Option<Caption> {
         DiagramStep::Arrow { from, label } | DiagramStep::Call { from, label, .. } => {
             Some(Caption::at(Place::Between(from, line.node?), label.to_owned()))
         }
+        DiagramStep::Request { message, altered: Some(field) } => {
+            Some(Caption::new(line, Mark::Plain, format!("gets {message} with {field} changed")))
+        }
         DiagramStep::Fault => Some(Caption::verbatim(line, Mark::Fault).with_role(Role::Step)),
         _ => None,
     }

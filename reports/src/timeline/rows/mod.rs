@@ -221,7 +221,7 @@ impl Rows {
             }
             Event::PowerLost { node, .. } => self.changed_directories.retain(|(owner, _)| *owner != node),
             Event::Seen { event } => match (event.diagram_step(), line.node) {
-                (Some(DiagramStep::Request(message)), Some(node)) => {
+                (Some(DiagramStep::Request { message, .. }), Some(node)) => {
                     self.handshakes.record_request(node, self.names.name(message));
                 }
                 (Some(DiagramStep::Call { from, connection, label }), _) => {

@@ -18,7 +18,7 @@ use groundhog_sim::plan::{Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::program::{Program, protected};
 use groundhog_sim::protection::Protected;
 use groundhog_sim::run::{RunOptions, run};
-use groundhog_sim::tested::{Caller, sentence};
+use groundhog_sim::tested::{Caller, listing};
 use std::fmt::Display;
 use std::io::Write;
 use std::ops::RangeInclusive;
@@ -157,9 +157,7 @@ impl SimTest {
             counted(totals.intended, "message"),
         );
         let untested = tested(&totals).untested(Caller::Test);
-        if !untested.is_empty() {
-            println!("not tested   {}", sentence(&untested));
-        }
+        print!("{}", listing(&untested, |text, _| text.to_owned()));
     }
 
     /// Like [`run`](Self::run), but returns the totals of all seeds or the first failure.

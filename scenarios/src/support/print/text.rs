@@ -53,18 +53,13 @@ pub fn err(text: impl Display) {
     let _ = write!(std::io::stderr().lock(), "{}", escape(&text.to_string(), colour()));
 }
 
-/// Prints the `not tested` line, which lists what the runs did not exercise, if there is anything. It is
-/// wrapped only on a terminal, so that `grep` finds all of it.
+/// Prints what the runs did not exercise. An entry is wrapped only on a terminal, so that `grep` finds all
+/// of it.
 pub fn not_tested(topics: &[Untested]) {
-    const LABEL: &str = "not tested   ";
-    if topics.is_empty() {
-        return;
-    }
-    let mut text = tested::sentence(topics);
-    if std::io::stdout().is_terminal() {
-        text = wrapped(&text, width(), LABEL.len());
-    }
-    out(&format!("{LABEL}{text}\n"));
+    let is_terminal = std::io::stdout().is_terminal();
+    let wrap =
+        |text: &str, indent| if is_terminal { wrapped(text, width(), indent) } else { text.to_owned() };
+    out(&tested::listing(topics, wrap));
 }
 
 /// Writes a value to standard output as JSON.

@@ -44,7 +44,7 @@ fn assert_defect(project: &Project, mode: &str, seeds: &str, expected: &str) -> 
 fn each_defect_is_found_and_described_in_the_terms_of_the_protocol() {
     let project = project();
     for (mode, seeds, expected) in [
-        ("unsigned", "--seeds 1", "program/acted-once"),
+        ("unsigned", "--seeds 1", "was of a replay with `unsigned` changed"),
         ("unscoped", "--seeds 2", "program/accepted"),
         ("trusts", "--seeds 1", "program/authentic"),
         ("renumbers", "--seeds 1", "acted on message m"),
@@ -73,7 +73,9 @@ fn only_what_never_reached_the_program_is_listed_as_not_tested() {
         "durability",
         "crashes",
         "overlaps",
+        "later-replays",
         "longer-runs",
+        "deeper-reordering",
         "crash-after-skip",
         "other-receivers",
         "strict-disk",
@@ -146,13 +148,10 @@ fn a_pass_ends_with_what_it_did_not_test() {
     let output = project.run("exec --seeds 2 --set crashes.power_per_mille=0 -- sh markers.sh nosync");
     assert_exit(&output, exit::SUCCESS, "PASSED");
     let text = stdout(&output);
-    let last_line = text.lines().last().unwrap();
-    assert!(
-        last_line.starts_with("not tested   durability, because no power failure was followed by a replay"),
-        "{text}"
-    );
+    let (_, untested) = text.split_once("\nnot tested   ").unwrap();
+    assert!(untested.starts_with("durability, because no power failure was followed by a replay"), "{text}");
     for remedy in ["sweep exec-sweep", "--set disk=strict", r#"declare "retries":true"#] {
-        assert!(last_line.contains(remedy), "{last_line}");
+        assert_eq!(untested.lines().skip(1).filter(|line| line.contains(remedy)).count(), 1, "{text}");
     }
     // With the matching settings, those topics are no longer listed.
     let options = "--set disk=strict --set guarantee.scope=group --set exec.cpu_us=100";
@@ -171,9 +170,9 @@ fn a_sweep_and_the_html_report_also_list_what_was_not_tested() {
         exit::SUCCESS,
         "PASSED",
     );
-    let last_line = text.lines().last().unwrap();
-    assert!(last_line.starts_with("not tested   ") && last_line.contains("--set disk=strict"), "{text}");
-    assert!(!last_line.contains("durability") && !last_line.contains("every file operation"), "{last_line}");
+    let (_, untested) = text.split_once("\nnot tested   ").unwrap();
+    assert!(untested.contains("--set disk=strict"), "{text}");
+    assert!(!untested.contains("durability") && !untested.contains("every file operation"), "{text}");
     project.assert_run("exec --seed 0 --out report -- sh markers.sh bind", exit::SUCCESS, "PASSED");
     let html = std::fs::read_to_string(project.path("report/report.html")).unwrap();
     assert!(html.contains("Not tested") && html.contains("--set disk=strict"));

@@ -1,7 +1,7 @@
 //! `groundhog exec --http`, and requests that overlap within one process. `service.js` lists its modes.
 
 use super::Project;
-use crate::common::exit;
+use crate::common::{exit, single_spaced};
 
 const SCENARIO: &str = "format = 1\nname = 'few'\nnodes = 2\nexec.overlaps = 2\n\
     load = { bursts = 1, after_quiesce_bursts = 1, messages = 2, replays = 2 }\n";
@@ -39,6 +39,30 @@ fn only_the_log_tells_a_cached_answer_from_an_act() {
     project(&BY_LOG.replace("{id}", "{uuid}")).assert_run(&run, exit::SUCCESS, "PASSED");
     let by_status = BY_LOG.replace(r#"log = "charged {id}""#, "status = [200]");
     project(&by_status).assert_run(&run, exit::FAILED, "cannot tell an act from a cached answer");
+}
+
+#[test]
+#[ignore = "needs strace and node"]
+fn a_signature_and_an_unsigned_field_enable_their_attacks() {
+    let run = format!("{RUN} --no-shrink {SERVICE}");
+    let text =
+        project(BY_LOG).assert_run(&run, exit::SUCCESS, "loss of acknowledged events (add `acknowledged`");
+    assert!(
+        ["add `signature`", "put {unsigned}"].iter().all(|remedy| text.matches(remedy).count() == 1),
+        "{text}"
+    );
+
+    let signed = BY_LOG.replace("Webhook-Id", "Signature = '{signature}', Hop = '{unsigned}', Webhook-Id")
+        + "signature = { hmac = 'sha256', key = 'k', of = '{id}', encoding = 'hex' }";
+    let text = project(&signed).assert_run(&format!("{run} verifies"), exit::SUCCESS, "PASSED");
+    assert!(!text.contains("forged packets") && !text.contains("altered replays"), "{text}");
+    project(&signed).assert_run(&run, exit::FAILED, "program/authentic");
+
+    let unsigned_id = BY_LOG.replace(r#"Id = "{id}""#, r#"Id = "{id}.{unsigned}""#);
+    let text =
+        project(&unsigned_id).assert_run(&format!("{RUN} {SERVICE}"), exit::FAILED, "program/acted-once");
+    // Once in the diagram, and once in the cause.
+    assert_eq!(single_spaced(&text).matches("with the header Webhook-Id changed").count(), 2, "{text}");
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod misbehaviour;
 mod ordinary;
 mod own_server;
 mod real_servers;
+mod remedies;
 mod shared_server;
 mod system_calls;
 mod test_suites;

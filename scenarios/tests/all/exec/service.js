@@ -3,6 +3,7 @@
 // With `stdin`, it is a concurrent JSON-lines program instead. The modes are:
 // races    Waits between the check and the write.
 // caches   Answers a copy with status 200 too.
+// verifies Checks the header Signature, an HMAC of the Webhook-Id with the key `k`.
 // hangs    Never responds.
 // garbage  Responds with something other than HTTP.
 const [port, mode] = process.argv.slice(2);
@@ -25,7 +26,9 @@ async function respond(request, response) {
   if (mode === "hangs") return;
   if (mode === "garbage") return request.socket.end("hello\r\n");
   const id = request.headers["webhook-id"];
-  if (await isNew(id)) console.log(`charged ${id}`);
+  const signature = require("node:crypto").createHmac("sha256", "k").update(id).digest("hex");
+  if (mode === "verifies" && request.headers.signature !== signature) response.statusCode = 401;
+  else if (await isNew(id)) console.log(`charged ${id}`);
   else if (mode !== "caches") response.statusCode = 409;
   response.end("thanks");
 }

@@ -249,12 +249,25 @@ fn following_a_remedy_tests_what_a_pass_had_left_out() {
         .set("attacks.forgeries", 0)
         .set("attacks.retries", 0)
         .set("attacks.number_gaps_every", 0);
-    let topics = untested(&without_attacks);
-    for id in ["replays", "long-runs", "reordering", "clock-steps", "forgeries", "retries", "number-gaps"] {
-        let topic = topics.iter().find(|topic| topic.id == id).unwrap_or_else(|| panic!("{id} was tried"));
-        let settings = topic.remedy.split(' ').filter_map(|word| word.split_once('='));
-        let with_remedy = settings.fold(without_attacks.clone(), |test, (key, value)| test.set(key, value));
-        assert!(untested(&with_remedy).iter().all(|topic| topic.id != id), "{}", topic.remedy);
+    // An entry that states how far the runs went appears once its topic is tried, and then moves further.
+    for ids in [
+        &["replays", "later-replays", "later-replays"][..],
+        &["long-runs", "longer-runs"],
+        &["reordering", "deeper-reordering"],
+        &["clock-steps"],
+        &["forgeries"],
+        &["retries"],
+        &["number-gaps"],
+    ] {
+        let mut test = without_attacks.clone();
+        let mut topics = untested(&test);
+        for id in ids {
+            let topic = topics.into_iter().find(|topic| topic.id == *id).expect(id);
+            let settings = topic.remedy.split(' ').filter_map(|word| word.split_once('='));
+            test = settings.fold(test, |test, (key, value)| test.set(key, value));
+            topics = untested(&test);
+            assert!(topics.iter().all(|other| other.id != *id || other.remedy != topic.remedy), "{topic:?}");
+        }
     }
 }
 

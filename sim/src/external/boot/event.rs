@@ -21,8 +21,9 @@ pub enum Step {
     Started(Arc<Directory>),
     /// What faults have done to the files since the previous boot.
     Lost(Arc<[Loss]>),
-    /// The program is asked to decide a genuine packet or a copy of one.
-    Asked(MessageId),
+    /// The program is asked to decide a genuine packet or a copy of one. `altered` names the field that an
+    /// attacker has changed.
+    Asked { message: MessageId, altered: Option<&'static str> },
     /// The program refuses a packet that is not a replay. This holds its standard error so far.
     Stderr(Vec<String>),
     /// The simulated disk begins this operation of the program.
@@ -93,7 +94,7 @@ impl ProgramEvent {
         match self.step {
             Step::Started(_) => (50, "start"),
             Step::Lost(_) => (51, "lost"),
-            Step::Asked(_) => (70, "ask"),
+            Step::Asked { .. } => (70, "ask"),
             Step::Stderr(_) => (71, "stderr"),
             Step::File(_) => (52, "call"),
             Step::Answered(_) => (59, "answer"),
@@ -140,7 +141,10 @@ impl Reported for ProgramEvent {
                 let descriptions: Vec<&str> = losses.iter().map(|loss| loss.description.as_str()).collect();
                 out.write_str(&descriptions.join("; "))
             }
-            Step::Asked(message) => write!(out, "about message {message}"),
+            Step::Asked { message, altered: None } => write!(out, "about message {message}"),
+            Step::Asked { message, altered: Some(field) } => {
+                write!(out, "about message {message} with {field} changed")
+            }
             // The lines themselves may differ between runs.
             Step::Stderr(_) => out.write_str("is read"),
             Step::Answered(_) => out.write_str("takes effect"),
@@ -178,7 +182,7 @@ impl Observation for ProgramEvent {
                 Some(DiagramStep::Call { from: *from, connection: *connection, label: text })
             }
             Step::Replied { from, text, .. } => Some(DiagramStep::Arrow { from: *from, label: text }),
-            Step::Asked(message) => Some(DiagramStep::Request(*message)),
+            &Step::Asked { message, altered } => Some(DiagramStep::Request { message, altered }),
             Step::ReplyLost { .. }
             | Step::ConnectionRefused { .. }
             | Step::Disconnected { .. }

@@ -52,7 +52,7 @@ impl Decisions {
         if let Event::Died { node, .. } = *line.event {
             self.asked.retain(|(asked_node, _), _| *asked_node != node);
         }
-        if let Some((node, Step::Asked(message))) = ProgramEvent::node_and_step(line.event) {
+        if let Some((node, Step::Asked { message, .. })) = ProgramEvent::node_and_step(line.event) {
             self.asked.entry((node, message)).or_default().push_back(line.at);
         }
         let (message, node, is_accepted) = match line.event.seen::<NodeEvent>()? {
@@ -96,6 +96,10 @@ pub struct Repetitions {
     accepted_counts: SortedMap<NodeId, SortedMap<NodeId, u64>>,
     /// The latest acceptance, by receiver and message.
     latest: SortedMap<(NodeId, MessageId), Acceptance>,
+    /// Whether each request in progress has an altered packet, by receiver and message, oldest first.
+    undecided: SortedMap<(NodeId, MessageId), VecDeque<bool>>,
+    /// The changed field, for each receiver and message that had an altered packet.
+    altered: SortedMap<(NodeId, MessageId), &'static str>,
 }
 
 impl Repetitions {
@@ -107,6 +111,7 @@ impl Repetitions {
             Event::FrameSent { message: Some(message), copy: 1.., .. } => _ = self.retried.insert(message),
             _ => {}
         }
+        let was_altered = self.follow_alterations(event);
         let NodeEvent::Acted { message, node, copy, .. } = event.seen::<NodeEvent>()? else { return None };
         let sender = *self.senders.get(&message)?;
         let accepted_counts = self.accepted_counts.entry(node).or_default();
@@ -117,7 +122,12 @@ impl Repetitions {
             from_anyone: accepted_counts.values().sum(),
         };
         let previous = self.latest.insert((node, message), current)?;
-        let packet = self.describe_second_packet(message, previous, current);
+        let mut packet = self.describe_second_packet(message, previous, current).to_owned();
+        match self.altered.get(&(node, message)) {
+            Some(field) if was_altered => packet += &format!(" with {field} changed"),
+            Some(field) => packet += &format!(" (one of the copies had {field} changed)"),
+            None => {}
+        }
         // Count the acceptances strictly between the two.
         let from_sender = current.from_sender - previous.from_sender - 1;
         let from_others = current.from_anyone - previous.from_anyone - 1 - from_sender;
@@ -128,6 +138,27 @@ impl Repetitions {
             sentence += &format!(" and {} from other senders", count(from_others));
         }
         Some(sentence)
+    }
+
+    /// Records an event. Returns whether it is a decision that can only be about an altered packet. A
+    /// service's output does not show which of several requests has acted.
+    fn follow_alterations(&mut self, event: &Event<'_>) -> bool {
+        if let Event::Died { node, .. } = *event {
+            self.undecided.retain(|(receiver, _), _| *receiver != node);
+        }
+        if let Some((node, Step::Asked { message, altered })) = ProgramEvent::node_and_step(event) {
+            self.undecided.entry((node, message)).or_default().push_back(altered.is_some());
+            if let Some(field) = altered {
+                self.altered.insert((node, message), field);
+            }
+        }
+        let Some(NodeEvent::Acted { message, node, .. } | NodeEvent::Refused { message, node, .. }) =
+            event.seen()
+        else {
+            return false;
+        };
+        let requests = self.undecided.entry((node, message)).or_default();
+        requests.pop_front() == Some(true) && !requests.contains(&false)
     }
 
     fn describe_second_packet(

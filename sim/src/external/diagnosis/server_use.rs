@@ -84,7 +84,7 @@ impl ServerUse {
                 // Boots count from 0, so the boot number is the number of earlier crashes.
                 self.server_crashes = boot.0 as usize;
             }
-            Step::Asked(message) => {
+            Step::Asked { message, .. } => {
                 self.requests_of(node).push(Request { message: Some(message), ..Request::default() });
             }
             Step::Called { from, is_tls_handshake, .. } => {

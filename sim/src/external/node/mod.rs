@@ -13,6 +13,7 @@ mod waiting;
 use crate::external::boot::{Boot, Stop, with_world};
 use crate::external::command::ExternalProgram;
 use crate::external::command::Role;
+use crate::external::command::request_file::RequestFile;
 use crate::external::command::settings::{is_traced, server_count};
 use crate::external::gate::replica::Replica;
 use crate::external::protocol::wire;
@@ -133,8 +134,8 @@ impl ProgramNode {
         if declarations.sends && declarations.number_bits.is_some() {
             self.peer.observe(&TopicReport::Unavailable(Topic::CrashAfterSkip));
         }
-        if self.service.is_some() {
-            self.peer.observe(&TopicReport::Unavailable(Topic::Signatures));
+        for report in ExternalProgram::http().into_iter().flat_map(topic_reports) {
+            self.peer.observe(&report);
         }
         if !is_traced() {
             for topic in TOPICS_THAT_NEED_TRACING {
@@ -150,6 +151,20 @@ impl ProgramNode {
     fn elapsed(&self) -> Duration {
         self.boot.elapsed() + self.ran_ahead
     }
+}
+
+/// What the request file of a service tries and rules out.
+fn topic_reports(file: &RequestFile) -> Vec<TopicReport> {
+    let signatures =
+        if file.is_signed() { TopicReport::Signed } else { TopicReport::Unavailable(Topic::Signatures) };
+    let mut reports = vec![signatures];
+    if !file.has_unsigned() {
+        reports.push(TopicReport::Unavailable(Topic::AlteredReplays));
+    }
+    if file.acknowledged.is_none() {
+        reports.push(TopicReport::Unavailable(Topic::Loss));
+    }
+    reports
 }
 
 /// Reserves a port for each server, or one if there is none and the program's command contains `{port}`.

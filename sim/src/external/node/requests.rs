@@ -5,10 +5,11 @@ use super::{ProgramNode, intern};
 use crate::external::boot::event::Step;
 use crate::external::boot::sessions::Session;
 use crate::external::boot::{SEED_PURPOSE, Stop};
+use crate::external::command::ExternalProgram;
 use crate::external::protocol::wire::{self, Wire};
 use crate::external::protocol::{
-    Answer, Decision, Echo, NUMBER_LIMIT, Number, Numbered, Opened, Request, VERSION, Verdict, excerpt,
-    extra_output,
+    Answer, Decision, Echo, Header, NUMBER_LIMIT, Number, Numbered, Opened, Request, VERSION, Verdict,
+    excerpt, extra_output,
 };
 use crate::program::peer::NUMBERS_USED_UP;
 use crate::program::tested_topics::TopicReport;
@@ -46,6 +47,14 @@ pub struct Outgoing {
     stamp_ms: u64,
     /// For a program that declares retries: an id that is the same in every retry of the message.
     stable_id: Option<u64>,
+}
+
+/// The field in which the program gets this packet altered, if it does.
+fn altered_field(header: &Header) -> Option<&'static str> {
+    if header.unsigned == 0 {
+        return None;
+    }
+    ExternalProgram::http().map_or(Some("`unsigned`"), |file| file.unsigned_field().map(intern))
 }
 
 impl ProgramNode {
@@ -202,7 +211,7 @@ impl ProgramNode {
         let is_forged = header.authentic == Some(false);
         let message = if is_forged { None } else { Some(packet.id()) };
         if let Some(message) = message {
-            self.boot.report(Step::Asked(message));
+            self.boot.report(Step::Asked { message, altered: altered_field(&header) });
             self.peer.observe(&ServerAccess::Began(message));
             if self.pending.values().any(|pending| pending.message == Some(message)) {
                 self.peer.observe(&TopicReport::Tried(Topic::Overlaps));

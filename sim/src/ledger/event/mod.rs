@@ -148,8 +148,9 @@ pub enum DiagramStep<'a> {
     Arrow { from: NodeId, label: &'a str },
     /// A server gets a call on the connection with this number.
     Call { from: NodeId, connection: u64, label: &'a str },
-    /// The node begins to decide a packet with this message.
-    Request(MessageId),
+    /// The node begins to decide a packet with this message. `altered` names the field that an attacker has
+    /// changed.
+    Request { message: MessageId, altered: Option<&'a str> },
     /// A routine step, which only adds noise to a diagram.
     Routine,
     /// A fault takes effect.

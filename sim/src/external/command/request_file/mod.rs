@@ -101,13 +101,11 @@ impl RequestFile {
         self.signature.is_some()
     }
 
-    #[allow(dead_code)]
     pub(in crate::external) fn has_unsigned(&self) -> bool {
         self.has_any(&[UNSIGNED])
     }
 
     /// The part of the request that an altered replay changes, such as "the header Event-Id".
-    #[allow(dead_code)]
     pub(in crate::external) fn unsigned_field(&self) -> Option<String> {
         let parts = self.parts().filter(|(_, template)| template.contains(UNSIGNED));
         parts.map(|(name, _)| name).reduce(|names, name| format!("{names} and {name}"))

@@ -68,7 +68,8 @@ impl Service {
 
     pub fn declarations(&self) -> Opened {
         let expected_refusals = Some(self.file.expected_refusals());
-        Opened { ready: true, concurrent: true, expected_refusals, ..Opened::default() }
+        let authenticates = self.file.is_signed();
+        Opened { ready: true, concurrent: true, authenticates, expected_refusals, ..Opened::default() }
     }
 
     /// The text of the request for a packet.
