@@ -80,6 +80,7 @@ impl RequestFile {
             }
             file.warnings.push(format!("{problem}, so it is sent as text"));
         }
+        file.warnings.extend(file.json_defect());
         Ok(file)
     }
 

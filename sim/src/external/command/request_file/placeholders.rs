@@ -39,6 +39,22 @@ pub(super) fn fill(template: &str, packet: &Header) -> String {
         .replace(UNSIGNED, &packet.unsigned.to_string())
 }
 
+/// A packet with typical values.
+pub(super) fn sample_packet() -> Header {
+    let id = "1-17".to_owned();
+    Header {
+        from: 1,
+        to: 2,
+        number: 17,
+        id,
+        stamp_ms: 5999,
+        token: None,
+        unsigned: 0,
+        authentic: None,
+        message: None,
+    }
+}
+
 /// A UUID that depends only on `id`. It has the form of version 4, which some services insist on.
 pub(super) fn uuid_for(id: &str) -> String {
     let hex = const_hex::encode(Sha256::digest(id));

@@ -1,7 +1,7 @@
 //! Writes the request for a packet.
 
 use super::RequestFile;
-use super::placeholders::{SIGNATURE, fill};
+use super::placeholders::{SIGNATURE, fill, sample_packet};
 use crate::external::protocol::Header;
 
 const JSON: &str = "application/json";
@@ -37,6 +37,17 @@ impl RequestFile {
         headers.splice(..0, defaults);
         let lines: Vec<String> = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
         format!("{} {path} HTTP/1.1\r\n{}\r\n{body}", self.request.method, lines.concat())
+    }
+
+    /// Describes the defect of a body that begins like a JSON object but is none, unless its type is given.
+    pub(super) fn json_defect(&self) -> Option<String> {
+        let has_type = self.headers.keys().any(|name| name.0.eq_ignore_ascii_case("content-type"));
+        let body = fill(&self.body.0, &sample_packet()).replace(SIGNATURE, "0");
+        if has_type || !body.trim_start().starts_with('{') {
+            return None;
+        }
+        let error = serde_json::from_str::<serde::de::IgnoredAny>(&body).err()?;
+        Some(format!("the body `{body:.80}` is not JSON ({error}), so it is sent without a Content-Type"))
     }
 }
 

@@ -1,3 +1,4 @@
+use super::placeholders::sample_packet as packet;
 use super::*;
 
 const LOG: &str = "acted = { log = 'charged {id}' }";
@@ -6,21 +7,6 @@ const SIGNED: &str =
 
 fn parse(lines: &[&str]) -> Result<RequestFile, String> {
     RequestFile::parse(&format!("request = 'POST /{{id}}'\n{}", lines.join("\n")))
-}
-
-fn packet() -> Header {
-    let id = "1-17".to_owned();
-    Header {
-        from: 1,
-        to: 2,
-        number: 17,
-        id,
-        stamp_ms: 5999,
-        token: None,
-        unsigned: 0,
-        authentic: None,
-        message: None,
-    }
 }
 
 fn render(lines: &[&str], packet: &Header) -> String {
@@ -114,6 +100,13 @@ fn a_file_of_0_1_4_still_sends_a_placeholder_as_text() {
     let file = parse(&[LOG, "body = '{signature}'"]).unwrap();
     assert!(file.render(&packet(), 80).ends_with("{signature}"));
     assert!(file.warnings[0].contains("without the key `signature`"));
+}
+
+#[test]
+fn a_body_that_only_looks_like_json_gets_a_warning() {
+    let warnings = |body| parse(&[LOG, body]).unwrap().warnings;
+    assert!(warnings(r#"body = '{"id": {id}}'"#)[0].contains(r#"`{"id": 1-17}` is not JSON"#));
+    assert!(warnings(r#"body = '{"id": {number}}'"#).is_empty());
 }
 
 #[test]
