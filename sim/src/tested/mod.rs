@@ -197,6 +197,9 @@ impl Tested {
             (Topic::DeeperReordering, Some(depth)) => {
                 remedy::for_deeper_reordering(depth, caller, is_external)
             }
+            (Topic::StrictDisk, _) if self.is_untried(Topic::Durability) && !self.is_ruled_out(topic) => {
+                remedy::for_topics(&[topic, Topic::Durability], caller)
+            }
             _ if is_retried || !self.is_ruled_out(topic) => {
                 remedy::for_available_topic(topic, caller, is_external)
             }

@@ -82,6 +82,12 @@ fn format_settings(settings: &[(&str, &str)], caller: Caller) -> String {
     settings.iter().map(format_one).collect::<Vec<_>>().join(separator)
 }
 
+/// The settings that enable all of these topics.
+pub(super) fn for_topics(topics: &[Topic], caller: Caller) -> String {
+    let settings: Vec<_> = topics.iter().copied().flat_map(enabling_settings).collect();
+    format_settings(&settings, caller)
+}
+
 /// The remedy for a topic that the program, or the way in which it is run, has ruled out.
 pub(super) const fn for_unavailable_topic(topic: Topic, is_external: bool) -> &'static str {
     match (topic, is_external) {
@@ -169,7 +175,7 @@ pub(super) const fn for_service(topic: Topic) -> Option<&'static str> {
 
 /// The remedy for a topic that nothing rules out, but that no run tried.
 pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: bool) -> String {
-    let keys = format_settings(&enabling_settings(topic), caller);
+    let keys = for_topics(&[topic], caller);
     match topic {
         // These need too many packets for a sweep.
         Topic::LongRuns

@@ -5,7 +5,7 @@ use super::Project;
 use crate::common::stdout_json;
 use serde_json::Value;
 
-const QUIET: &str = "format = 1\nname = 'quiet'\nnodes = 2\ntime = { chaos_ms = 100, settle_ms = 20 }\n\
+const QUIET: &str = "format = 1\nname = 'quiet'\nnodes = 2\ntime = { chaos_ms = 100, settle_ms = 100 }\n\
     load = { bursts = 4, after_quiesce_bursts = 1, messages = 4, every_us = 5_000, replays = 4 }\n";
 
 /// Asserts that each topic is listed, but no longer with the settings of its remedy. The fault that those add
@@ -27,10 +27,12 @@ fn assert_remedies_work(project: Project, program: &str, ids: &[&str]) {
 }
 
 #[test]
-#[ignore = "needs strace"]
+#[ignore = "needs strace and python3"]
 fn the_remedies_for_a_program_with_files_work() {
-    let ids = ["durability", "crashes", "other-receivers", "corruption", "backups", "cpu-time"];
+    let ids = ["durability", "crashes", "other-receivers", "strict-disk", "backups", "cpu-time"];
     assert_remedies_work(Project::new(), "-- sh markers.sh bind", &ids);
+    // The files of `markers.sh` are empty, so they have no bit to flip.
+    assert_remedies_work(Project::new(), "-- python3 nonces.py", &["corruption"]);
 }
 
 #[test]
