@@ -82,6 +82,16 @@ impl World {
         }
     }
 
+    /// Whether a fault has delayed the node's disk, paused it or changed its clocks at any time from `since` on.
+    #[cfg(feature = "external")]
+    pub(crate) fn was_disturbed(&self, node: NodeId, since: crate::units::SimTime) -> bool {
+        let state = &self.nodes[node.index()];
+        let mut disk_calls = self.disk_calls.open_slots();
+        state.disturbed_at >= Some(since)
+            || state.clock.is_paused()
+            || disk_calls.any(|(_, call)| call.node == node && call.effect.is_delayed)
+    }
+
     /// Describes the current callback. If two runs diverge during it, the determinism check prints the
     /// description.
     pub fn describe_step(&mut self, description: &'static str) {

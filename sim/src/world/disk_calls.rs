@@ -58,7 +58,7 @@ impl DiskCallMeta {
             dsync,
             abandoned: false,
             queued: false,
-            effect: DiskEffect { fault: None, slow_factor: 1, held_by_fault: None },
+            effect: DiskEffect { fault: None, slow_factor: 1, held_by_fault: None, is_delayed: false },
             struck_by: None,
             planned_crash: None,
         }
@@ -165,6 +165,9 @@ impl World {
         let answer = self.execute_recorded(key);
         let call = self.disk_calls.meta(key).expect("the slot is open");
         let DiskCallMeta { life, number, abandoned, struck_by, .. } = *call;
+        if call.effect.is_delayed {
+            self.nodes[node.index()].disturbed_at = Some(self.timeline.now());
+        }
         let injected = call.effect.fault.is_some();
         let bytes = call.request.payload().map_or(0, |(_, bytes)| bytes.len());
         let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");

@@ -20,6 +20,8 @@ pub struct DiskEffect {
     pub slow_factor: u64,
     /// The plan index of a fault that holds the operation until the fault ends.
     pub held_by_fault: Option<usize>,
+    /// Whether a fault has slowed or held the operation, even if that fault has ended.
+    pub is_delayed: bool,
 }
 
 #[derive(Debug)]
@@ -73,6 +75,7 @@ impl World {
             if !has_error && *fault != DiskFault::WriteBack {
                 call.struck_by = Some(id);
             }
+            call.effect.is_delayed |= matches!(fault, DiskFault::Slow { .. } | DiskFault::Stuck { .. });
             match *fault {
                 DiskFault::Slow { factor } => {
                     call.effect.slow_factor = call.effect.slow_factor.saturating_mul(factor.into());

@@ -131,6 +131,9 @@ impl World {
         self.clock_changes += 1;
         let state = &mut self.nodes[node.index()];
         state.fault_record.clocks.push(self.timeline.now(), &state.clock);
+        if change.set.is_some() || change.monotonic_changed {
+            state.disturbed_at = Some(self.timeline.now());
+        }
         if let Some((from, to)) = change.set {
             self.record(&Event::ClockSet { node, from, to });
         }

@@ -18,7 +18,7 @@ use crate::executor;
 use crate::ledger::actor::Task;
 use crate::ledger::event::{Event, LastStep};
 use crate::plan::{Death, Fault, FaultKind, NodePlan};
-use crate::units::{Life, NodeId};
+use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::{CommitEvent, Step};
 use std::any::Any;
 use std::sync::Arc;
@@ -71,6 +71,8 @@ pub struct NodeState {
     /// node became ready, and grows by one for each task that calls a handler which will never return.
     pub(super) expected_engine_tasks: u64,
     pub(super) second_error: Option<SecondError>,
+    /// When a fault last delayed one of its disk operations, or changed its clocks.
+    pub(super) disturbed_at: Option<SimTime>,
     /// What faults have done to the node.
     pub(super) fault_record: NodeRecord,
 }
@@ -95,6 +97,7 @@ impl NodeState {
             state_provider: None,
             expected_engine_tasks: 0,
             second_error: None,
+            disturbed_at: None,
             fault_record: NodeRecord::new(&Clock::new(plan.clock)),
         }
     }

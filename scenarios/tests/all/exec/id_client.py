@@ -7,6 +7,7 @@ per-call          Opens a connection for each call.
 retries           Repeats a failed call until it gets a reply, instead of refusing the packet.
 gives-up          With `retries`, accepts the packet after 40 failed calls.
 times-out         Accepts a packet if the reply takes more than 30 s.
+impatient         Refuses a packet if the reply takes more than 5 ms.
 checks-health     Also calls the server from another thread, with a timeout, as a connection pool does.
 backs-off         After a failed call, refuses for a second without calling.
 never-reconnects  Keeps a broken connection, so all later packets are refused.
@@ -40,6 +41,8 @@ def connect() -> TextIO:
         client.connect(address)
     if "times-out" in modes:
         client.settimeout(30)
+    if "impatient" in modes:
+        client.settimeout(0.005)
     with client:
         lines = client.makefile("rw")
     if "greeted" in modes and not lines.readline():
@@ -59,7 +62,7 @@ def ask(packet_id: str) -> str:
         reply = connection.readline().strip()
     except TimeoutError:
         connection = None
-        return "new"
+        return "" if "impatient" in modes else "new"
     except OSError:
         reply = ""
     if not reply and "backs-off" in modes:

@@ -233,3 +233,19 @@ fn two_servers_have_their_own_ports_faults_and_names() {
         "false exited while the servers were starting (exit status: 1)",
     );
 }
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_timeout_excuses_a_refusal_only_if_a_fault_delayed_the_call() {
+    let project = project();
+    let impatient = with_server(NO_MODE, "impatient");
+    let run =
+        |settings| format!("{STALL} --seed 0 --no-shrink --set server.stall_ms=0 {settings} {impatient}");
+    let text = project.assert_run(&run("--set server.latency_us=20000"), exit::FAILED, "after 5 ms");
+    assert!(text.contains("its timeout is shorter than a call"), "{text}");
+    project.assert_run(
+        &run("--set server.slow_calls=1 --set server.delay_us=20000"),
+        exit::SUCCESS,
+        "PASSED",
+    );
+}

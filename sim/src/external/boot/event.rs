@@ -52,7 +52,17 @@ pub enum Step {
     /// A replica has made a call that will never reach the server.
     CallLost { server_index: usize, text: String },
     /// A timer of a replica has ended its wait for a reply.
-    GaveUp { server_index: usize },
+    GaveUp { server_index: usize, timeout: Timeout },
+}
+
+/// A replica's wait for a reply, which one of its timers has ended.
+#[derive(Clone, Copy, Debug)]
+pub struct Timeout {
+    pub waited_us: u64,
+    /// The longest latency of a call or a reply without a fault.
+    pub latency_us: u64,
+    /// Whether an injected fault affected the wait.
+    pub is_due_to_fault: bool,
 }
 
 /// Shortens a call or a reply to one line: its printable ASCII characters, with one space for each run of
@@ -164,7 +174,7 @@ impl Reported for ProgramEvent {
                 write!(out, "to {} is broken", ExternalProgram::describe_server(*server_index))
             }
             Step::CallLost { text, .. } => write!(out, "to the server: {text}"),
-            Step::GaveUp { server_index } => {
+            Step::GaveUp { server_index, .. } => {
                 write!(out, "of a call to {}", ExternalProgram::describe_server(*server_index))
             }
         }

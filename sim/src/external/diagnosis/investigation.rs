@@ -109,6 +109,13 @@ impl Investigation {
             let race = "the second request began before the first was answered, so look for a race";
             diagnosis = Diagnosis { crashes: vec![race.to_owned()], ..Diagnosis::default() };
         }
+        if let Some(timeout) =
+            event.incident.and_then(|incident| self.server_use.own_timeouts.get(&incident.message))
+        {
+            diagnosis.is_only_advice |= diagnosis.crashes.is_empty();
+            diagnosis.has_evidence = true;
+            diagnosis.crashes.insert(0, timeout.clone());
+        }
         Diagnosis { repetition: event.repetition.clone(), incident, ..diagnosis }
     }
 

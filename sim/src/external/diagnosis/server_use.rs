@@ -4,12 +4,14 @@
 //! For the other cases, it gives [`history`](super::history) the server's file operations for each
 //! acceptance.
 
-use crate::external::boot::event::{ProgramEvent, Step};
+use crate::external::boot::event::{ProgramEvent, Step, Timeout};
 use crate::external::command::ExternalProgram;
 use crate::external::files::losses::RequestWork;
 use crate::ledger::observer::Line;
+use crate::plan::keys::program::SERVER;
 use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
+use crate::words::time;
 use std::sync::Arc;
 
 /// How a request has used the server. If a replica handles several at once, its calls count for all of them.
@@ -61,6 +63,8 @@ pub struct ServerUse {
     requests: SortedMap<NodeId, Vec<Request>>,
     /// The latest request that accepted each message.
     accepted: SortedMap<MessageId, AcceptingRequest>,
+    /// For each message, describes the latest timeout of a request for it that no fault explains.
+    pub own_timeouts: SortedMap<MessageId, String>,
     has_seen_tls: bool,
 }
 
@@ -103,10 +107,16 @@ impl ServerUse {
                     request.server_crashes = server_crashes;
                 }
             }
+            Step::GaveUp { server_index, timeout } if !timeout.is_due_to_fault => {
+                let requests = self.requests.get(&node).into_iter().flatten();
+                for message in requests.filter_map(|request| request.message) {
+                    self.own_timeouts.insert(message, describe_own_timeout(node, server_index, timeout, at));
+                }
+            }
             Step::ConnectionRefused { server_index }
             | Step::Disconnected { server_index }
             | Step::CallLost { server_index, .. }
-            | Step::GaveUp { server_index } => {
+            | Step::GaveUp { server_index, .. } => {
                 self.requests_of(node)
                     .iter_mut()
                     .for_each(|request| _ = request.failed_servers.insert(server_index));
@@ -168,6 +178,24 @@ impl ServerUse {
         self.accepted.insert(message, current);
         acceptance
     }
+}
+
+fn describe_own_timeout(replica: NodeId, server_index: usize, timeout: Timeout, at: SimTime) -> String {
+    let Timeout { waited_us, latency_us, .. } = timeout;
+    let server = ExternalProgram::describe_server(server_index);
+    let mut sentence = format!(
+        "{replica} gave up on a call to {server} after {} (t={at}), although no fault had delayed it",
+        time(waited_us)
+    );
+    let round_trip_us = 2 * latency_us;
+    if waited_us <= round_trip_us {
+        sentence += &format!(
+            "; its timeout is shorter than a call, which takes up to {} with {}={latency_us}, plus the server's work",
+            time(round_trip_us),
+            SERVER.latency_us.path
+        );
+    }
+    sentence
 }
 
 /// The explanations for two acceptances of one message that need no crash of the server. There may be none.

@@ -15,6 +15,7 @@
 //! to the real sockets at either end. A [`Mailbox`] holds the items for one end until they are due.
 
 mod connections;
+mod delays;
 pub(super) mod faults;
 pub(super) mod generate;
 mod mailbox;
@@ -31,6 +32,7 @@ use crate::program::plan_fields::PlanFields;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::world::World;
+use delays::{ReplicaDelays, ServerDelays};
 use faults::GateFault;
 use mailbox::Mailbox;
 use std::cell::RefCell;
@@ -103,6 +105,7 @@ struct Route {
     messages: Vec<MessageId>,
     /// Whether latencies are skipped. They are during a boot, unless `exec.timed_boots` is set.
     is_instant: bool,
+    delays: ReplicaDelays,
 }
 
 /// The simulated network between all replicas and the server.
@@ -117,6 +120,7 @@ pub(super) struct Gate {
     /// Whether the server's waits end by the real clocks.
     server_needs_real_time: bool,
     calls: Mailbox<ToServer>,
+    server_delays: ServerDelays,
     /// Indexed by node.
     routes: Vec<Route>,
     /// The connections that no fault has broken, and that at least one side keeps open.
@@ -158,6 +162,7 @@ impl Gate {
             calls_in_flight: 0,
             messages: Vec::new(),
             is_instant: false,
+            delays: ReplicaDelays::default(),
         };
         Self {
             now: SimTime(0),
@@ -166,6 +171,7 @@ impl Gate {
             is_server_ready: false,
             server_needs_real_time: false,
             calls: Mailbox::default(),
+            server_delays: ServerDelays::default(),
             routes: (0..plan.nodes.len()).map(route).collect(),
             intact: SortedSet::new(),
             connection_count: 0,
@@ -202,9 +208,13 @@ impl Gate {
     fn send_call(&mut self, call: Call) {
         let ConnectionId { replica, server_index, .. } = call.connection;
         if !self.intact.contains(&call.connection) || self.stall_of(replica, server_index).is_some() {
-            return;
+            return self.record_delay(replica, self.now);
         }
-        let arrival = self.sample_arrival(replica).plus_ns(self.delay_ns(replica, server_index));
+        let delay_ns = self.delay_ns(replica, server_index);
+        let arrival = self.sample_arrival(replica).plus_ns(delay_ns);
+        if delay_ns > 0 {
+            self.record_delay(replica, arrival);
+        }
         let route = self.route(replica);
         route.calls_in_flight += 1;
         let due = route.last_call_due[server_index].max(arrival);
@@ -227,6 +237,7 @@ impl Gate {
         let due = self.now.plus_ns(self.max_latency_us * 1_000 * HELD_LATENCIES);
         let last_reply_due = &mut self.route(replica).last_reply_due[server_index];
         *last_reply_due = due.max(*last_reply_due);
+        self.record_delay(replica, due);
     }
 
     /// Whether the simulation still has a call or a reply of this replica to carry.
@@ -250,6 +261,8 @@ impl Gate {
             self.intact.remove(&connection);
             self.calls.post(self.now, ToServer::Broken(connection));
             self.send_to_replica(ToReplica::Broken(connection));
+            let noticed_at = self.route(connection.replica).last_reply_due[connection.server_index];
+            self.record_delay(connection.replica, noticed_at);
         }
     }
 
@@ -259,6 +272,7 @@ impl Gate {
             self.is_server_ready = false;
             self.break_connections(|_| true);
             self.calls = Mailbox::default();
+            self.server_delays = ServerDelays::default();
             self.routes.iter_mut().for_each(|route| route.calls_in_flight = 0);
         } else {
             self.break_connections(|connection| connection.replica == node);

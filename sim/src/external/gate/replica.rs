@@ -6,15 +6,15 @@
 
 use super::connections::{Activity, Connections};
 use super::wording::{describe_call, describe_reply};
-use super::{Call, ConnectionId, ToReplica, ToServer, mailbox, with_peer_gate};
-use crate::external::boot::Boot;
-use crate::external::boot::event::Step;
+use super::{Call, ConnectionId, ToReplica, ToServer, delays, mailbox, with_peer_gate};
+use crate::external::boot::event::{Step, Timeout};
+use crate::external::boot::{Boot, with_world};
 use crate::external::system::port::Port;
 use crate::program::drills::CurrentStall;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};
-use crate::sorted::SortedSet;
-use crate::units::{Life, MessageId};
+use crate::sorted::{SortedMap, SortedSet};
+use crate::units::{Life, MessageId, SimTime};
 use std::time::Duration;
 
 /// The range of the interval at which a first boot checks whether the server has started.
@@ -59,6 +59,12 @@ pub struct Replica {
     pub has_met_fault: bool,
     /// Whether it has met the stall that is in progress.
     has_met_stall: bool,
+    /// When its current requests began. One timeout may cover all of their calls.
+    busy_since: SimTime,
+    /// When it made each call that awaits a reply, on the clock of [`Boot::elapsed`].
+    called_at: SortedMap<ConnectionId, Duration>,
+    /// Its first deadline after the previous turn, on the same clock, if a call awaited a reply then.
+    deadline: Option<Duration>,
 }
 
 impl Replica {
@@ -71,7 +77,17 @@ impl Replica {
             interval = LONGEST_POLL.min(interval * 2);
         }
         let connections = Connections::new(ports);
-        Self { peer, connections, messages: Vec::new(), has_met_fault: false, has_met_stall: false }
+        let busy_since = with_peer_gate(&peer, |gate| gate.now);
+        Self {
+            peer,
+            connections,
+            messages: Vec::new(),
+            has_met_fault: false,
+            has_met_stall: false,
+            busy_since,
+            called_at: SortedMap::new(),
+            deadline: None,
+        }
     }
 
     /// Listens only for the servers that are reachable, and writes the bytes of earlier replies that the
@@ -96,7 +112,9 @@ impl Replica {
         self.connections.unanswered_call()
     }
 
+    /// Call this when the replica becomes busy or idle.
     pub fn forget_unanswered_calls(&mut self) {
+        self.busy_since = with_peer_gate(&self.peer, |gate| gate.now);
         self.connections.forget_unanswered_calls();
     }
 
@@ -170,10 +188,9 @@ impl Replica {
         self.connections.accept_waiting(&self.peer)?;
         let Activity { calls, used_broken, abandoned } = self.connections.read_calls(&self.messages);
         if turn.was_started_by_timer {
-            for server_index in servers_of(if turn.has_answered { &waiting } else { &abandoned }) {
-                self.report_fault(boot, server_index, Step::GaveUp { server_index });
-            }
+            self.report_timeouts(boot, if turn.has_answered { &waiting } else { &abandoned });
         }
+        self.record_waits(boot, &calls)?;
         self.report_disconnected(boot, &used_broken);
         if let Some(CurrentStall { server_index, .. }) = self.stall() {
             let is_lost =
@@ -199,6 +216,49 @@ impl Replica {
 
     fn stall(&self) -> Option<CurrentStall> {
         with_peer_gate(&self.peer, |gate| gate.stall).filter(|stall| stall.replica == self.peer.id())
+    }
+
+    /// Records what is needed to tell, after the next turn, how long the replica has waited for a reply.
+    fn record_waits(&mut self, boot: &Boot, calls: &[Call]) -> Result<(), String> {
+        let now = boot.elapsed();
+        for call in calls.iter().filter(|call| !call.bytes.is_empty()) {
+            self.called_at.insert(call.connection, now);
+        }
+        let waiting = self.connections.waiting();
+        self.called_at.retain(|connection, _| waiting.contains(connection));
+        self.deadline = None;
+        if !waiting.is_empty() {
+            let until_timer = boot.with_process(|process| process.time_until_timer())?;
+            self.deadline = until_timer.map(|until_timer| now.saturating_add(until_timer));
+        }
+        Ok(())
+    }
+
+    /// Reports that the replica has stopped waiting on these connections. That is a fault only if one affected
+    /// the wait.
+    fn report_timeouts(&mut self, boot: &mut Boot, connections: &[ConnectionId]) {
+        // A timer can fire late, so its deadline is the better measure.
+        let ended_at = boot.elapsed().min(self.deadline.unwrap_or(Duration::MAX));
+        for server_index in servers_of(connections) {
+            let to_server = connections.iter().filter(|connection| connection.server_index == server_index);
+            let Some(called_at) = to_server.filter_map(|connection| self.called_at.get(connection)).min()
+            else {
+                continue;
+            };
+            let timeout = Timeout {
+                waited_us: ended_at.saturating_sub(*called_at).as_micros() as u64,
+                latency_us: with_peer_gate(&self.peer, |gate| gate.max_latency_us),
+                is_due_to_fault: with_world(&self.peer, |world| {
+                    delays::has_fault_affected(world, self.peer.id(), self.busy_since)
+                }),
+            };
+            let step = Step::GaveUp { server_index, timeout };
+            if timeout.is_due_to_fault {
+                self.report_fault(boot, server_index, step)
+            } else {
+                boot.report(step)
+            }
+        }
     }
 
     fn report_disconnected(&mut self, boot: &mut Boot, connections: &[ConnectionId]) {

@@ -7,7 +7,7 @@
 //! preceded it have completed. The replica thus waits for the simulated disk as it would for a real one.
 
 use super::wording::{describe_call, describe_reply};
-use super::{Call, ConnectionId, ToReplica, ToServer, faults, mailbox, with_peer_gate};
+use super::{Call, ConnectionId, Gate, ToReplica, ToServer, delays, faults, mailbox, with_peer_gate};
 use crate::external::boot::event::Step;
 use crate::external::boot::{Boot, Stop, with_world};
 use crate::external::command::ExternalProgram;
@@ -76,6 +76,7 @@ impl Server {
             let shortest_jump = pace::shortest_idle_jump(self.boot.elapsed() - called_at);
             let until_timer = self.boot.update_clock()?.map(|until_timer| until_timer.max(shortest_jump));
             let input = mailbox::receive_within(&self.boot.peer, until_timer, |gate| &mut gate.calls).await;
+            with_peer_gate(&self.boot.peer, Gate::record_server_busy);
             match input.unwrap_or(ToServer::Tick) {
                 ToServer::Call(call) => {
                     called_at = self.boot.elapsed();
@@ -93,6 +94,7 @@ impl Server {
                 ToServer::Broken(_) => {}
                 ToServer::Tick => self.run_timers().await?,
             }
+            with_world(&self.boot.peer, |world| delays::record_server_progress(world));
         }
     }
 
@@ -170,7 +172,11 @@ impl Server {
         if let Some(upstream) = self.upstreams.get_mut(&connection) {
             upstream.socket.send(&bytes, is_last);
         }
-        self.take_turn().await
+        self.take_turn().await?;
+        if !bytes.is_empty() {
+            with_peer_gate(&self.boot.peer, |gate| gate.record_call_end(connection));
+        }
+        Ok(())
     }
 
     fn is_intact(&self, connection: ConnectionId) -> bool {
