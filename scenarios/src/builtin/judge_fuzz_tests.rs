@@ -24,6 +24,15 @@ fn fuzz_samples<J: Judge>(samples: &[String]) {
         let answers: Vec<Value> = output.lines().map(|line| line.parse().expect(line)).collect();
         assert_eq!(answers.len() as u64, diagnostics.records);
         assert!(answers.is_sorted_by(|answer, next| answer["line"].as_u64() < next["line"].as_u64()));
+        // `observed` must be able to name whatever the engine answers.
+        for word in answers
+            .iter()
+            .flat_map(|answer| [&answer["verdict"], &answer["reason"]])
+            .filter_map(Value::as_str)
+        {
+            let shared = ["accept", "reject", "rejected", "refused", "done", "malformed", "unanswered"];
+            assert!(shared.contains(&word) || J::VERDICTS.contains(&word), "{word}");
+        }
         let passed = diagnostics.exit() == Exit::Passed;
         let reports_error = diagnostics.report().lines().any(|line| line.starts_with("error: "));
         assert_eq!(passed, !reports_error);

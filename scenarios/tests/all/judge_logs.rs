@@ -120,7 +120,8 @@ fn ambiguous_or_damaged_input_is_an_error() {
     ] {
         assert_reports_once(&judge(&["guard"], &log), exit::ERROR, cause);
     }
-    assert_reports_once(&groundhog(&["judge", "guard", "/dev/zero"]), exit::ERROR, "line length");
+    assert_reports_once(&groundhog(&["judge", "guard", "/dev/zero"]), exit::ERROR, "4 GiB of NUL bytes");
+    assert_reports_once(&judge(&["guard"], &"x".repeat(2 << 20)), exit::ERROR, "line length");
 }
 
 #[test]
@@ -163,10 +164,23 @@ fn observed_verdicts_are_compared() {
         ("false", exit::SUCCESS),
         ("\"stale\"", exit::FAILED),
         ("true", exit::FAILED),
+        ("\"OK\"", exit::FAILED),
+        ("\"denied\"", exit::SUCCESS),
+        // Only other protections have this verdict.
+        ("\"duplicate\"", exit::ERROR),
     ] {
         let log = LOG.replacen("9000", &format!(r#"9000, "observed": {observed}"#), 1);
         assert_reports_once(&judge(&["guard"], &log), code, "1 observed verdict");
     }
+}
+
+#[test]
+fn an_unknown_verdict_is_malformed_but_the_engine_sees_its_message() {
+    let log = CSV.replace("true", "handled").replace("accept", "ok");
+    let output = judge(&["guard"], &log);
+    assert_eq!(answer_fields(&output, "verdict"), ["malformed", "done", "reject", "accept"]);
+    assert_reports_once(&output, exit::ERROR, "line 2: `observed`: unknown verdict `handled`");
+    assert_reports_once(&judge(&["guard", "--strict"], &log), exit::ERROR, "stopped at line 2");
 }
 
 /// [`LOG`] as a table, with the node's own verdicts.
@@ -217,6 +231,26 @@ fn tables_logfmt_and_wrapped_lines_give_the_same_verdicts() {
         format!("sep=;\nExport, node 3;;;\n{}", CSV.to_uppercase().replace(',', ";")).replace('\n', "\r\n"),
         CSV.replacen("9000", &format!("{}\n# comment\n9000", CSV.lines().next().unwrap()), 1),
         CSV.replace(",7,", ",\"a,\n\n\"\"b\"\"\","),
+        // A header in a comment, also repeated or after a label, and comments that are no header.
+        format!("#{}", CSV.replacen("9000", &format!("#{}\n9000", CSV.lines().next().unwrap()), 1)),
+        format!("# columns: {}", CSV.replace(",7,", ",\"a\nb\",")),
+        format!("#fields,{CSV}").replace(',', "\t"),
+        format!(
+            "#{}",
+            map_lines(CSV, |row| format!("{},{row}", if row.starts_with("at") { "" } else { "1" }))
+        ),
+        CSV.replacen("at_ms", "\"# at_ms\"", 1),
+        format!("# do,at_ms\n{CSV}"),
+        format!("# at_ms, do\n2026-01-31 12:00:00,123 starting\n{LOG}"),
+        // Rows without their empty last cells.
+        CSV.replace(",,,,", "\n#2500,restart").replace(",true", ""),
+        CSV.replace(",7,", ",\"a\nb\",").replace(",true", ""),
+        "from,at_ms,do,sequence,stamp_ms,observed\n#7,1000,receive,41,1000\n,2000,power-loss\n\
+         #7,9000,receive,41,1000\n#7,9000,receive,42,9000\n"
+            .to_owned(),
+        // NUL bytes that are longer than a line may be, and in concatenated files.
+        "\0".repeat(2 << 20) + CSV,
+        format!("\0\0{}", CSV.replacen("9000", "\x00\x009000", 1)),
         // Lines with prefixes and wrappers.
         logfmt(),
         map_lines(&logfmt(), |line| format!(r#"2026-01-31T12:00:00Z INFO msg="a \"{{b}}\"" {line} empty="#)),
@@ -321,7 +355,16 @@ fn a_missing_field_or_a_damaged_row_is_explained() {
         (LOG.replace(r#""sequence": 42"#, r#""message": {"number": 42}"#), "`stamp_ms`, `message.number`"),
         (LOG.replace(r#""sequence": 42"#, r#""parts": [{"seq": 42}, 7]"#), "`parts.0.seq`, `parts.1`"),
         (CSV.lines().next().unwrap().to_owned(), "a header but no rows"),
-        (CSV.replace("42,", ""), "line 5: the header has 6 columns, but this row has 5"),
+        (CSV.replace("42,", ""), "fewer cells than the header, so they may be in the wrong columns"),
+        (CSV.replace("42,", "42,,"), "line 5: the header has 6 columns, but this row has 7"),
+        (
+            CSV.replace("00,accept\n", ""),
+            "line 5: the last row has fewer cells than the header and no line ending",
+        ),
+        (
+            CSV.replace(",,,,", "").replace(",1000,true", ",\"1000").replace(",FALSE", "\""),
+            "line 2: a quoted cell has no end",
+        ),
         (CSV.replace("accept", "\"accept"), "a quoted cell has no end"),
         (logfmt() + "at_ms=9000 do=restart observed=\"acc", "a quoted value has no end"),
         (logfmt() + "at_ms=9000 do=receive from='node a' sequence=1 stamp_ms=1", "is in single quotes"),

@@ -22,7 +22,9 @@ fn judge_after_kill(protection: &str, first_stamp_ms: u64, later: &[(u64, u64, &
 
 #[test]
 fn the_refusal_of_an_unlogged_admission_is_unexplained() {
-    for (protection, refusal) in [("guard", "floor"), ("streams", "replay"), ("streams", "false")] {
+    for (protection, refusal) in
+        [("guard", "floor"), ("streams", "replay"), ("streams", "false"), ("guard", "denied")]
+    {
         let output = judge_after_kill(protection, 1_000, &[(2, 1_001, refusal), (3, 3_000, "accept")]);
         assert_reports_once(&output, exit::SUCCESS, "the log does not explain 1 observed verdict");
         assert_eq!(json!(answer_fields(&output, "agrees")), json!([true, null, null, true]));

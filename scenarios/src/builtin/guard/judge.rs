@@ -74,12 +74,25 @@ impl Judge for Guard {
     type Line = Line;
     type Config = Limits;
     const ORIGIN: &'static str = "from";
+    const VERDICTS: &'static [&'static str] = &[
+        "replay",
+        "floor",
+        "stale",
+        "future",
+        "own",
+        "invalid-signature",
+        "quarantined",
+        "unsupported",
+        "unproven",
+        "full",
+        "not-durable",
+        "issued",
+        "exhausted",
+        "unreadable",
+        "no-record",
+    ];
     const AFTER_UNLOGGED_ADMISSION: &'static [Divergence] = &[
-        Divergence {
-            engine: &["accept"],
-            node: &["floor", "replay", "reject", "rejected"],
-            needs_old_message: true,
-        },
+        Divergence { engine: &["accept"], node: &["floor", "replay", "reject"], needs_old_message: true },
         // The engine has accepted an earlier copy that the node refused.
         Divergence { engine: &["replay"], node: &["floor"], needs_old_message: true },
     ];

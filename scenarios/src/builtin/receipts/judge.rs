@@ -48,6 +48,22 @@ impl Judge for Receipts {
     type Line = Line;
     type Config = ReceiptsConfig;
     const ORIGIN: &'static str = "from";
+    const VERDICTS: &'static [&'static str] = &[
+        "recorded",
+        "duplicate",
+        "acknowledged",
+        "sent",
+        "timed-out",
+        "not-sent",
+        "waits-full",
+        "already-waiting",
+        "nobody-waits",
+        "introduction-rate-exhausted",
+        "not-bound",
+        "malformed",
+        "unscheduled",
+        "busy",
+    ];
 
     fn open(machine: &Arc<MemoryMachine>, _name: &str, config: &ReceiptsConfig) -> Opening<Self> {
         let host = machine.host();

@@ -61,6 +61,8 @@ impl Judge for Registry {
     type Line = Line;
     type Config = RegistryConfig;
     const ORIGIN: &'static str = "connection";
+    const VERDICTS: &'static [&'static str] =
+        &["already-received", "expired", "too-far", "full", "old-certificate", "invalid"];
 
     fn open(machine: &Arc<MemoryMachine>, _name: &str, config: &RegistryConfig) -> Opening<Self> {
         let host = machine.host();

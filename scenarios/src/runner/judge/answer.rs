@@ -1,6 +1,6 @@
 //! The engine's answer to one record of a node's log. `groundhog judge` prints it as a line of JSON.
 
-use super::{Answering, keywords};
+use super::{Answering, keywords, spellings};
 use futures_util::future::ready;
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -45,6 +45,10 @@ impl Answer {
         Self::new("refused").with("reason", reason)
     }
 
+    pub fn malformed(cause: &str) -> Self {
+        Self::new("malformed").with("error", cause)
+    }
+
     /// Wraps this answer in a future that is ready immediately.
     pub fn into_ready(self) -> Answering {
         Box::pin(ready(self))
@@ -66,11 +70,10 @@ impl Answer {
         dispatches || ACCEPTING.contains(&self.verdict)
     }
 
-    /// Whether the real node's verdict, `observed`, is this verdict, its reason, or its outcome as `accept`
-    /// or `reject`.
+    /// Whether the real node's verdict, `observed`, is this verdict, its reason, or a word for its outcome.
     pub fn agrees_with(&self, observed: &str) -> bool {
-        let outcome = if self.accepts() { ["accept", "accepted"] } else { ["reject", "rejected"] };
-        let mut words = outcome.into_iter().chain([self.verdict]).chain(self.reason());
+        let mut words = std::iter::once(self.verdict).chain(self.reason());
         words.any(|word| keywords::is_same(observed, word))
+            || spellings::outcome(observed) == Some(self.accepts())
     }
 }

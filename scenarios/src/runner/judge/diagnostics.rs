@@ -24,6 +24,10 @@ impl<T> Occurrences<T> {
         self.count += 1;
         self.first.get_or_insert((position, details));
     }
+
+    pub const fn is_empty(&self) -> bool {
+        self.first.is_none()
+    }
 }
 
 /// Counts observed verdicts that differ from the engine's, and describes the first ones.
@@ -62,6 +66,12 @@ pub struct Diagnostics {
     pub skipped: Occurrences<()>,
     /// Records that cannot be judged, with the error.
     pub malformed: Occurrences<String>,
+    /// Records whose `observed` is not a verdict, with the error.
+    pub unknown_verdicts: Occurrences<String>,
+    /// Rows with fewer cells than their header.
+    pub short_rows: Occurrences<()>,
+    /// The first position at which NUL bytes were skipped.
+    pub nul_bytes_at: Option<u64>,
     /// Records whose time is before that of the previous one, with the difference in milliseconds.
     pub backward_steps: Occurrences<u64>,
     /// Where and why reading stopped early.
@@ -188,6 +198,16 @@ impl Diagnostics {
             let skipped = counted(self.skipped.count, noun);
             notes.push(format!("skipped {skipped} without `do`, first {noun} {position}"));
         }
+        if let Some((position, ())) = self.short_rows.first {
+            let rows = counted(self.short_rows.count, "short row");
+            notes.push(format!("took the missing last cells of {rows} as empty, first line {position}"));
+        }
+        if let Some(position) = self.nul_bytes_at {
+            let noun = self.position_noun;
+            notes.push(format!(
+                "skipped NUL bytes, first before {noun} {position}; records may be missing there"
+            ));
+        }
         if !self.extra_fields.is_empty() {
             let names = list_names(self.extra_fields.iter());
             notes.push(format!("ignored extra fields: {names} (--strict rejects them)"));
@@ -268,6 +288,10 @@ impl Diagnostics {
                 "{malformed} of {records} cannot be judged. The first is {noun} {position}: {cause}"
             ));
         }
+        if let Some((position, cause)) = &self.unknown_verdicts.first {
+            let verdicts = counted(self.unknown_verdicts.count, "observed verdict");
+            errors.push(format!("{verdicts} cannot be compared. The first is {noun} {position}: {cause}"));
+        }
         if let Some((position, cause)) = &self.fatal {
             errors.push(format!("stopped at {noun} {position}: {cause}"));
         } else if let Some(error) = &self.final_error {
@@ -317,6 +341,6 @@ fn list_names<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
 }
 
 /// Text from the log, shortened and on one line.
-fn quoted(text: &str) -> String {
+pub fn quoted(text: &str) -> String {
     format!("`{:.80}`", text.escape_debug().to_string())
 }

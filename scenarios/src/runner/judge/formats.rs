@@ -1,7 +1,8 @@
 //! Classifies the lines of a log in order.
 //!
 //! Before the first record, a line that names the column `do` or `at_ms` is a table's header, and all later
-//! lines are its rows. In any other log, each line is searched for a record.
+//! lines are its rows. A comment that names both is the header only if a row follows that it describes. In any
+//! other log, each line is searched for a record.
 
 use super::diagnostics::missing_field_hint;
 use super::record::Record;
@@ -36,12 +37,20 @@ pub struct LineFormats<'a> {
     pub search: Search<'a>,
     /// Present once a table's header has been read.
     table: Option<Table>,
+    /// The readings of the latest comment that may be a header.
+    commented_headers: Vec<Table>,
     has_records: bool,
 }
 
 impl<'a> LineFormats<'a> {
     pub const fn new(schema: &'a Schema<'a>) -> Self {
-        Self { schema, search: Search::new(schema), table: None, has_records: false }
+        Self {
+            schema,
+            search: Search::new(schema),
+            table: None,
+            commented_headers: Vec::new(),
+            has_records: false,
+        }
     }
 
     /// Whether a record or a table header has been read. The log is then known to be read line by line, and
@@ -78,8 +87,11 @@ impl<'a> LineFormats<'a> {
     pub fn is_row_or_header(&mut self, joined: &[u8]) -> bool {
         let joined = String::from_utf8_lossy(joined);
         match &mut self.table {
-            Some(table) => table.is_row(&joined),
-            None => Table::with_header(&joined, self.schema).is_some(),
+            Some(table) => table.is_row(&joined, self.schema),
+            None => {
+                Table::with_header(&joined, self.schema).is_some()
+                    || self.commented_headers.iter_mut().any(|table| table.describes(&joined, self.schema))
+            }
         }
     }
 
@@ -99,7 +111,10 @@ impl<'a> LineFormats<'a> {
     pub fn classify(&mut self, bytes: &[u8]) -> Item {
         let line = String::from_utf8_lossy(bytes);
         let line = self.search.without_colours(&line);
-        let item = match self.table.as_mut().map(|table| table.record(&line)) {
+        if !self.is_line_based() {
+            self.follow_commented_header(&line);
+        }
+        let item = match self.table.as_mut().map(|table| table.record(&line, self.schema)) {
             Some(Ok(Some(row))) if self.is_unrelated_row(&row) => Item::Unrelated,
             // A complete row is data even if its first cell starts like a comment.
             Some(Ok(row)) => row.map_or(Item::Blank, Item::Record),
@@ -113,6 +128,25 @@ impl<'a> LineFormats<'a> {
             return Item::Malformed(NOT_UTF_8.to_owned());
         }
         item
+    }
+
+    /// Remembers a comment that may be a header, and starts its table if `line` is one of its rows.
+    fn follow_commented_header(&mut self, line: &str) {
+        if is_blank_or_comment(line) {
+            let headers = Table::with_commented_header(line, self.schema);
+            if !headers.is_empty() {
+                self.commented_headers = headers;
+            }
+        } else if let Some(index) =
+            self.commented_headers.iter_mut().position(|table| table.describes(line, self.schema))
+        {
+            self.table = Some(self.commented_headers.swap_remove(index));
+        }
+    }
+
+    /// Whether the last value of a row is its action, which unlike a number or a name is known to be whole.
+    pub fn ends_with_action(&self, row: &Record) -> bool {
+        row.pairs.last().is_some_and(|(name, _)| self.schema.holds(name, "do"))
     }
 
     /// Whether a row leaves the column `do` empty because it holds another kind of event, or a total.

@@ -74,6 +74,8 @@ pub trait Judge: Sized + Send + 'static {
     type Config: DeserializeOwned + Default;
     /// The field that identifies the sender.
     const ORIGIN: &'static str;
+    /// The verdicts and reasons that the engine can answer, besides `done` and the common words for an outcome.
+    const VERDICTS: &'static [&'static str];
     /// How a correct node may differ from the engine if it was killed before it logged an admission. The
     /// default suits a protection without a store.
     const AFTER_UNLOGGED_ADMISSION: &'static [Divergence] = &[];

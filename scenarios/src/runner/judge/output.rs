@@ -3,10 +3,10 @@
 //! The engine may answer a later record first, so records wait in a queue until all earlier ones have their
 //! answers.
 
-use super::Answer;
-use super::diagnostics::Diagnostics;
+use super::diagnostics::{Diagnostics, quoted};
 use super::summary::Summary;
-use super::unlogged::{Divergence, MessageTimes, UnloggedAdmissions};
+use super::unlogged::{MessageTimes, UnloggedAdmissions};
+use super::{Answer, Judge, keywords, spellings};
 use serde_json::Value;
 use std::collections::VecDeque;
 use tokio::sync::oneshot::{Receiver, error::TryRecvError};
@@ -32,17 +32,20 @@ pub struct AnswerWriter<'a> {
     pub pending: VecDeque<Pending>,
     /// Present with `--summary`, which prints no individual answers.
     summary: Option<Summary>,
+    /// See [`Judge::VERDICTS`].
+    verdicts: &'static [&'static str],
     unlogged: UnloggedAdmissions,
     buffer: String,
     write: &'a mut dyn FnMut(&str),
 }
 
 impl<'a> AnswerWriter<'a> {
-    pub fn new(is_summary: bool, divergences: &'static [Divergence], write: &'a mut dyn FnMut(&str)) -> Self {
+    pub fn new<J: Judge>(is_summary: bool, write: &'a mut dyn FnMut(&str)) -> Self {
         Self {
             pending: VecDeque::new(),
             summary: is_summary.then(Summary::default),
-            unlogged: UnloggedAdmissions::new(divergences),
+            verdicts: J::VERDICTS,
+            unlogged: UnloggedAdmissions::new(J::AFTER_UNLOGGED_ADMISSION),
             buffer: String::new(),
             write,
         }
@@ -87,8 +90,26 @@ impl<'a> AnswerWriter<'a> {
             self.unlogged.note_accepted(sender, times);
         }
         let Some(observed) = record.observed.as_deref() else { return answer };
+        // The engine has applied the record anyway, so its later verdicts are right.
+        if answer.verdict != Answer::UNANSWERED && !answer.agrees_with(observed) && !self.is_verdict(observed)
+        {
+            let found = quoted(observed);
+            let expected = self.verdicts.join("`, `");
+            let cause = format!(
+                "`observed`: unknown verdict {found}, expected `accept`, `reject` or one of `{expected}`"
+            );
+            let malformed = Answer { also: answer.also, ..Answer::malformed(&cause) };
+            diagnostics.unknown_verdicts.add(record.line, cause);
+            return malformed;
+        }
         let agrees = diagnostics.compare(record.line, observed, &answer);
         answer.with("observed", observed).with("agrees", agrees)
+    }
+
+    fn is_verdict(&self, word: &str) -> bool {
+        spellings::outcome(word).is_some()
+            || keywords::is_same(word, Answer::DONE)
+            || keywords::find(word, self.verdicts).is_some()
     }
 
     fn pop_answered(&mut self) -> Option<(Pending, Answer)> {

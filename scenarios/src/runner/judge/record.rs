@@ -15,6 +15,8 @@ pub struct Record {
     pub null_words: Vec<String>,
     /// The prefixes and the wrappers' timestamps around the record, innermost first.
     pub surroundings: Vec<String>,
+    /// Whether it is a row of a table with fewer cells than the header.
+    pub is_short_row: bool,
 }
 
 impl Record {

@@ -25,13 +25,15 @@ use std::mem::take;
 /// record simulates a long-running handler with `handler_ms`.
 const MAX_PENDING_ANSWERS: usize = 1_000_000;
 
+const STRICT: &str = "--strict is set";
+
 /// Judges `input`, which is UTF-8, and passes the answers or the summary to `write`.
 pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn FnMut(&str)) -> Diagnostics {
     let schema = Schema::new::<J>(&options.mappings);
     let mut reader = RecordReader::new(input, &schema);
     let mut session = Session::<J> {
         node: JudgedNode::new(),
-        writer: AnswerWriter::new(options.summary, J::AFTER_UNLOGGED_ADMISSION, write),
+        writer: AnswerWriter::new::<J>(options.summary, write),
         diagnostics: Diagnostics::default(),
         mappings: &options.mappings,
         is_strict: options.strict,
@@ -50,6 +52,7 @@ pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn F
         Err(cause) => session.diagnostics.fatal = Some((reader.position(), cause)),
     }
     session.diagnostics.position_noun = reader.position_noun();
+    session.diagnostics.nul_bytes_at = reader.nul_bytes_at;
     session.diagnostics.has_colours = reader.formats.search.has_colours;
     session.diagnostics.has_spans = reader.formats.search.has_spans;
     session.finish()
@@ -83,6 +86,9 @@ impl<J: Judge> Session<'_, J> {
                 Item::Blank => {}
             }
             self.writer.drain(&mut self.diagnostics);
+            if self.is_strict && !self.diagnostics.unknown_verdicts.is_empty() {
+                return Err(STRICT.to_owned());
+            }
             if self.writer.pending.len() > MAX_PENDING_ANSWERS {
                 let oldest = format!("{} {}", reader.position_noun(), self.writer.pending[0].line);
                 return Err(format!(
@@ -117,7 +123,13 @@ impl<J: Judge> Session<'_, J> {
         let has_started = self.node.at_ms().is_some();
         record.null_words.retain(|word| !self.names_like_null.contains(word));
         let mut fields = Fields::new(take(&mut record.pairs), take(&mut record.null_words));
-        if let Err(cause) = self.apply(line, &mut fields, || record.logged_at()) {
+        if record.is_short_row {
+            self.diagnostics.short_rows.add(line, ());
+        }
+        if let Err(mut cause) = self.apply(line, &mut fields, || record.logged_at()) {
+            if record.is_short_row {
+                cause += "; the row has fewer cells than the header, so they may be in the wrong columns";
+            }
             let may_be_config = !has_started && lines::is_config(&fields);
             return self.reject_malformed(line, cause, may_be_config);
         }
@@ -135,7 +147,7 @@ impl<J: Judge> Session<'_, J> {
     /// Queues the answer `malformed`. Fails if judging must stop, either because of `--strict` or because the
     /// record may be the `config` that sets the node's limits.
     fn reject_malformed(&mut self, line: u64, cause: String, may_be_config: bool) -> Result<(), String> {
-        let answer = immediate_answer(Answer::new("malformed").with("error", cause.as_str()));
+        let answer = immediate_answer(Answer::malformed(&cause));
         self.writer.pending.push_back(Pending {
             line,
             origin: None,
@@ -146,7 +158,7 @@ impl<J: Judge> Session<'_, J> {
         });
         self.diagnostics.malformed.add(line, cause);
         if self.is_strict {
-            return Err("--strict is set".to_owned());
+            return Err(STRICT.to_owned());
         }
         if may_be_config {
             return Err("it may set the node's limits, which all verdicts depend on".to_owned());

@@ -16,10 +16,16 @@ use std::io::{self, BufRead, BufReader, Read};
 /// The length limit of a line, and of a record that spans lines.
 const MAX_RECORD_BYTES: usize = 1 << 20;
 
+/// The length limit of a run of NUL bytes. It keeps `/dev/zero` from being read forever.
+const MAX_NUL_BYTES: u64 = 4 << 30;
+
 const BUFFER_BYTES: usize = 1 << 16;
 
 /// A file may start with this mark, so concatenated files can have it at the start of any line.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
+const MAY_BE_CUT: &str = "the last row has fewer cells than the header and no line ending, so it may be cut off; \
+    if it is whole, end it with a line break";
 
 /// How the records of a log are separated.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,6 +52,10 @@ pub struct RecordReader<'a, R> {
     line_feed_may_follow: bool,
     /// Lines that were read in search of a closing quote, but are items of their own.
     unread_lines: VecDeque<Vec<u8>>,
+    /// The latest line that was read is the last, and has no ending.
+    lacks_line_ending: bool,
+    /// The position of the first item that follows NUL bytes.
+    pub nul_bytes_at: Option<u64>,
     pub formats: LineFormats<'a>,
 }
 
@@ -59,6 +69,8 @@ impl<'a, R: Read> RecordReader<'a, R> {
             continuation_lines: 0,
             line_feed_may_follow: false,
             unread_lines: VecDeque::new(),
+            lacks_line_ending: false,
+            nul_bytes_at: None,
             formats: LineFormats::new(schema),
         }
     }
@@ -90,6 +102,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
             return self.read_line_item(Vec::new());
         }
         self.skip_line_feed_of_split_crlf()?;
+        self.skip_nul_bytes()?;
         match self.layout {
             Layout::Unknown => self.detect_layout(),
             Layout::Lines => self.read_line_item(Vec::new()),
@@ -99,6 +112,31 @@ impl<'a, R: Read> RecordReader<'a, R> {
             },
             Layout::Array => self.next_array_element(),
         }
+    }
+
+    /// Skips the hole that logrotate's `copytruncate` leaves in a file whose writer keeps its offset. In
+    /// concatenated files, it can precede any line.
+    fn skip_nul_bytes(&mut self) -> io::Result<()> {
+        static NULS: [u8; BUFFER_BYTES] = [0; BUFFER_BYTES];
+        let mut skipped = 0;
+        while let available @ [0, ..] = self.input.fill_buf()? {
+            // Comparing the whole buffer is much faster than searching it.
+            let length = if NULS.starts_with(available) {
+                available.len()
+            } else {
+                available.iter().take_while(|byte| **byte == 0).count()
+            };
+            self.input.consume(length);
+            self.nul_bytes_at.get_or_insert(self.position);
+            skipped += length as u64;
+            if skipped > MAX_NUL_BYTES {
+                let limit_gib = MAX_NUL_BYTES >> 30;
+                return Err(io::Error::other(format!(
+                    "more than {limit_gib} GiB of NUL bytes; remove them with `tr -d '\\0'`"
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Reads an item while the layout is unknown. A `[` may also start a line's prefix, and a `{` a one-line
@@ -129,7 +167,13 @@ impl<'a, R: Read> RecordReader<'a, R> {
     fn read_line_item(&mut self, line: Vec<u8>) -> io::Result<Option<Item>> {
         let Some(line) = self.next_line(line)? else { return Ok(None) };
         let line = self.join_quoted_lines(line)?;
-        let item = self.formats.classify(&line);
+        let mut item = self.formats.classify(&line);
+        let may_be_cut = self.lacks_line_ending && self.unread_lines.is_empty();
+        if may_be_cut
+            && matches!(&item, Item::Record(row) if row.is_short_row && !self.formats.ends_with_action(row))
+        {
+            item = Item::Malformed(MAY_BE_CUT.to_owned());
+        }
         // Other lines leave the layout open. The first record or table header decides it.
         if self.formats.is_line_based() {
             self.layout = Layout::Lines;
@@ -146,6 +190,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
         if line.is_empty() && ending.is_none() {
             return Ok(None);
         }
+        self.lacks_line_ending = ending.is_none();
         if line.starts_with(BYTE_ORDER_MARK) {
             line.drain(..BYTE_ORDER_MARK.len());
         }

@@ -1,11 +1,49 @@
-//! How loggers, databases and spreadsheets write null, booleans, numbers and times as text.
+//! How loggers, databases and spreadsheets write null, booleans, verdicts, numbers and times as text.
 
+use super::keywords;
 use jiff::Timestamp;
 use jiff::fmt::strtime::BrokenDownTime;
 use std::borrow::Cow;
 
 const NULLS: [&str; 13] =
     ["null", "(null)", "<null>", "nil", "<nil>", "none", "undefined", "\\N", "NA", "N/A", "#N/A", "NaN", "-"];
+
+/// Words for a message that was acted on. `ack` is absent because a node may acknowledge a duplicate too.
+const ACCEPTED: [&str; 12] = [
+    "accept",
+    "accepted",
+    "admit",
+    "admitted",
+    "allow",
+    "allowed",
+    "ok",
+    "okay",
+    "pass",
+    "passed",
+    "success",
+    "succeeded",
+];
+
+/// Words for a message that was not acted on. `error` is absent because a handler may fail after it has acted.
+const REJECTED: [&str; 17] = [
+    "reject",
+    "rejected",
+    "refuse",
+    "refused",
+    "deny",
+    "denied",
+    "block",
+    "blocked",
+    "drop",
+    "dropped",
+    "discard",
+    "discarded",
+    "decline",
+    "declined",
+    "fail",
+    "failed",
+    "failure",
+];
 
 /// Characters between groups of three digits.
 const GROUP_SEPARATORS: [char; 6] = [',', '.', ' ', '\u{a0}', '\u{202f}', '\''];
@@ -42,7 +80,15 @@ pub fn boolean(word: &str) -> Option<bool> {
     }
 }
 
-fn is_digits(text: &str) -> bool {
+/// Whether `word` means that a message was accepted, if it is a common word for either outcome.
+pub fn outcome(word: &str) -> Option<bool> {
+    if keywords::find(word, &ACCEPTED).is_some() {
+        return Some(true);
+    }
+    keywords::find(word, &REJECTED).map(|_| false)
+}
+
+pub fn is_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 

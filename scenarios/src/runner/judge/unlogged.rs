@@ -4,7 +4,7 @@
 //! messages that the engine has never seen. The log cannot tell that from a defect, so such a disagreement is
 //! *unexplained*. Knowing more messages never makes a node accept a replay, so that remains a disagreement.
 
-use super::{Answer, keywords};
+use super::{Answer, keywords, spellings};
 use std::collections::BTreeMap;
 
 /// How far ahead the clock of a sender without accepted messages is assumed to be at most.
@@ -14,7 +14,7 @@ const MAX_UNKNOWN_LEAD_MS: u64 = 300_000;
 pub struct Divergence {
     /// The engine's verdicts or reasons.
     pub engine: &'static [&'static str],
-    /// What the node may have observed instead of any of them.
+    /// What the node may have observed instead of any of them. `reject` stands for its synonyms too.
     pub node: &'static [&'static str],
     /// Whether the unlogged message must be the judged one or a later one of its sender. The judged message
     /// was then signed before the restart.
@@ -62,6 +62,7 @@ impl UnloggedAdmissions {
             None => 0,
         };
         let may_be_old = times.stamp_ms.saturating_sub(lead_ms) <= restarted_ms;
+        let observed = if spellings::outcome(observed) == Some(false) { "reject" } else { observed };
         self.divergences.iter().any(|divergence| {
             divergence.engine.contains(&answer.reason().unwrap_or(answer.verdict))
                 && keywords::find(observed, divergence.node).is_some()
