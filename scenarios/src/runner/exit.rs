@@ -5,7 +5,7 @@
 //! the most severe failure.
 
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason, run_with_watcher};
-use crate::runner::violation_output::{featured_violation, lead_with_first_violation, take_case};
+use crate::runner::violation_output::{featured_violation, take_case};
 use crate::support::Result;
 use crate::support::invocation::{current_command_line, passed_options};
 use crate::support::print::text;
@@ -47,13 +47,11 @@ pub fn print_with_diagram(failures: &[Failure], json: bool, diagram: Option<&Seq
     let mut failures = failures.to_vec();
     if !json && let Some(index) = featured_violation(&failures) {
         let mut featured = failures.remove(index);
-        let mut others: Vec<_> = failures.extract_if(.., |failure| failure.exit <= Exit::Broken).collect();
-        others.iter_mut().for_each(lead_with_first_violation);
+        let others: Vec<_> = failures.extract_if(.., |failure| failure.exit <= Exit::Broken).collect();
         print_failures(&others, json);
         text::out(&take_case(&mut featured, diagram, text::width()));
         failures.push(featured);
     }
-    failures.iter_mut().for_each(lead_with_first_violation);
     print_failures(&failures, json)
 }
 

@@ -30,7 +30,7 @@ pub const TEXT_COLUMNS: usize = 80;
 // Labels of a failure's details.
 pub const SETTINGS: &str = "settings";
 pub const MINIMAL_CASE: &str = "minimal case";
-pub const FIRST_VIOLATED: &str = "first violated";
+const FIRST_VIOLATED: &str = "first violated";
 
 /// The number of sentences of a plan, and of effects, that a failure lists.
 const MAX_SENTENCES: usize = 12;

@@ -1,9 +1,9 @@
 //! Arranges violations for a terminal, on which only the last lines stay visible.
 //!
 //! The plan and the diagram of one violation come first. Its block then holds only what a reader needs
-//! last: the violation that is nearest to the cause, the cause, and the command that repeats it.
+//! last: the violation, its cause, and the command that repeats it.
 
-use crate::runner::explanation::{FIRST_VIOLATED, MINIMAL_CASE, SETTINGS};
+use crate::runner::explanation::{MINIMAL_CASE, SETTINGS};
 use groundhog_reports::timeline::picture;
 use groundhog_reports::{Exit, Failure, Place, SequenceDiagram, labelled_details};
 
@@ -36,27 +36,6 @@ pub fn take_case(failure: &mut Failure, diagram: Option<&SequenceDiagram>, width
         .filter(|paragraph| !paragraph.is_empty())
         .map(|paragraph| format!("\n{paragraph}"))
         .collect()
-}
-
-/// Makes the run's first violation the heading, if `failure` is a later symptom.
-pub fn lead_with_first_violation(failure: &mut Failure) {
-    let steps = failure.story.iter().flat_map(|diagram| &diagram.steps);
-    let violations: Vec<_> = steps.filter(|step| matches!(step.place, Place::Broken(_))).collect();
-    if let [first, .., last] = violations[..]
-        && first.at < last.at
-        && let Place::Broken(invariant) = first.place
-        && let Some(index) = failure.details.iter().position(|(label, _)| *label == FIRST_VIOLATED)
-    {
-        failure.details.remove(index);
-        failure.details.insert(0, ("then violated", format!("{}: {}", failure.what, failure.saw)));
-        failure.what = invariant.to_owned();
-        let time = format!("t={}", first.at);
-        failure.saw = if first.words.contains(&time) {
-            first.words.clone()
-        } else {
-            format!("{} ({time})", first.words)
-        };
-    }
 }
 
 #[cfg(test)]

@@ -41,9 +41,12 @@ fn assert_in_order(text: &str, phrases: &[&str]) {
 }
 
 #[test]
-fn a_failure_and_its_replay_end_with_the_first_violation_the_cause_and_the_command() {
+fn a_failure_and_its_replay_end_with_the_violation_the_cause_and_the_command() {
     let (folder, text) = run_failing(LOST_RENAME);
-    assert!(failure_block(&text)[0].starts_with("FAILED   commit/release   node 1 returned"), "{text}");
+    assert!(
+        failure_block(&text)[0].starts_with("FAILED   streams/at-most-once   node 0 dispatched"),
+        "{text}"
+    );
     assert!(text.lines().last().is_some_and(|line| line.starts_with("  repeat ")), "{text}");
     // These are statistics, a violation on the way, and directory operations of a boot.
     for noise in ["throughput", "!!! streams/lease", "remove-directory", "flush-directory"] {
@@ -58,15 +61,25 @@ fn a_failure_and_its_replay_end_with_the_first_violation_the_cause_and_the_comma
             "plan - at ",
             "- power failure at node 0",
             "signs ",
-            "then violated streams/at-most-once: node 0 dispatched n1->n0/application#0 twice",
+            "FAILED streams/at-most-once node 0 dispatched n1->n0/application#0 twice",
             "cause - the rename of receiver record n1->n0/application was not durable",
+            "first violated commit/release: node 1 returned",
         ],
     );
     assert!(!text.contains("no fault was involved"), "{text}");
 
-    // The real time includes shrinking, which is printed rounded to 0.1 s.
+    // JSON and the HTML report have the same headline.
     let summary = std::fs::read(folder.path().join("out/crash-mid-batch-2/summary.json")).expect("a file");
     let summary: serde_json::Value = serde_json::from_slice(&summary).expect("JSON");
+    assert_eq!(summary["failures"][0]["what"], "streams/at-most-once");
+    let report =
+        std::fs::read_to_string(folder.path().join("out/crash-mid-batch-2/report.html")).expect("a file");
+    assert!(
+        report.find("streams/at-most-once").expect("the headline")
+            < report.find("commit/release").expect("a detail")
+    );
+
+    // The real time includes shrinking, which is printed rounded to 0.1 s.
     let shrink_s = without_layout(&text)
         .split_once("shrunk in ")
         .and_then(|(_, rest)| rest.split(' ').next()?.parse::<f64>().ok());

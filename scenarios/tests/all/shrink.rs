@@ -47,8 +47,7 @@ fn a_failure_shrinks_to_a_small_plan_that_the_repeat_command_reproduces() {
     let text = stdout(&output);
     let block = failure_block(&text);
     assert_eq!(block.iter().filter(|line| line.starts_with("FAILED")).count(), 1, "one cause: {text}");
-    // The case is shrunk for the most severe invariant, which may follow the one in the heading.
-    let invariant = labelled_value(&block, "then violated").split(':').next().expect("an invariant");
+    let invariant = block[0].split_whitespace().nth(1).expect("an invariant");
     assert!(labelled_value(&Vec::from_iter(text.lines()), "minimal case").contains(" (from "), "{text}");
     assert_eq!(output.stderr, b"", "no progress without a terminal");
 

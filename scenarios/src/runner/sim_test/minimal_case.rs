@@ -4,7 +4,7 @@ use super::error::WIDTH;
 use super::{SimTest, SimTestError};
 use crate::runner::explanation::{Explanation, MINIMAL_CASE, describe_violation};
 use crate::runner::shrinking::{self, CandidateRunner};
-use crate::runner::violation_output::{lead_with_first_violation, take_case};
+use crate::runner::violation_output::take_case;
 use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::{Exit, Failure, file_stem, hex, write_files};
 use groundhog_sim::explore::shrink::{ShrinkError, Shrunk, shrink};
@@ -38,7 +38,6 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
     }
     let diagram = explanation.as_ref().map(|explanation| explanation.timeline.story());
     let case = take_case(&mut failure, diagram, WIDTH);
-    lead_with_first_violation(&mut failure);
     // The plan is saved only if the test names an output directory. It runs once more, because the file name
     // includes its fingerprint.
     if let Some(directory) = &test.out {

@@ -68,10 +68,9 @@ pub fn failure_block(text: &str) -> Vec<&str> {
     last_paragraph
 }
 
-/// Whether a failure is about `invariant`, in its heading or as the symptom of an earlier violation.
+/// Whether `invariant` is the heading of a failure.
 pub fn reports_violation(text: &str, invariant: &str) -> bool {
     text.contains(&format!("FAILED   {invariant} "))
-        || text.contains(&format!("\n  then violated   {invariant}:"))
 }
 
 /// The text that follows `label` in a failure block, whose labels are indented and padded to 16 columns.
