@@ -44,16 +44,29 @@ fi
 glibc=$(grep --text --only-matching 'GLIBC_2\.[0-9]*' "$executable" | cut -d _ -f 2 | sort --version-sort | tail -n 1) ||
   fail "$executable is not linked with glibc"
 
-# Prints the licence of each third-party crate in the command, with the notices that the crate ships.
+# Prints the metadata of each third-party crate in the command.
 # shellcheck disable=SC2016
-crate_licences() {
-  local crate crate_version manifest heading file
+third_party_crates() {
+  local crate crate_version
   cargo tree --locked -p groundhog-scenarios --edges normal,no-proc-macro --prefix none | cut -d ' ' -f 1,2 | sort -u |
     while read -r crate crate_version; do
-      metadata --arg name "$crate" --arg version "${crate_version#v}" '
-        .packages[] | select(.name == $name and .version == $version and .source != null)
-        | [.manifest_path, "\(.name) \(.version), under \(.license): \([.authors[], .repository // empty] | join(", "))"] | @tsv'
-    done |
+      metadata --arg name "$crate" --arg version "${crate_version#v}" \
+        '.packages[] | select(.name == $name and .version == $version and .source != null)'
+    done
+}
+third_party_crates >"$stage/crates.json"
+
+# A package's SPDX expression covers all that it contains. The first two terms are also those of Rust's standard library. A crate adds
+# none if it offers both of Groundhog's licences. Old crates write OR as a slash.
+licence_expression=$(jq --raw-output --slurp '
+  map(.license | gsub(" */ *"; " OR ") | select(test(" AND ") or (["MIT", "Apache-2.0"] - split(" OR ") != [])))
+  | ["MIT OR Apache-2.0", "Unicode-3.0"] + unique | map(if test(" ") then "(\(.))" else . end) | join(" AND ")' "$stage/crates.json")
+
+# Prints the licence of each third-party crate, with the notices that the crate ships.
+crate_licences() {
+  local manifest heading file
+  jq --raw-output '[.manifest_path, "\(.name) \(.version), under \(.license): \([.authors[], .repository // empty] | join(", "))"] | @tsv' \
+    "$stage/crates.json" |
     while IFS=$'\t' read -r manifest heading; do
       printf '==== %s\n\n' "$heading"
       find "$(dirname "$manifest")" -maxdepth 2 -type f -regextype egrep -iregex '.*/(licen[cs]e|copying|copyright|notice)[^/]*' |
@@ -122,6 +135,7 @@ Metadata-Version: 2.4
 Name: $name
 Version: $version
 Summary: $summary
+License-Expression: $licence_expression
 $(find "$base.dist-info/licenses" -type f -printf 'License-File: %f\n' | sort)
 Requires-External: strace (>=5.3)
 Description-Content-Type: text/plain
