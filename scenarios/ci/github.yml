@@ -1,6 +1,6 @@
 # A nightly run on four GitHub Actions runners. Copy this file to .github/workflows/. Each shard annotates its failures, and the
 # last job merges the shards and gives the verdict. In another repository than Groundhog's, name the action as
-# OWNER/REPOSITORY/.github/actions/install@REF.
+# OWNER/REPOSITORY/.github/actions/install@REF. A self-hosted runner must have version 2.327.1 or newer.
 name: nightly
 on:
   schedule:
@@ -15,7 +15,7 @@ jobs:
   build:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: ./.github/actions/install
   shard:
     needs: build
@@ -25,11 +25,11 @@ jobs:
       matrix:
         shard: [1, 2, 3, 4]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: ./.github/actions/install
       # The run number gives all shards the same seeds, even after midnight or in a rerun, and gives each run new ones.
       - run: exec groundhog nightly --for 4h --from ${{ github.run_number }}00000000 --shard ${{ matrix.shard }}/4 --out shards/${{ matrix.shard }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: shard-${{ matrix.shard }}
@@ -41,33 +41,34 @@ jobs:
     if: always()
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: ./.github/actions/install
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: shard-*
           path: shards
+          # Without this, the layout would depend on whether one artifact matches or several.
           merge-multiple: true
       # Restore and save are separate steps because actions/cache saves only if the job succeeds.
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: history.jsonl
           key: history-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: history-
       - run: groundhog merge shards/* --history history.jsonl
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         if: always()
         with:
           path: history.jsonl
           key: history-${{ github.run_id }}-${{ github.run_attempt }}
       # GitHub evicts caches, so keep a copy.
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: history
           path: history.jsonl
           overwrite: true
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: night

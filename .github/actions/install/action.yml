@@ -14,7 +14,7 @@ runs:
         echo "key=groundhog-$(uname -m)-${glibc// /-}-${hash%% *}" >>"$GITHUB_OUTPUT"
     # Restore and save are separate steps because actions/cache saves only if the job succeeds.
     - id: cache
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v6
       with:
         path: ${{ runner.temp }}/groundhog
         key: ${{ steps.sources.outputs.key }}
@@ -24,7 +24,7 @@ runs:
         cd "$GITHUB_ACTION_PATH/../../.."
         cargo install --path scenarios --locked --root "$RUNNER_TEMP/groundhog" --target-dir "$RUNNER_TEMP/groundhog-build"
     - if: steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v6
       with:
         path: ${{ runner.temp }}/groundhog
         key: ${{ steps.sources.outputs.key }}

@@ -175,6 +175,11 @@ impl MockGitHub {
                 assert!(replaced.is_none() || inputs["overwrite"].as_bool() == Some(true));
             }
             "actions/download-artifact" => {
+                assert_eq!(
+                    inputs["merge-multiple"].as_bool(),
+                    Some(true),
+                    "no mock for a folder per artifact"
+                );
                 for ((run, name), saved) in &self.artifacts {
                     if *run == runner.context.run && name.starts_with(input("pattern").trim_end_matches('*'))
                     {
