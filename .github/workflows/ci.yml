@@ -1,0 +1,28 @@
+# The checks that must pass before a change lands.
+name: ci
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    # The script installs Debian packages as root. Without --init, nothing would reap the processes that the tests orphan.
+    container:
+      image: rust:1.95-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # The script installs the command from this clone, which needs its history.
+          fetch-depth: 0
+          persist-credentials: false
+      # The clone belongs to the runner's user.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run

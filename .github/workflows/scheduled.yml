@@ -1,0 +1,60 @@
+# The slow checks, and Groundhog's own nightly run. scenarios/ci/github.yml is the recipe for one with several shards.
+name: scheduled
+on:
+  schedule:
+    - cron: "35 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+# Overlapping runs would restore the same history, and one of their entries would be lost.
+concurrency: scheduled
+jobs:
+  full:
+    runs-on: ubuntu-latest
+    timeout-minutes: 240
+    # The test of the Slurm recipe creates its own namespaces, which needs --privileged.
+    container:
+      image: rust:1.95-bookworm
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      # The clone belongs to the runner's user.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # Debian has no package of actionlint.
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - run: GOBIN=/usr/local/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+      - run: .ci/full
+  nightly:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/install
+      # Restore and save are separate steps because actions/cache saves only if the job succeeds.
+      - uses: actions/cache/restore@v6
+        with:
+          path: history.jsonl
+          key: history-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: history-
+      - run: exec groundhog nightly --for 1h --history history.jsonl
+      - uses: actions/cache/save@v6
+        if: always()
+        with:
+          path: history.jsonl
+          key: history-${{ github.run_id }}-${{ github.run_attempt }}
+      # GitHub evicts caches, so this keeps a copy of the history too.
+      - uses: actions/upload-artifact@v7
+        if: always()
+        with:
+          name: nightly
+          path: |
+            history.jsonl
+            out/nightly
+          overwrite: true
