@@ -31,7 +31,7 @@ fn process_groups_are_real_and_no_daemon_is_left() {
 
 #[test]
 #[ignore = "needs strace"]
-fn a_daemon_ends_when_groundhog_is_killed() {
+fn no_daemon_or_temporary_directory_is_left_when_groundhog_is_killed() {
     for options in ["", "--no-trace"] {
         let project = project();
         let started = project.path("started");
@@ -46,10 +46,11 @@ fn a_daemon_ends_when_groundhog_is_killed() {
         groundhog.kill().unwrap();
         groundhog.wait().unwrap();
         // The watchdog gets up to a minute.
-        for _ in (0..6_000).take_while(|_| !project.processes().is_empty()) {
+        let has_files = || project.path("tmp").read_dir().unwrap().count() > 0;
+        for _ in (0..6_000).take_while(|_| has_files() || !project.processes().is_empty()) {
             std::thread::sleep(Duration::from_millis(10));
         }
-        assert_eq!(project.processes().len(), 0);
+        project.assert_clean();
     }
 }
 

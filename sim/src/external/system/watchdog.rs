@@ -1,5 +1,5 @@
-//! Kills the programs under test and removes their shared memory if this process ends without doing so, for
-//! example by SIGKILL or SIGQUIT.
+//! Kills the programs under test and removes their files and shared memory if this process ends without doing
+//! so, for example by SIGKILL or SIGQUIT.
 //!
 //! The watchdog is a small shell script in a child process. Groundhog keeps it informed through a pipe, and
 //! the script cleans up when that pipe closes.
@@ -9,10 +9,14 @@ use super::shared_memory::SharedObject;
 use crate::sorted::SortedSet;
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 /// Each line of input replaces the lists of process groups, marks, files and System V objects. The input ends
 /// when this process does. The search for marked processes is repeated until it finds no new one.
+///
+/// Removing the temporary directory, `$2`, fails if a dying program still writes to it, or has left a
+/// directory that is not writable.
 const SCRIPT: &str = r#"
 while IFS=: read -r first second third fourth; do groups=$first marks=$second files=$third objects=$fourth; done
 [ -z "$groups" ] || kill -s KILL -- $groups
@@ -24,6 +28,7 @@ while [ -n "$marks" ]; do
 done
 [ -z "$files" ] || rm -rf -- $files
 [ -z "$objects" ] || ipcrm $objects
+rm -rf -- "$2" || { sleep 1; find "$2" -type d -exec chmod u+rwx {} \; ; rm -rf -- "$2"; }
 "#;
 
 pub struct Watchdog {
@@ -31,9 +36,10 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
-    pub fn start() -> io::Result<Self> {
+    /// `root` is the absolute path of the temporary directory, which the watchdog removes when it ends.
+    pub fn start(root: &Path) -> io::Result<Self> {
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", SCRIPT, "groundhog-watchdog", LIMIT_NAME]).env_clear().current_dir("/");
+        shell.args(["-c", SCRIPT, "groundhog-watchdog", LIMIT_NAME]).arg(root).env_clear().current_dir("/");
         shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         // In its own group, it survives a signal that a terminal or a CI runner sends to ours.
         shell.process_group(0).spawn().map(|shell| Self { shell })
@@ -71,7 +77,7 @@ impl Watchdog {
 
 impl Drop for Watchdog {
     fn drop(&mut self) {
-        // This is an orderly shutdown, so the watchdog has nothing to do.
+        // This is an orderly shutdown, so the programs and their shared memory are gone.
         self.set_cleanup_lists(&[], None, &SortedSet::new());
         // `wait` closes the input first, which ends the script.
         let _ = self.shell.wait();

@@ -74,7 +74,7 @@ pub(in crate::external) fn open() -> io::Result<PathBuf> {
             next_mark: Mark::random(),
             preexisting: SharedObject::existing(),
             claimed: SortedSet::new(),
-            watchdog: Watchdog::start()?,
+            watchdog: Watchdog::start(&path)?,
         })
         .update_watchdog();
     Ok(path)
