@@ -40,7 +40,7 @@ pub enum Step {
     Listening,
     /// The server gets a call from a replica. If there are several servers, the text of a call or a reply
     /// begins with the name of one.
-    Called { from: NodeId, connection: u64, text: String, is_tls_handshake: bool },
+    Called { from: NodeId, server_index: usize, connection: u64, text: String, is_tls_handshake: bool },
     /// A replica gets a reply from the server.
     Replied { from: NodeId, server_index: usize, text: String },
     /// The server's reply will never arrive.

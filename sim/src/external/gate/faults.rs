@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt::Display;
 
 /// A fault between one server and the replica `node`, or all replicas if `node` is the server's node.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum GateFault {
     /// Breaks the connections, and refuses new ones.
@@ -30,6 +30,9 @@ pub enum GateFault {
     LostReply {
         node: NodeId,
         skip: u32,
+        /// If this is set, replies count only once a call has begun with this text, as the timeline shows it.
+        #[serde(default, skip_serializing_if = "is_default")]
+        from_call: Option<String>,
         #[serde(default, skip_serializing_if = "is_default")]
         server_index: usize,
     },
@@ -43,21 +46,21 @@ pub enum GateFault {
 }
 
 impl GateFault {
-    const fn node(self) -> NodeId {
-        match self {
+    const fn node(&self) -> NodeId {
+        match *self {
             Self::Outage { node, .. } | Self::LostReply { node, .. } | Self::SlowCalls { node, .. } => node,
         }
     }
 
-    const fn server_index(self) -> usize {
-        match self {
+    const fn server_index(&self) -> usize {
+        match *self {
             Self::Outage { server_index, .. }
             | Self::LostReply { server_index, .. }
             | Self::SlowCalls { server_index, .. } => server_index,
         }
     }
 
-    fn affects(self, replica: NodeId, server_index: usize, server_node: NodeId) -> bool {
+    fn affects(&self, replica: NodeId, server_index: usize, server_node: NodeId) -> bool {
         self.server_index() == server_index && [replica, server_node].contains(&self.node())
     }
 }
@@ -101,9 +104,12 @@ pub fn describe(plan: &Plan, entry: &Entry) -> Option<FaultDescription> {
         GateFault::Outage { .. } => {
             FaultDescription::lasting("outage", node, format!("{server} is out of reach of {replica}"))
         }
-        GateFault::LostReply { skip, .. } => {
-            let description =
-                format!("the {} reply{} to {replica} is lost", nth(u64::from(skip) + 1), mention("of"));
+        GateFault::LostReply { skip, ref from_call, .. } => {
+            let nth = nth(u64::from(skip) + 1);
+            let description = match from_call {
+                Some(call) => format!("the {nth} reply to {replica} after its call `{call}` is lost"),
+                None => format!("the {nth} reply{} to {replica} is lost", mention("of")),
+            };
             FaultDescription::lasting("lost-reply", node, description)
         }
         GateFault::SlowCalls { delay_us, .. } => FaultDescription::lasting(
@@ -126,7 +132,7 @@ pub fn begin(world: &mut World, index: usize) {
     let is_without_effect = matches!(fault, GateFault::LostReply { .. });
     world.set_fault_without_effect(id, is_without_effect);
     with_gate(world, |gate| {
-        gate.faults.insert(index, fault);
+        gate.faults.insert(index, fault.clone());
         if let GateFault::Outage { .. } = fault {
             let server = gate.server;
             gate.break_connections(|connection| {
@@ -171,8 +177,8 @@ pub(super) fn loses_reply(world: &mut World, connection: ConnectionId) -> bool {
 }
 
 impl Gate {
-    fn faults_affecting(&self, replica: NodeId, server_index: usize) -> impl Iterator<Item = GateFault> {
-        self.faults.values().copied().filter(move |fault| fault.affects(replica, server_index, self.server))
+    fn faults_affecting(&self, replica: NodeId, server_index: usize) -> impl Iterator<Item = &GateFault> {
+        self.faults.values().filter(move |fault| fault.affects(replica, server_index, self.server))
     }
 
     pub(super) fn stall_of(&self, replica: NodeId, server_index: usize) -> Option<StallManner> {
@@ -191,8 +197,24 @@ impl Gate {
 
     /// The extra latency of a replica's calls: the longest delay of its active faults.
     pub(super) fn delay_ns(&self, replica: NodeId, server_index: usize) -> u64 {
-        let delay_us = |fault| if let GateFault::SlowCalls { delay_us, .. } = fault { delay_us } else { 0 };
+        let delay_us =
+            |fault: &GateFault| if let GateFault::SlowCalls { delay_us, .. } = *fault { delay_us } else { 0 };
         self.faults_affecting(replica, server_index).map(delay_us).max().unwrap_or(0) * 1_000
+    }
+
+    /// Starts the lost-reply faults that wait for a call with this text.
+    pub(super) fn record_call(
+        &mut self,
+        ConnectionId { replica, server_index, .. }: ConnectionId,
+        text: &str,
+    ) {
+        for fault in
+            self.faults.values_mut().filter(|fault| fault.affects(replica, server_index, self.server))
+        {
+            if let GateFault::LostReply { from_call, .. } = fault {
+                from_call.take_if(|start| text.starts_with(start.as_str()));
+            }
+        }
     }
 
     /// Counts a reply against the `skip` of each lost-reply fault. Returns the index of the first fault that
@@ -202,6 +224,7 @@ impl Gate {
             self.faults.iter_mut().filter(|(_, fault)| fault.affects(replica, server_index, self.server))
         {
             match fault {
+                GateFault::LostReply { from_call: Some(_), .. } => {}
                 GateFault::LostReply { skip: 0, .. } => return Some(*index),
                 GateFault::LostReply { skip, .. } => *skip -= 1,
                 _ => {}

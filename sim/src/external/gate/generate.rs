@@ -156,7 +156,8 @@ fn add_outage(draft: &mut Draft, target: Target, server: NodeId, dice: &mut Dice
 /// Loses one of the first replies that the target's receiver gets after the target is sent.
 fn add_lost_reply(draft: &mut Draft, target: Target, dice: &mut Dice) {
     let skip = dice.below(REPLIES_AHEAD) as u32;
-    let fault = GateFault::LostReply { node: target.to, skip, server_index: pick_server(dice) };
+    let fault =
+        GateFault::LostReply { from_call: None, node: target.to, skip, server_index: pick_server(dice) };
     let until_us = Some(draft.chaos_us);
     draft.fault(When::Time { us: target.sent_us }, until_us, FaultKind::Own(Entry::of(&fault)));
 }

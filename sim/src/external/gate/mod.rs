@@ -115,6 +115,8 @@ pub(super) struct Gate {
     server: NodeId,
     /// The longest latency of a call or a reply.
     max_latency_us: u64,
+    /// When a replica last met a fault.
+    pub fault_met_at: Option<SimTime>,
     /// Whether the server has booted and is listening.
     is_server_ready: bool,
     /// Whether the server's waits end by the real clocks.
@@ -168,6 +170,7 @@ impl Gate {
             now: SimTime(0),
             server: fields.server.expect("only a plan with a server has a gate"),
             max_latency_us: fields.call_latency_us,
+            fault_met_at: None,
             is_server_ready: false,
             server_needs_real_time: false,
             calls: Mailbox::default(),

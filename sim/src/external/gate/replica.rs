@@ -276,6 +276,7 @@ impl Replica {
         self.has_met_stall = is_stalled || (self.has_met_stall && self.stall().is_some());
         self.has_met_fault = true;
         boot.has_met_fault = true;
+        with_peer_gate(&self.peer, |gate| gate.fault_met_at = Some(gate.now));
         self.peer.observe(&ServerAccess::MetFault);
         if !self.messages.is_empty() {
             self.peer.observe(&TopicReport::ServerUnavailable);

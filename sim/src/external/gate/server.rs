@@ -147,10 +147,13 @@ impl Server {
         }
         let from = connection.replica;
         if !bytes.is_empty() {
+            let text = describe_call(connection.server_index, &bytes);
+            with_peer_gate(&self.boot.peer, |gate| gate.record_call(connection, &text));
             self.boot.report(Step::Called {
                 from,
+                server_index: connection.server_index,
                 connection: connection.number,
-                text: describe_call(connection.server_index, &bytes),
+                text,
                 is_tls_handshake: bytes.starts_with(&TLS_HANDSHAKE),
             });
             for message in messages {
