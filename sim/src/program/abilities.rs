@@ -25,6 +25,8 @@ pub struct Abilities {
     pub(super) is_concurrent: bool,
     /// Whether it is an HTTP service, whose declarations are in its request file.
     pub(crate) is_service: bool,
+    /// Whether an effect can follow its response, so that a refusal stands only if none has come.
+    pub(crate) has_late_effects: bool,
     expected_refusals: Vec<&'static str>,
 }
 

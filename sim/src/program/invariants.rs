@@ -120,6 +120,10 @@ impl Found<'_> {
         self.declarations.abilities.get(&node).is_some_and(|abilities| abilities.expects_refusal(reason))
     }
 
+    pub(crate) fn has_late_effects(&self, node: NodeId) -> bool {
+        self.declarations.abilities.get(&node).is_some_and(|abilities| abilities.has_late_effects)
+    }
+
     /// Tells the author of an external program how to declare a refusal as expected, in its answer to the
     /// `open` request. Returns `None` for a Rust program.
     pub(crate) fn external_refusal_hint(&self, reason: &str) -> Option<String> {

@@ -19,6 +19,9 @@ mod invariants;
 mod metrics;
 pub(crate) mod peer;
 pub(crate) mod plan_fields;
+#[cfg(feature = "external")]
+pub(crate) mod service;
+pub(crate) mod service_events;
 pub(crate) mod settle_time;
 pub(crate) mod tested_topics;
 mod transport;
@@ -32,7 +35,7 @@ pub use abilities::{Abilities, Forge};
 pub use adapter::protected;
 pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
 #[cfg(feature = "external")]
-pub(crate) use checks::{Delivers, ServerAccess};
+pub(crate) use checks::{Authentic, Delivers, ServerAccess};
 pub use event::NodeEvent;
 pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};

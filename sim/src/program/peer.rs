@@ -292,32 +292,18 @@ impl Peer {
         self.node.alive(|world| world.observe(self.id(), value));
     }
 
-    fn record_act(&self, world: &mut World, packet: &Packet) {
+    pub(super) fn record_act(&self, world: &mut World, packet: &Packet) {
         if !packet.is_authentic() {
             return self.record_forgery(world, packet, ForgeryStage::Accepted);
         }
-        world.record_event(&NodeEvent::Acted {
-            message: packet.id(),
-            node: self.id(),
-            life: self.life(),
-            copy: packet.copy,
-            intended_ns: packet.sent.message.intended.0,
-            sent_ns: packet.sent.at.0,
-        });
+        world.record_event(&packet.acted_by(self.id(), self.life()));
     }
 
     fn record_refusal(&self, world: &mut World, packet: &Packet, why: &'static str) {
         if !packet.is_authentic() {
             return self.record_forgery(world, packet, ForgeryStage::Refused(why));
         }
-        world.record_event(&NodeEvent::Refused {
-            message: packet.id(),
-            node: self.id(),
-            life: self.life(),
-            copy: packet.copy,
-            in_order: packet.in_order,
-            why,
-        });
+        world.record_event(&packet.refused_by(self.id(), self.life(), why));
     }
 
     /// Records the decision about a forged packet, which has its own event because it holds no message.

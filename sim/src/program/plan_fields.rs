@@ -25,6 +25,9 @@ pub(crate) struct PlanFields {
     /// is not timed, and a replica may refuse only the request that met the failure.
     #[serde(skip_serializing_if = "is_default")]
     pub recovery_ms: u64,
+    /// The time that an HTTP service gets for its background work, before its effects are counted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub settle_ms: u64,
 }
 
 impl PlanFields {

@@ -27,7 +27,10 @@ fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
         | ParsedAction::Race { to, .. } => Some((action, Burst { to, count: 1, every_us: 0, bytes: 0 })),
         // A restore sends nothing. Replays of accepted packets need no estimate, and neither do drills, because
         // the run is extended until they have ended.
-        ParsedAction::Drill { .. } | ParsedAction::ReplayAccepted(_) | ParsedAction::Restore(_) => None,
+        ParsedAction::Drill { .. }
+        | ParsedAction::LateCrashes
+        | ParsedAction::ReplayAccepted(_)
+        | ParsedAction::Restore(_) => None,
     })
 }
 

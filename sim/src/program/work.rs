@@ -4,6 +4,7 @@
 //! as a [`Packet`]. The simulator passes a [`Sent`] record alongside the bytes, so it can tell which message
 //! a packet holds without parsing it.
 
+use super::event::NodeEvent;
 use crate::units::{FrameNumber, Life, MessageId, NodeId, SimTime};
 use crate::world::network::REPLAYED;
 use bytes::Bytes;
@@ -104,7 +105,17 @@ impl Packet {
         self.sent.message.id
     }
 
-    pub(super) fn is_authentic(&self) -> bool {
+    pub(super) fn acted_by(&self, node: NodeId, life: Life) -> NodeEvent {
+        let Sent { message, at, .. } = *self.sent;
+        let intended_ns = message.intended.0;
+        NodeEvent::Acted { message: message.id, node, life, copy: self.copy, intended_ns, sent_ns: at.0 }
+    }
+
+    pub(super) fn refused_by(&self, node: NodeId, life: Life, why: &'static str) -> NodeEvent {
+        NodeEvent::Refused { message: self.id(), node, life, copy: self.copy, in_order: self.in_order, why }
+    }
+
+    pub(crate) fn is_authentic(&self) -> bool {
         !self.sent.is_forged()
     }
 

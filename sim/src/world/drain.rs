@@ -83,6 +83,12 @@ impl World {
         self.last_arrival_due >= self.now()
     }
 
+    /// The time by which all frames that have been sent will have arrived.
+    #[cfg(feature = "external")]
+    pub(crate) const fn last_arrival_due(&self) -> SimTime {
+        self.last_arrival_due
+    }
+
     /// The number of messages that are neither decided nor lost.
     pub(crate) fn backlog(&self) -> u64 {
         self.ledger.backlog()

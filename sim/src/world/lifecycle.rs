@@ -179,6 +179,11 @@ impl World {
         self.end_incarnation(death, down_us, survival);
     }
 
+    /// Executes the crash of `node` at this index of the plan once more, even if the faults have ended.
+    pub(crate) fn repeat_crash(&mut self, index: usize, node: NodeId) {
+        self.execute_planned_crash(index, self.survival(index, node));
+    }
+
     /// Crashes a node for a reason other than a fault in the plan. It reboots after `down_us`.
     pub fn crash_and_reboot(&mut self, node: NodeId, death: Death, down_us: u64) {
         let survival = Survival::without_fault(&self.plan, node, self.nodes[node.index()].life);

@@ -1,12 +1,13 @@
-//! Spreads the crashes at file operations over a node's traffic.
+//! Times crashes so that they find something to lose.
 //!
-//! Such a crash has a *trigger*: from its start time on, it waits for the node's Nth matching operation, and
+//! A crash at a file operation has a *trigger*: from its start time on, it waits for the node's Nth matching operation, and
 //! at its deadline it strikes anyway. By default it starts waiting at the node's earliest bursts. Runs of an
 //! external program are so short that most of these crashes would then strike before the program has stored
 //! anything, or during the boot that follows another crash.
 
 use crate::plan::{Draft, FaultKind, When};
-use crate::program::Act;
+use crate::program::attacks::Attack;
+use crate::program::{Act, add_action};
 use crate::units::NodeId;
 use std::ops::RangeInclusive;
 
@@ -34,6 +35,15 @@ pub fn spread(draft: &mut Draft) {
         let fault = &mut draft.faults[fault_index];
         fault.at = When::Time { us: start_us };
         fault.until_us = Some(deadline_us);
+    }
+}
+
+/// Lets the crashes be repeated if the program turns out to be too slow for their times.
+pub fn add_late_crashes(draft: &mut Draft) {
+    let has_crash = draft.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
+    // Steady traffic leaves no node idle.
+    if has_crash && draft.steady.is_none() {
+        add_action(draft, draft.chaos_us + 1, NodeId(0), &Attack::LateCrashes);
     }
 }
 

@@ -132,6 +132,12 @@ pub trait Observation: Reported {
         None
     }
 
+    /// Another observation that [`Event::seen`] also finds in this one.
+    #[doc(hidden)]
+    fn stands_for(&self) -> Option<&dyn Any> {
+        None
+    }
+
     /// How a sequence diagram draws it, if not as plain text at its node.
     #[doc(hidden)]
     fn diagram_step(&self) -> Option<DiagramStep<'_>> {
@@ -161,8 +167,8 @@ impl Event<'_> {
     /// The observation in this event, if it has type `T`.
     pub fn seen<T: Observation + Clone>(&self) -> Option<T> {
         let Self::Seen { event } = self else { return None };
-        let event: &dyn Any = *event;
-        event.downcast_ref().cloned()
+        let itself: &dyn Any = *event;
+        itself.downcast_ref().or_else(|| event.stands_for()?.downcast_ref()).cloned()
     }
 
     /// The node and the report, if this event is an engine's report of type `T`.

@@ -22,7 +22,7 @@ use crate::invariants::{About, Invariant, InvariantSelection, NoPanic, NoThread,
 use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::{Readers, mask::EventMask};
 use crate::metrics::Instrument;
-use crate::plan::check::{ensure, ensure_in_range};
+use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::fault::check_fault_kind;
 use crate::plan::keys::program::MAX_DRILL_MS;
 use crate::plan::scenario::{Scenario, merge_sections};
@@ -168,11 +168,12 @@ impl<P: Program> Protection for ProgramProtection<P> {
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
         Guarantee::check(plan, &self.guarantee_keys)?;
-        let PlanFields { server, call_latency_us, recovery_ms, .. } = PlanFields::of(plan);
+        let PlanFields { server, call_latency_us, recovery_ms, settle_ms, .. } = PlanFields::of(plan);
         let has_server = server.is_some() && plan.protection.is_external();
         ensure(has_server || server.is_none(), "server", "only an external program can have one")?;
         ensure(has_server || call_latency_us == 0, "call_latency_us", "the plan has no server")?;
-        ensure(has_server || recovery_ms == 0, "recovery_ms", "the plan has no server")?;
+        ensure(has_server || settle_ms > 0 || recovery_ms == 0, "recovery_ms", "the plan has no server")?;
+        ensure_in_range("settle_ms", settle_ms, 0, MAX_RUN_US / 1_000)?;
         ensure_in_range("recovery_ms", recovery_ms, 0, MAX_DRILL_MS.unsigned_abs())?;
         for fault in &plan.faults {
             if let FaultKind::Own(own) = &fault.kind {
@@ -250,6 +251,8 @@ impl<P: Program> Protection for ProgramProtection<P> {
     fn due(&self, world: &mut World, timer: u32) {
         if timer >= drills::FIRST_TIMER {
             drills::check(world, timer);
+        } else if timer == transport::late_crashes::TIMER {
+            transport::late_crashes::advance(world);
         } else {
             attacks::retries::timer_fired(world, timer);
         }

@@ -26,7 +26,7 @@ const EVENT_KIND: u8 = 58;
 
 /// An event about a forged packet. It belongs to no message, so that no invariant takes it for a replay.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::program) struct Forgery {
+pub(crate) struct Forgery {
     /// The sender that the packet names.
     pub from: NodeId,
     pub to: NodeId,
@@ -35,7 +35,7 @@ pub(in crate::program) struct Forgery {
 
 /// What has happened to a forged packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::program) enum ForgeryStage {
+pub(crate) enum ForgeryStage {
     Sent { ahead: u64 },
     Accepted,
     Refused(&'static str),

@@ -115,7 +115,7 @@ pub(in crate::program) fn replay_to_idle_nodes(world: &mut World) {
             .history
             .packets_by_sender(target)
             .all(|(from, _)| world.connection(*from, target).is_some());
-        if is_connected && transport.is_idle(target) {
+        if is_connected && transport.is_idle(target) && !transport.holds_replays {
             replay(world, armed);
         } else {
             world.protection_state_mut::<Transport>().history.armed.push(armed);

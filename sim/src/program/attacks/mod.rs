@@ -4,7 +4,7 @@
 //! any speed. Their action in the plan only starts that wait, which is called *arming* the attack. `generate`
 //! and `guarantee` add the actions to a plan, and each other module carries out one attack.
 
-pub(super) mod forgeries;
+pub(crate) mod forgeries;
 pub(super) mod gaps;
 pub(crate) mod generate;
 pub(crate) mod guarantee;
@@ -45,6 +45,8 @@ pub(crate) enum Attack {
         #[serde(default, skip_serializing_if = "is_default")]
         after_calls: u32,
     },
+    /// Repeats the crashes that came before their nodes had accepted anything.
+    LateCrashes,
     /// Checks that `to` has recovered. See [`drills`](super::drills).
     Probe { to: NodeId },
     /// Stalls `to` while it decides a message of the node, and then hands it and `target` a copy.
@@ -60,8 +62,17 @@ pub(crate) enum Attack {
 
 impl Attack {
     /// The values of an action's `do` field that select an attack.
-    const KINDS: [&str; 8] =
-        ["redirect", "replay-accepted", "forge", "retry", "number-gaps", "race", "probe", "stall"];
+    const KINDS: [&str; 9] = [
+        "redirect",
+        "replay-accepted",
+        "forge",
+        "retry",
+        "number-gaps",
+        "race",
+        "probe",
+        "stall",
+        "late-crashes",
+    ];
 
     /// Whether an action's `do` field names an attack, even if its other fields are invalid.
     pub(super) fn is_named_by(action: &Entry) -> bool {
@@ -101,6 +112,10 @@ impl Attack {
                     _ => format!("after each call of {to}, from the {} on", nth(after_calls.into())),
                 };
                 format!("an attacker hands {target} a copy of the next packet from {node} to {to} {when}")
+            }
+            Self::LateCrashes => {
+                "a node whose last crash came before it had accepted anything crashes again when it is idle"
+                    .to_owned()
             }
             Self::Probe { to } => format!("{node} sends new messages to {to} until it accepts one"),
             Self::Stall { to, manner, limit_us, .. } => {

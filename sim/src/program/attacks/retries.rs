@@ -71,7 +71,7 @@ impl Retries {
 
     /// Removes the first retry that is armed for this sender and receiver, and returns its delay in
     /// microseconds.
-    fn take_armed(&mut self, from: NodeId, to: NodeId) -> Option<u64> {
+    pub fn take_armed(&mut self, from: NodeId, to: NodeId) -> Option<u64> {
         let index = self.armed.iter().position(|armed| armed.from == from && armed.to == to)?;
         Some(self.armed.remove(index).after_us)
     }

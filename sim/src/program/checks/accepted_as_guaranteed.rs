@@ -11,6 +11,7 @@ use crate::program::CHALLENGE;
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{Guarantee, NewPackets, Scope};
 use crate::program::prelude::*;
+use crate::program::service_events::{Fact, Finding};
 use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
 
@@ -27,6 +28,8 @@ pub(in crate::program) struct AcceptedAsGuaranteed {
     server_requests: ServerRequests,
     /// Refusals that cannot be judged until their rival requests have ended.
     postponed: Vec<Refusal>,
+    /// The refusals by a service that an effect may still disprove.
+    unconfirmed: SortedMap<MessageId, Refusal>,
 }
 
 #[derive(Clone, Copy)]
@@ -62,6 +65,7 @@ impl Judge for AcceptedAsGuaranteed {
         // be what a postponed refusal has been waiting for.
         self.server_requests.end_request(event);
         self.check_postponed(found);
+        self.check_unconfirmed(event, found);
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, _: &mut Found<'_>) {
@@ -154,10 +158,35 @@ impl AcceptedAsGuaranteed {
             } else if self.server_requests.is_in_doubt(refusal.message) {
                 // A fault interrupted a rival, which may have recorded the message.
                 found.skipped();
+            } else if found.has_late_effects(refusal.node) {
+                self.unconfirmed.insert(refusal.message, refusal);
             } else {
                 found.checked();
                 report_refusal(found, refusal, &self.forgeries);
             }
+        }
+    }
+
+    /// Judges the refusal by a service if the event shows whether its message has an effect.
+    fn check_unconfirmed(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if self.unconfirmed.is_empty() {
+            return;
+        }
+        match (event.seen(), event.seen()) {
+            (Some(NodeEvent::Acted { message, .. }), _) if self.unconfirmed.remove(&message).is_some() => {
+                found.checked();
+            }
+            (_, Some(Finding { message, fact: Fact::Refused, .. })) => {
+                let Some(refusal) = self.unconfirmed.remove(&message) else { return };
+                found.checked();
+                report_refusal(found, refusal, &self.forgeries);
+            }
+            (_, Some(Finding { message, fact: Fact::Excused | Fact::Lost { .. }, .. }))
+                if self.unconfirmed.remove(&message).is_some() =>
+            {
+                found.skipped();
+            }
+            _ => {}
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::program::attacks::forgeries::{Forgery, ForgeryStage};
 use crate::program::prelude::*;
 
 /// Applies only to a program that declares that it authenticates packets.
-pub(in crate::program) struct Authentic;
+pub(crate) struct Authentic;
 
 impl Judge for Authentic {
     const ID: &'static str = "program/authentic";

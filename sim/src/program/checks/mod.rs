@@ -16,7 +16,7 @@ mod tests;
 pub use accepted::Accepted;
 pub(super) use accepted_as_guaranteed::AcceptedAsGuaranteed;
 pub use acted_once::ActedOnce;
-pub(super) use authentic::Authentic;
+pub(crate) use authentic::Authentic;
 pub(crate) use delivers::Delivers;
 pub use delivers::WITHHELD;
 pub use explained::Explained;

@@ -3,7 +3,7 @@
 //! An action hands messages to a sender, replays a packet, restores a disk, or arms an attack. An action with
 //! several steps schedules its own next execution.
 
-use super::{Transport, drills, inbox, replays};
+use super::{Transport, drills, inbox, late_crashes, replays};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::plan::Action;
@@ -49,6 +49,7 @@ pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal:
             world.protection_state_mut::<Transport>().forgeries.push(forgery);
         }
         ParsedAction::Drill { to, stall } => drills::start(world, index, to, stall),
+        ParsedAction::LateCrashes => late_crashes::start(world),
         ParsedAction::Race { to, target, after_calls } => {
             let race = races::Armed { from: node, to, target, after_calls };
             world.protection_state_mut::<Transport>().races.push(race);

@@ -3,6 +3,7 @@
 //! An accepted packet is remembered, so that attackers can replay it.
 
 use super::inboxes::record_note;
+use super::late_crashes::Progress;
 use super::{CHALLENGE_SALT, FrameHeader, Transport, send_frame};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
@@ -41,6 +42,7 @@ pub(in crate::program) fn packet_decided(world: &mut World, node: NodeId, packet
             transport.recently_accepted.record(node_or_server, || (packet.from, packet.capture()));
         }
         transport.history.record(node, &packet);
+        transport.record_progress(node, Progress::Accepted);
         if packet.copy == REPLAYED || packet.duplicate {
             transport.accepted_as_copy.insert((node, packet.id()));
         }

@@ -5,13 +5,13 @@
 //! check their progress at growing intervals and act only while all nodes are idle.
 
 use super::inboxes::held_work;
-use super::{Transport, actions, inbox};
+use super::{Transport, actions, replays};
 use crate::plan::{Action, Plan};
 use crate::program::attacks::Attack;
 use crate::program::event::NodeEvent;
 use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
-use crate::program::work::{Packet, Work};
+use crate::program::work::Packet;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::tested::Topic;
 use crate::units::{ActionId, MessageId, NodeId, SimTime};
@@ -235,7 +235,7 @@ impl Drill {
     /// Returns whether the stall has ended.
     fn advance_stall(&mut self, world: &mut World, index: u32, stall: Stall) -> bool {
         let Some(began) = self.began else {
-            if self.can_send(world, index) {
+            if self.can_send(world, index) && !world.protection_state::<Transport>().holds_replays {
                 self.send(world, index);
                 self.note(world, stall.manner.beginning());
             }
@@ -252,10 +252,9 @@ impl Drill {
         if let Some(copy) = &self.copy {
             let mut receivers = vec![self.to, stall.target];
             receivers.dedup();
-            receivers.retain(|node| world.is_ready(*node));
-            for receiver in receivers {
-                inbox(world, receiver).work.push(Work::Packet(copy.extra_copy()));
-            }
+            let copies = receivers.into_iter().map(|receiver| (receiver, copy.extra_copy()));
+            world.protection_state_mut::<Transport>().held_copies.extend(copies);
+            replays::release_copies(world);
         }
         // The recovery of the replica is timed from now.
         let now = world.now();

@@ -57,7 +57,12 @@ pub(in crate::program) fn send_frame(
 }
 
 /// Sends the program's packet for `message`, and keeps a copy if the plan has a replay of this packet.
-pub(in crate::program) fn send_packet(world: &mut World, from: NodeId, message: &Message, bytes: Bytes) {
+pub(in crate::program) fn send_packet(
+    world: &mut World,
+    from: NodeId,
+    message: &Message,
+    bytes: Bytes,
+) -> Arc<Sent> {
     let now = world.now();
     let to = message.to;
     let transport = world.protection_state_mut::<Transport>();
@@ -74,10 +79,11 @@ pub(in crate::program) fn send_packet(world: &mut World, from: NodeId, message: 
     forgeries::send_if_armed(world, &sent, &bytes);
     let header =
         FrameHeader { from, to, message: Some(message.id), copy: message.copy, number, salt: PACKET_SALT };
-    if !send_frame(world, header, sent, bytes) {
+    if !send_frame(world, header, sent.clone(), bytes) {
         let cause = world.network().disconnection_cause(from, to);
         world.record(&Event::NotSent { message: message.id, node: from, cause });
     }
+    sent
 }
 
 pub(in crate::program) fn send_control_message(world: &mut World, from: NodeId, to: NodeId, bytes: Bytes) {

@@ -4,6 +4,7 @@
 //! it, so that a crash can record everything that the node held as lost.
 
 use super::Transport;
+use super::late_crashes::Progress;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::program::attacks::history;
@@ -24,6 +25,8 @@ pub(in crate::program) struct Inbox {
     pub unsent_messages: SortedSet<MessageId>,
     /// Packets that the program has taken and not decided, each with its message unless it is a replay.
     pub(super) undecided_packets: SortedMap<FrameNumber, Option<MessageId>>,
+    /// Whether an HTTP service owes a response. That can be so after it has acted, or for a copy.
+    pub owes_response: bool,
 }
 
 /// A queue with a single waiting task.
@@ -46,6 +49,11 @@ impl<T> Queue<T> {
         }
     }
 
+    #[cfg(feature = "external")]
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.waiting.iter()
+    }
+
     /// Takes the next item. If there is none, the next `push` wakes `waker`.
     pub fn pop(&mut self, waker: &Waker) -> Option<T> {
         let next = self.waiting.pop_front();
@@ -61,7 +69,7 @@ impl Transport {
     pub fn is_idle(&self, node: NodeId) -> bool {
         let inbox = &self.inboxes[node.index()];
         let is_deciding = self.abilities[node.index()].is_concurrent && !inbox.undecided_packets.is_empty();
-        inbox.work.waker.is_some() && !is_deciding
+        inbox.work.waker.is_some() && !is_deciding && !inbox.owes_response
     }
 }
 
@@ -73,14 +81,18 @@ pub(in crate::program) fn unfinished_work(world: &World) -> u64 {
     if !transport.history.is_enabled && transport.server.is_none() {
         return 0;
     }
-    transport.drills.unfinished_work() + held_work(world)
+    // The world itself decides how long to wait for a node that does not start.
+    let late_crashes = if super::are_all_ready(world) { transport.late_crashes.unfinished_work() } else { 0 };
+    transport.drills.unfinished_work() + late_crashes + held_work(world)
 }
 
 /// Counts the queued work, the undecided packets and the frames in flight.
 pub(super) fn held_work(world: &World) -> u64 {
     let transport = world.protection_state::<Transport>();
-    let held: usize =
-        transport.inboxes.iter().map(|inbox| inbox.work.waiting.len() + inbox.undecided_packets.len()).sum();
+    let held_by = |inbox: &Inbox| {
+        inbox.work.waiting.len() + inbox.undecided_packets.len() + usize::from(inbox.owes_response)
+    };
+    let held: usize = transport.inboxes.iter().map(held_by).sum();
     held as u64 + u64::from(world.has_frames_in_flight())
 }
 
@@ -105,6 +117,7 @@ pub(in crate::program) fn next_work(world: &mut World, node: NodeId, waker: &Wak
             if !packet.duplicate {
                 inbox.undecided_packets.insert(packet.frame, packet.message_at_stake());
             }
+            world.protection_state_mut::<Transport>().record_progress(node, Progress::TookPacket);
             // If the guarantee lasts only for a time horizon, invariants must know when a packet was taken.
             if world.protection_state::<Transport>().has_horizon && packet.is_authentic() {
                 record_note(world, node, packet, TAKEN);
@@ -122,6 +135,7 @@ pub(super) fn record_note(world: &mut World, node: NodeId, packet: &Packet, what
 
 /// Records everything that a crashed node held as lost.
 pub(in crate::program) fn node_crashed(world: &mut World, node: NodeId) {
+    world.protection_state_mut::<Transport>().late_crashes.record_crash(node);
     let Inbox { work, unsent_messages, undecided_packets, .. } = std::mem::take(inbox(world, node));
     let mut lost_packets = undecided_packets;
     for queued in work.waiting {

@@ -15,7 +15,8 @@ mod decisions;
 pub(crate) mod drills;
 mod frames;
 mod inboxes;
-mod replays;
+pub(super) mod late_crashes;
+pub(super) mod replays;
 
 pub(super) use actions::{execute_action, first_due_us};
 pub(super) use decisions::{MAX_RETRIES, Verdict, packet_decided, request_retry};
@@ -30,7 +31,7 @@ use super::attacks::{forgeries, races};
 use super::guarantee::Guarantee;
 use super::plan_fields::PlanFields;
 use super::tested_topics::TopicReport;
-use super::work::{CapturedPacket, Sent, Tampering};
+use super::work::{CapturedPacket, Packet, Sent, Tampering};
 use super::workload::ParsedAction;
 use crate::plan::Plan;
 use crate::sorted::{SortedMap, SortedSet};
@@ -87,6 +88,12 @@ pub(super) struct Transport {
     pub staged_races: Vec<races::Staged>,
     pub retries: Retries,
     drills: drills::Drills,
+    late_crashes: late_crashes::LateCrashes,
+    /// Whether attackers must wait until the effects of a service have been counted, because a replay could
+    /// repair a loss.
+    pub holds_replays: bool,
+    /// The copies that wait for that, each with its target.
+    pub held_copies: Vec<(NodeId, Packet)>,
 }
 
 #[derive(Default)]
@@ -135,6 +142,9 @@ impl Transport {
             staged_races: Vec::new(),
             retries: Retries::default(),
             drills: drills::Drills::default(),
+            late_crashes: late_crashes::LateCrashes::new(plan.nodes.len()),
+            holds_replays: false,
+            held_copies: Vec::new(),
         }
     }
 
@@ -146,6 +156,18 @@ impl Transport {
         }
         CapturedPacket { sent: Arc::new(Sent { tampering: Some(Tampering::Altered), ..*packet.sent }), bytes }
     }
+}
+
+pub(crate) fn are_all_ready(world: &World) -> bool {
+    world.plan.nodes.iter().all(|node| world.is_ready(node.id))
+}
+
+/// Whether the faults have ended, and every node is ready and has nothing to do.
+pub(crate) fn is_quiet(world: &World) -> bool {
+    world.now().as_us() >= world.plan.quiesce_us
+        && are_all_ready(world)
+        && world.backlog() == 0
+        && inboxes::held_work(world) == 0
 }
 
 /// Shows a node's abilities to the invariants. If it has restarted from a crash, replays the packets that it

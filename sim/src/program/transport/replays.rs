@@ -3,10 +3,10 @@
 //! An action of the plan can replay a particular packet. In addition, a node that restarts after a planned
 //! crash gets replays of the packets that it accepted last.
 
-use super::{FrameHeader, RECENT_REPLAY_SALT, Transport, send_frame};
+use super::{FrameHeader, RECENT_REPLAY_SALT, Transport, inbox, send_frame};
 use crate::ledger::event::Event;
 use crate::plan::Action;
-use crate::program::work::CapturedPacket;
+use crate::program::work::{CapturedPacket, Work};
 use crate::program::workload::{RecordedPacket, ReplayMode};
 use crate::units::NodeId;
 use crate::world::World;
@@ -40,6 +40,19 @@ pub(super) fn replay_recently_accepted(world: &mut World, node: NodeId) {
             replay(world, receiver, sender, salt, packet);
         } else {
             replay(world, from, node, salt, packet);
+        }
+    }
+}
+
+/// Hands the held copies to their targets, unless replays must still wait.
+pub(in crate::program) fn release_copies(world: &mut World) {
+    let transport = world.protection_state_mut::<Transport>();
+    if transport.holds_replays {
+        return;
+    }
+    for (target, copy) in std::mem::take(&mut transport.held_copies) {
+        if world.is_ready(target) {
+            inbox(world, target).work.push(Work::Packet(copy));
         }
     }
 }

@@ -26,6 +26,7 @@ pub(in crate::program) enum ParsedAction {
     NumberGaps { to: NodeId, count: u32, every_us: u64 },
     Race { to: NodeId, target: NodeId, after_calls: u32 },
     Drill { to: NodeId, stall: Option<Stall> },
+    LateCrashes,
 }
 
 impl From<Attack> for ParsedAction {
@@ -40,6 +41,7 @@ impl From<Attack> for ParsedAction {
             Attack::Retry { to, after_us } => Self::Retry { to, after_us },
             Attack::NumberGaps { to, count, every_us } => Self::NumberGaps { to, count, every_us },
             Attack::Race { to, target, after_calls } => Self::Race { to, target, after_calls },
+            Attack::LateCrashes => Self::LateCrashes,
             Attack::Probe { to } => Self::Drill { to, stall: None },
             Attack::Stall { to, target, manner, limit_us, server_index } => {
                 Self::Drill { to, stall: Some(Stall { target, manner, limit_us, server_index }) }
@@ -125,7 +127,7 @@ impl Validator {
             ParsedAction::Restore(DiskRollback { taken_us, .. }) => {
                 ensure(taken_us <= action.at_us, location, "`taken_us` must not be after `at_us`")?;
             }
-            ParsedAction::ReplayAccepted(_) => {}
+            ParsedAction::ReplayAccepted(_) | ParsedAction::LateCrashes => {}
         }
         Ok(parsed)
     }

@@ -1,0 +1,163 @@
+//! What the simulator offers an HTTP service beyond the decisions of a [`Peer`].
+//!
+//! The response of a service is not its decision: an *effect*, such as a row or a log line, can follow the
+//! response, or never come. Senders may also retry at any replica.
+
+use super::attacks::forgeries::{Forgery, ForgeryStage};
+use super::attacks::history;
+use super::event::NodeEvent;
+use super::guarantee::{Guarantee, Scope};
+use super::transport::{self, Transport, Verdict, replays};
+use super::work::{Message, Packet, Sent, Work};
+use super::{Peer, service_events::Response};
+use crate::plan::Plan;
+use crate::units::{FrameNumber, MessageId, NodeId, REPLAYED};
+use crate::world::World;
+use bytes::Bytes;
+use std::sync::Arc;
+
+pub(crate) use super::transport::{are_all_ready, is_quiet};
+
+/// What a response counts as until the effects are known.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Presumption {
+    Accepted,
+    Refused,
+    /// A line of the log has decided the packet already.
+    None,
+}
+
+impl Peer {
+    /// Like [`send`](Self::send), and returns a copy of the packet.
+    pub(crate) fn send_and_keep(&self, message: &Message, bytes: Bytes) -> Option<Packet> {
+        self.node.alive(|world| {
+            let sent = transport::send_packet(world, self.id(), message, bytes.clone());
+            Packet {
+                frame: FrameNumber(u64::MAX),
+                duplicate: true,
+                copy: message.copy,
+                sent,
+                in_order: false,
+                from: self.id(),
+                connection: 0,
+                from_life: self.life(),
+                bytes,
+            }
+        })
+    }
+
+    /// Records the response to a packet. `status` is a refusal reason, such as `status-200`.
+    pub(crate) fn respond(&self, packet: Packet, status: &'static str, presumption: Presumption) {
+        let node = self.id();
+        let life = self.life();
+        let decision = match presumption {
+            Presumption::Accepted => Some((packet.acted_by(node, life), Verdict::Accepted)),
+            Presumption::Refused => Some((packet.refused_by(node, life, status), Verdict::Refused)),
+            Presumption::None => None,
+        };
+        let presumed = decision.map(|(event, _)| event);
+        let response = Response { message: packet.id(), node, life, copy: packet.copy, status, presumed };
+        self.node.alive(|world| {
+            world.record_event(&response);
+            if let Some((_, verdict)) = decision {
+                transport::packet_decided(world, node, packet, verdict);
+            }
+        });
+    }
+
+    /// Records an act that no request of this node is waiting for.
+    pub(crate) fn act_without_request(&self, packet: Packet) {
+        self.node.alive(|world| {
+            self.record_act(world, &packet);
+            // A worker of any replica may finish what the receiver began.
+            transport::packet_decided(world, packet.receiver(), packet, Verdict::Accepted);
+        });
+    }
+
+    pub(crate) fn set_owes_response(&self, owes_response: bool) {
+        self.node.alive(|world| transport::inbox(world, self.id()).owes_response = owes_response);
+    }
+}
+
+impl Packet {
+    pub(crate) fn sender(&self) -> NodeId {
+        self.sent.sender
+    }
+
+    /// The node to which its sender addressed it.
+    pub(crate) fn receiver(&self) -> NodeId {
+        self.sent.message.to
+    }
+
+    /// A copy without a frame that is not an attacker's, unless this packet is.
+    pub(crate) fn frameless_copy(&self) -> Self {
+        Self { copy: self.copy, ..self.extra_copy() }
+    }
+
+    /// This packet after a later one from another sender.
+    pub(crate) fn overtaken(self) -> Self {
+        Self { in_order: false, ..self }
+    }
+}
+
+/// Hands `target` a sender's retry of `original`.
+pub(crate) fn deliver_retry(world: &mut World, original: &Packet, target: NodeId, copy: u32, bytes: Bytes) {
+    // Attackers replay an accepted packet from the node that delivered it, which must therefore be a neighbour.
+    let link = world.plan.links.iter().find(|link| link.a == target || link.b == target);
+    let from = match link {
+        Some(link) if target != original.receiver() => {
+            if link.a == target {
+                link.b
+            } else {
+                link.a
+            }
+        }
+        _ => original.sender(),
+    };
+    let sent = Arc::new(Sent { at: world.now(), ..*original.sent });
+    let retry = Packet { copy, sent, from, bytes, ..original.extra_copy() };
+    transport::inbox(world, target).work.push(Work::Packet(retry));
+}
+
+/// Whether a packet with this message from its sender waits in the inbox of `node`.
+pub(crate) fn is_queued(world: &mut World, node: NodeId, message: MessageId) -> bool {
+    let mut queue = transport::inbox(world, node).work.iter();
+    queue
+        .any(|work| matches!(work, Work::Packet(packet) if packet.id() == message && packet.copy != REPLAYED))
+}
+
+/// Uses up a retry that the plan has armed on the route of this packet, if there is one.
+pub(crate) fn take_armed_retry(world: &mut World, packet: &Packet) -> bool {
+    let retries = &mut world.protection_state_mut::<Transport>().retries;
+    retries.take_armed(packet.sender(), packet.receiver()).is_some()
+}
+
+/// Makes the attackers wait, or lets them go on.
+pub(crate) fn hold_replays(world: &mut World, should_hold: bool) {
+    let transport = world.protection_state_mut::<Transport>();
+    let was_held = std::mem::replace(&mut transport.holds_replays, should_hold);
+    if was_held && !should_hold {
+        history::replay_to_idle_nodes(world);
+        replays::release_copies(world);
+    }
+}
+
+/// Records that `node` has committed an effect for a forged packet.
+pub(crate) fn record_accepted_forgery(world: &mut World, node: NodeId, forged: &Packet) {
+    world.record_event(&Forgery { from: forged.sender(), to: node, stage: ForgeryStage::Accepted });
+}
+
+/// The act for which an effect at `node` stands.
+pub(crate) fn act_on(world: &World, node: NodeId, packet: &Packet) -> NodeEvent {
+    packet.acted_by(node, world.life(node))
+}
+
+/// Whether all nodes together may act on a message only once.
+pub(crate) fn has_group_scope(plan: &Plan) -> bool {
+    Guarantee::of(plan).scope == Scope::Group
+}
+
+/// How long replays must be refused, or `None` if for ever.
+pub(crate) fn horizon_ms(plan: &Plan) -> Option<u64> {
+    Some(Guarantee::of(plan).horizon_ms).filter(|horizon_ms| *horizon_ms > 0)
+}
