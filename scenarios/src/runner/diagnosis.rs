@@ -55,12 +55,11 @@ pub fn cause(
     } else if !is_minimal_case {
         cause.extend(record.clocks.clone());
     }
+    cause.extend(diagnosis.describe_message());
     if is_minimal_case {
         cause.extend(faults.iter().map(|fault| format!("the minimal case has this fault: {fault}")));
     }
     cause.extend(diagnosis.describe_start_date(plan));
-    // If a message was accepted twice, this sentence describes the second packet.
-    cause.extend(diagnosis.repetition.clone());
     cause
 }
 

@@ -191,7 +191,7 @@ impl Explanation {
             && Self::best_effort(plan, invariant, run_settings).is_some_and(|plain| plain.is_plain_repetition)
         {
             let sentence = "no race or fault is needed: a single message and a later replay of it fail too";
-            self.cause = std::iter::once(sentence.to_owned()).chain(diagnosis.repetition.clone()).collect();
+            self.cause = std::iter::once(sentence.to_owned()).chain(diagnosis.describe_message()).collect();
             // What the crashes lost is beside the point.
             *diagnosis = Diagnosis::default();
         } else if diagnosis.suspects_faults()
@@ -200,7 +200,7 @@ impl Explanation {
             && outcome.violations.iter().any(|violation| violation.invariant == invariant)
         {
             let sentence = "no fault is needed: the plan also violates this invariant without its faults";
-            self.cause = std::iter::once(sentence.to_owned()).chain(diagnosis.repetition.clone()).collect();
+            self.cause = std::iter::once(sentence.to_owned()).chain(diagnosis.describe_message()).collect();
         }
     }
 

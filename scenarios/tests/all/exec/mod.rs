@@ -8,6 +8,7 @@ mod clocks;
 mod commands;
 mod crashes;
 mod diagnosis;
+mod effects;
 mod examples;
 mod guarantees;
 mod http;

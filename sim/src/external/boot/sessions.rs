@@ -7,7 +7,7 @@ use crate::external::files::directory::Directory;
 use crate::external::files::losses::LossTracker;
 use crate::external::preload::clock::ClockReading;
 use crate::external::process::Process;
-use crate::external::process::launch::Launch;
+use crate::external::process::launch::{self, Launch};
 use crate::external::process::stderr::join_abort_reason;
 use crate::external::protocol::numbering::Numbering;
 use crate::external::system::port::Ports;
@@ -18,6 +18,7 @@ use crate::units::NodeId;
 use crate::world::World;
 use std::cell::RefCell;
 use std::io;
+use std::path::PathBuf;
 
 thread_local! {
     static SESSIONS: RefCell<SortedMap<NodeId, Session>> = const { RefCell::new(SortedMap::new()) };
@@ -77,6 +78,11 @@ impl Session {
             Launch { program, role, home: self.home.insert(home), ports: &self.ports, now, random_seed };
         self.process = Some(Process::start(&launch, contents)?);
         Ok(())
+    }
+
+    /// `None` before the first boot.
+    pub fn working_directory(&self) -> Option<PathBuf> {
+        Some(self.home.as_ref()?.join(launch::DISK))
     }
 
     /// The lines of the process's standard error. Empty while the node is down.

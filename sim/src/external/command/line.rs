@@ -29,13 +29,18 @@ impl CommandLine {
     /// Makes the paths in the arguments absolute, except those of the directories that the program finds on
     /// its own disk: the working directory itself, and those of `image`.
     pub fn resolve_arguments(&mut self, image: Option<&Image>) {
+        self.resolve_arguments_except(|path| image.is_some_and(|image| image.has_directory(path)));
+    }
+
+    /// Like [`resolve_arguments`](Self::resolve_arguments), for any test of what is on the program's disk.
+    pub fn resolve_arguments_except(&mut self, is_on_disk: impl Fn(&Path) -> bool) {
         let mut names_code = false;
         for argument in &mut self.arguments {
-            let is_on_disk = |path: &Path| {
+            let stays_relative = |path: &Path| {
                 let is_working_directory = path.components().all(|part| part == Component::CurDir);
-                !names_code && (is_working_directory || image.is_some_and(|image| image.has_directory(path)))
+                !names_code && (is_working_directory || is_on_disk(path))
             };
-            *argument = resolve_argument(argument, is_on_disk);
+            *argument = resolve_argument(argument, stays_relative);
             names_code = CODE_OPTIONS.iter().any(|option| argument == option);
         }
     }

@@ -3,6 +3,7 @@
 //! The command line builds one [`ExternalProgram`] and installs it for the whole process. Every boot reads it
 //! from there, because plans never contain a command.
 
+mod effects;
 pub(super) mod line;
 pub(super) mod request_file;
 pub(super) mod servers;
@@ -33,6 +34,8 @@ pub struct ExternalProgram {
     servers: Vec<Server>,
     /// The file of `--http`.
     http: Option<RequestFile>,
+    /// Its `acted.command`.
+    effects_command: Option<CommandLine>,
     /// The initial files of `--image`.
     image: Option<Arc<Image>>,
     /// The user of `--user`, unless that user already runs Groundhog.
@@ -95,6 +98,7 @@ impl ExternalProgram {
             command_line: CommandLine::new(name, arguments).map_err(SetupError::NotFound)?,
             servers: Vec::new(),
             http: None,
+            effects_command: None,
             image: None,
             user: None,
             allowed: Vec::new(),
@@ -148,6 +152,7 @@ impl ExternalProgram {
                 "{unknown} leads to no server; {{port}} leads to the first --server, {{port2}} to the second, and so on"
             ));
         }
+        self.check_effects_placeholders()?;
         let mut server_commands = self.servers.iter().flat_map(|server| &server.command_line);
         match server_commands.find_map(|command_line| command_line.find_unknown_placeholder(1)) {
             Some(unknown) => {
@@ -163,7 +168,8 @@ impl ExternalProgram {
     /// # Errors
     /// If the file cannot be read or is malformed, or no argument of the program has `{listen}`.
     pub fn set_http(&mut self, file: &Path) -> Result<(), SetupError> {
-        self.http = Some(RequestFile::read(file).map_err(SetupError::Http)?);
+        let file = self.http.insert(RequestFile::read(file).map_err(SetupError::Http)?);
+        self.effects_command = effects::find_command(file).map_err(SetupError::Http)?;
         if !self.command_line.has_placeholder(port::LISTEN_PLACEHOLDER) {
             let reason = "the service must listen on 127.0.0.1:{listen}, so one of its arguments after `--` \
                 must contain {listen}";

@@ -1,6 +1,7 @@
 //! What is known about one violation, as sentences for a report.
 
 use super::repetition::Incident;
+use super::story::Request;
 use crate::external::command::settings::Config;
 use crate::external::files::directory::Directory;
 use crate::external::process::stderr::mentions_certificate;
@@ -42,9 +43,23 @@ pub struct Diagnosis {
     pub(super) has_only_tls_handshakes: bool,
     /// The replica whose stall began before the violation.
     pub(super) stalled: Option<NodeId>,
+    /// The usual time that the program took for a message that it accepted.
+    pub(super) usual_request_us: u64,
+    /// For an HTTP service: what happened to the message, in sentences.
+    pub(super) story: Vec<String>,
+    /// The first request for the message that a fault interrupted.
+    pub(super) interrupted: Option<Request>,
+    pub(super) was_forged: bool,
+    pub(super) was_altered: bool,
 }
 
 impl Diagnosis {
+    /// The sentences about the message that hold whatever the cause.
+    #[doc(hidden)]
+    pub fn describe_message(&self) -> Vec<String> {
+        self.repetition.iter().chain(&self.story).cloned().collect()
+    }
+
     /// Whether it names a race or a fault.
     pub fn blames_race_or_fault(&self) -> bool {
         !self.crashes.is_empty() && !self.is_only_advice

@@ -157,6 +157,11 @@ impl History {
         cause::describe_crashes(self.crashes_since(earlier), first_request)
     }
 
+    /// Describes one crash by what it lost. `number` counts the node's crashes from 0.
+    pub fn describe_crash(&self, number: usize) -> Diagnosis {
+        cause::describe_crashes(&self.crashes[number..=number], None)
+    }
+
     fn crashes_since(&self, occurrence: &Occurrence) -> &[Crash] {
         &self.crashes[occurrence.crashes_before..]
     }

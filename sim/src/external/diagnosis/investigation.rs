@@ -6,17 +6,20 @@
 //! Only a crash of a shared server can lose the state of its replicas, so their acceptances are also added to
 //! the server's history, which explains them.
 
+use super::effects::{self, Account};
 use super::evidence::Diagnosis;
 use super::history::History;
 use super::repetition::{Decisions, Incident, Repetitions};
 use super::server_use::{Acceptance, ServerUse};
+use super::story::Stories;
 use crate::external::command::ExternalProgram;
-use crate::external::command::request_file::RequestFile;
+use crate::external::command::request_file::{Acted, RequestFile};
 use crate::ledger::LedgerOptions;
 use crate::ledger::observer::Line;
 use crate::outcome::Violation;
 use crate::program::drills::StallManner;
 use crate::program::prelude::*;
+use crate::program::service_events::{Fact, Finding};
 use crate::run::{RunOptions, run};
 use crate::sorted::SortedMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -30,6 +33,7 @@ pub struct Investigation {
     decisions: Decisions,
     repetitions: Repetitions,
     server_use: ServerUse,
+    stories: Stories,
     /// The replica that was stalled, and since when.
     stall: Option<(NodeId, SimTime)>,
     /// The diagnosis of the first violation of each invariant.
@@ -45,6 +49,9 @@ struct ViolatingEvent {
     replica_acceptance: Option<Acceptance>,
     /// Describes the packet if the node has accepted its message before.
     repetition: Option<String>,
+    finding: Option<Finding>,
+    /// The message that the event acts on.
+    acted_on: Option<MessageId>,
 }
 
 impl Investigation {
@@ -57,6 +64,9 @@ impl Investigation {
     pub fn follow(&mut self, line: &Line<'_>) {
         let incident = self.decisions.record_event(line);
         let repetition = self.repetitions.describe_repetition(line.event);
+        if ExternalProgram::http().is_some() {
+            self.stories.follow(line);
+        }
         if let Some(node) = line.node {
             self.histories.entry(node).or_default().record_event(node, line);
         }
@@ -69,7 +79,9 @@ impl Investigation {
         if let Some(acceptance) = &replica_acceptance {
             self.record_at_server(acceptance);
         }
-        let event = ViolatingEvent { incident, replica_acceptance, repetition };
+        let finding = line.event.seen();
+        let acted_on = line.event.dispatched();
+        let event = ViolatingEvent { incident, replica_acceptance, repetition, finding, acted_on };
         for violation in line.broken {
             if self.invariant.as_ref().is_none_or(|invariant| invariant == violation.invariant) {
                 self.record_violation(violation, &event);
@@ -97,6 +109,9 @@ impl Investigation {
     }
 
     fn diagnose_event(&self, violation: &Violation, event: &ViolatingEvent) -> Diagnosis {
+        if let Some(diagnosis) = event.finding.and_then(|finding| self.diagnose_finding(finding, violation)) {
+            return diagnosis;
+        }
         let acceptance = event.replica_acceptance.as_ref();
         let at_server = acceptance.and_then(|acceptance| self.diagnosis_at_server(acceptance, violation));
         let mut diagnosis = at_server.unwrap_or_else(|| self.diagnosis_at_node(violation));
@@ -109,14 +124,43 @@ impl Investigation {
             let race = "the second request began before the first was answered, so look for a race";
             diagnosis = Diagnosis { crashes: vec![race.to_owned()], ..Diagnosis::default() };
         }
-        if let Some(timeout) =
-            event.incident.and_then(|incident| self.server_use.own_timeouts.get(&incident.message))
-        {
+        if let Some(incident) = event.incident {
+            self.add_own_timeout(&mut diagnosis, incident.message);
+        }
+        diagnosis = Diagnosis { repetition: event.repetition.clone(), incident, ..diagnosis };
+        if let Some(story) = event.acted_on.and_then(|message| self.stories.of(message)) {
+            effects::explain_second_line(&mut diagnosis, &self.stories, story, violation.at);
+        }
+        diagnosis
+    }
+
+    /// Explains what a sender or a count has found at an HTTP service.
+    fn diagnose_finding(&self, finding: Finding, violation: &Violation) -> Option<Diagnosis> {
+        let is_log = matches!(ExternalProgram::http()?.acted, Acted::Log(_));
+        let Account { mut diagnosis, crash } =
+            effects::explain(&self.stories, finding.message, finding.fact, self.server_use.server, is_log)?;
+        let Some(crash) = crash.filter(|_| !matches!(finding.fact, Fact::Refused)) else {
+            self.add_own_timeout(&mut diagnosis, finding.message);
+            return Some(Diagnosis { stderr: self.diagnosis_at_node(violation).stderr, ..diagnosis });
+        };
+        let earlier_crashes =
+            self.stories.crashes.iter().filter(|other| other.node == crash.node && other.at < crash.at);
+        let of_crash = self.histories.get(&crash.node)?.describe_crash(earlier_crashes.count());
+        Some(Diagnosis {
+            crashes: of_crash.crashes,
+            lost: of_crash.lost,
+            files: of_crash.files,
+            blamed_crashes: Vec::from_iter(crash.fault),
+            ..diagnosis
+        })
+    }
+
+    fn add_own_timeout(&self, diagnosis: &mut Diagnosis, message: MessageId) {
+        if let Some(timeout) = self.server_use.own_timeouts.get(&message) {
             diagnosis.is_only_advice |= diagnosis.crashes.is_empty();
             diagnosis.has_evidence = true;
             diagnosis.crashes.insert(0, timeout.clone());
         }
-        Diagnosis { repetition: event.repetition.clone(), incident, ..diagnosis }
     }
 
     /// Explains why replicas have accepted a message twice. `None` if this is its first acceptance.
@@ -130,6 +174,7 @@ impl Investigation {
         // A violation that is found at the end of the run has no line.
         let first_diagnosis = self.first_diagnoses.get(&violation.invariant).cloned();
         let mut diagnosis = first_diagnosis.unwrap_or_else(|| self.diagnosis_at_node(violation));
+        diagnosis.usual_request_us = self.decisions.usual_request_us();
         diagnosis.has_only_tls_handshakes = self.server_use.has_only_tls_handshakes();
         diagnosis.stalled = self.stall.filter(|(_, began)| *began <= violation.at).map(|(node, _)| node);
         if let Some(repetition) = &mut diagnosis.repetition

@@ -7,6 +7,7 @@
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::ledger::observer::Line;
 use crate::program::prelude::*;
+use crate::program::service_events::Response;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::REPLAYED;
 use crate::words::{count, counted};
@@ -44,6 +45,11 @@ pub struct Decisions {
     asked: SortedMap<(NodeId, MessageId), VecDeque<SimTime>>,
     /// The acceptances of each message, oldest first.
     accepted: SortedMap<MessageId, Vec<Decision>>,
+    /// When the first request for each message began, for an act that follows the response.
+    first_asked: SortedMap<MessageId, SimTime>,
+    /// For each message, the time until its first act or the first response of a service, whichever came later.
+    durations_us: SortedMap<MessageId, u64>,
+    responded: SortedSet<MessageId>,
 }
 
 impl Decisions {
@@ -54,13 +60,23 @@ impl Decisions {
         }
         if let Some((node, Step::Asked { message, .. })) = ProgramEvent::node_and_step(line.event) {
             self.asked.entry((node, message)).or_default().push_back(line.at);
+            self.first_asked.entry(message).or_insert(line.at);
+        }
+        if let Some(Response { message, .. }) = line.event.seen()
+            && self.responded.insert(message)
+        {
+            self.record_duration(message, line.at);
         }
         let (message, node, is_accepted) = match line.event.seen::<NodeEvent>()? {
             NodeEvent::Acted { message, node, .. } => (message, node, true),
             NodeEvent::Refused { message, node, .. } => (message, node, false),
             _ => return None,
         };
-        let asked_at = self.asked.get_mut(&(node, message)).and_then(VecDeque::pop_front)?;
+        let asked_at = self.asked.get_mut(&(node, message)).and_then(VecDeque::pop_front);
+        let asked_at = asked_at.or(self.first_asked.get(&message).copied())?;
+        if is_accepted && !self.accepted.contains_key(&message) {
+            self.record_duration(message, line.at);
+        }
         let decision = Decision { node, asked_at, at: line.at };
         let mut earlier = None;
         if is_accepted {
@@ -71,6 +87,19 @@ impl Decisions {
             acceptances.push(decision);
         }
         Some(Incident { message, earlier, violating: decision })
+    }
+
+    fn record_duration(&mut self, message: MessageId, now: SimTime) {
+        if let Some(asked_at) = self.first_asked.get(&message) {
+            self.durations_us.insert(message, now.as_us() - asked_at.as_us());
+        }
+    }
+
+    /// The median, because faults prolong some requests.
+    pub fn usual_request_us(&self) -> u64 {
+        let mut durations_us: Vec<u64> = self.durations_us.values().copied().collect();
+        durations_us.sort_unstable();
+        durations_us.get(durations_us.len() / 2).copied().unwrap_or(0)
     }
 }
 

@@ -4,6 +4,8 @@
 //! the server.
 
 use super::faults::GateFault;
+use crate::external::command::ExternalProgram;
+use crate::external::command::request_file::RequestFile;
 use crate::external::command::settings::{can_be_positive, sample, server_count};
 use crate::plan::keys::program::{EXEC, GUARANTEE, LOAD, SERVER, ServerKeys};
 use crate::plan::{Action, Dice, Draft, Draw, Entry, FaultKind, Key, When};
@@ -59,7 +61,10 @@ pub fn add_attacks_and_faults(draft: &mut Draft) {
         add_action(draft, sent_us, from, &Attack::Race { to, target: to, after_calls: 0 });
     }
     let Some(server) = draft.server else {
-        let keys: Vec<&str> = ServerKeys::SECTION.keys.iter().map(|key| key.path).collect();
+        let mut keys: Vec<&str> = ServerKeys::SECTION.keys.iter().map(|key| key.path).collect();
+        if ExternalProgram::http().is_some_and(RequestFile::has_effects) {
+            keys.retain(|key| *key != SERVER.recovery_ms.path);
+        }
         return draft.report_unused(&keys, "pass --server COMMAND");
     };
     let call_latency_us = sample(draft, &SERVER.latency_us);

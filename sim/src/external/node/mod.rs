@@ -7,6 +7,7 @@
 
 pub(super) mod http;
 mod requests;
+mod service;
 mod turns;
 mod waiting;
 
@@ -128,6 +129,7 @@ impl ProgramNode {
             self.peer.observe(&TopicReport::Unavailable(Topic::Overlaps));
         }
         abilities.is_service = self.service.is_some();
+        abilities.has_late_effects = http::file_with_effects().is_some();
         self.peer.declare_abilities(abilities);
         // A program that numbers its own packets can be asked to skip numbers, but a crash right after a skip
         // is not tested.

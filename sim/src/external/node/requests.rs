@@ -1,11 +1,14 @@
 //! Turns work into requests, and answers into decisions. [`protocol`](crate::external::protocol) defines the
 //! requests and answers, and [`http`](super::http) those of a service.
 
+use super::http::deliveries;
 use super::{ProgramNode, intern};
 use crate::external::boot::event::Step;
 use crate::external::boot::sessions::Session;
 use crate::external::boot::{SEED_PURPOSE, Stop};
 use crate::external::command::ExternalProgram;
+use crate::external::command::request_file::RequestFile;
+use crate::external::protocol::numbering::Numbering;
 use crate::external::protocol::wire::{self, Wire};
 use crate::external::protocol::{
     Answer, Decision, Echo, Header, NUMBER_LIMIT, Number, Numbered, Opened, Request, VERSION, Verdict,
@@ -38,7 +41,7 @@ pub enum Task {
     Number(Outgoing),
     Decide(Packet),
     /// A service has reported that it acted, and has not responded yet.
-    Nothing,
+    Respond(Packet),
 }
 
 /// A message that needs a number.
@@ -134,7 +137,7 @@ impl ProgramNode {
         let number = self.request_count;
         self.request_count += 1;
         self.pending.insert(number, Pending { task, text, since: self.elapsed(), message });
-        self.update_gate();
+        self.publish_requests();
         number
     }
 
@@ -145,11 +148,15 @@ impl ProgramNode {
         if self.pending.is_empty() {
             self.replica.iter_mut().for_each(|replica| replica.forget_unanswered_calls());
         }
-        self.update_gate();
+        self.publish_requests();
         Some(pending.task)
     }
 
-    fn update_gate(&mut self) {
+    /// Tells the simulator and the gate which requests are in progress.
+    fn publish_requests(&mut self) {
+        if self.service.is_some() {
+            self.peer.set_owes_response(!self.pending.is_empty());
+        }
         let Some(replica) = &mut self.replica else { return };
         let messages = self.pending.values().filter_map(|pending| pending.message).collect();
         replica.set_requests(messages, self.is_instant && !self.pending.is_empty());
@@ -182,7 +189,13 @@ impl ProgramNode {
     fn count_and_send(&self, message: Message) {
         let outgoing = self.prepare_to_send(message);
         let max_number = self.declarations.max_number();
-        match self.boot.with_session(|session| session.numbering.next(message.skip_to(), max_number)) {
+        let next = |numbering: &mut Numbering| numbering.next(message.skip_to(), max_number);
+        let number = if ExternalProgram::http().is_some_and(RequestFile::needs_shared_numbers) {
+            deliveries::with(|deliveries| next(&mut deliveries.shared_numbering))
+        } else {
+            self.boot.with_session(|session| next(&mut session.numbering))
+        };
+        match number {
             Some(number) => self.send(outgoing, number),
             None => self.peer.discard(&message, NUMBERS_USED_UP),
         }
@@ -202,10 +215,13 @@ impl ProgramNode {
         self.add_request(Task::Number(outgoing), text, None)
     }
 
-    fn ask_to_decide(&mut self, packet: Packet) -> u64 {
+    fn ask_to_decide(&mut self, mut packet: Packet) -> u64 {
         let header = Wire::decode(&packet.bytes).header(&self.declarations);
-        let text = match &mut self.service {
-            Some(service) => service.request_for(&header, &packet),
+        let text = match &self.service {
+            Some(service) => {
+                packet = self.record_request(&header, packet);
+                service.request_for(&header)
+            }
             None => self.to_json(&Request::Packet { at_ms: self.boot.now().wall_ms(), header: &header }),
         };
         let is_forged = header.authentic == Some(false);
@@ -228,7 +244,7 @@ impl ProgramNode {
             Some(Task::Open) => self.become_ready(Opened::parse(line)?)?,
             Some(Task::Number(outgoing)) => self.send_numbered(outgoing, Numbered::parse(line)?)?,
             Some(Task::Decide(packet)) => self.decide(packet, Decision::parse(line)?),
-            Some(Task::Nothing) | None => {
+            Some(Task::Respond(_)) | None => {
                 return Err(format!("the answer {} is for no request in progress", excerpt(line)).into());
             }
         }
@@ -280,7 +296,7 @@ impl ProgramNode {
         if is_original {
             self.peer.name_message(message.id, &wire.message_name());
         }
-        self.peer.send(&message, wire.encode(message.bytes));
+        self.send_packet(&message, wire.encode(message.bytes));
     }
 
     pub(super) fn decide(&self, packet: Packet, Decision { verdict, reply }: Decision) {

@@ -4,17 +4,14 @@
 //! calls to the server leave after all of them.
 
 use super::ProgramNode;
-use super::http::{self, ServiceOutput};
+use super::http::ServiceOutput;
 use super::requests::Task;
 use crate::external::boot::Stop;
-use crate::external::boot::sessions::Session;
 use crate::external::command::ExternalProgram;
 use crate::external::files::trace::Batch;
 use crate::external::gate::replica::{Calls, Expectation, TurnFacts};
 use crate::external::process::{OutputLine, Turn, TurnEnd};
-use crate::external::protocol::Decision;
 use crate::external::system::port;
-use crate::program::Packet;
 
 const NO_ANSWER_ADVICE: &str = "end each answer with a newline and flush it, or raise --answer-timeout";
 
@@ -118,32 +115,6 @@ impl ProgramNode {
         self.finish_request(number);
         self.become_ready(declarations)?;
         Ok(true)
-    }
-
-    fn handle_service_output(&mut self, output: ServiceOutput) {
-        match output {
-            ServiceOutput::Acted(copy) => {
-                // If no request awaits a decision, the service has acted after its response, or twice.
-                let packet = self.take_undecided(&copy).unwrap_or(copy);
-                self.peer.act(packet);
-            }
-            ServiceOutput::Responded { request, verdict } => {
-                if let Some(Task::Decide(packet)) = self.finish_request(request) {
-                    self.decide(packet, Decision { verdict, reply: None });
-                    http::record_output(|| self.boot.with_session(Session::stderr));
-                }
-            }
-        }
-    }
-
-    /// Takes the packet out of the oldest request that has the same message as `copy`.
-    fn take_undecided(&mut self, copy: &Packet) -> Option<Packet> {
-        let mut tasks = self.pending.values_mut().map(|pending| &mut pending.task);
-        let task = tasks.find(|task| matches!(task, Task::Decide(packet) if packet.id() == copy.id()))?;
-        match std::mem::replace(task, Task::Nothing) {
-            Task::Decide(packet) => Some(packet),
-            _ => None,
-        }
     }
 
     /// The reason for ending the run after a timeout.

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The subdirectories that become the program's working directory and its `TMPDIR`.
-const DISK: &str = "disk";
+pub const DISK: &str = "disk";
 const SCRATCH: &str = "tmp";
 
 /// What to start, and where.

@@ -8,6 +8,7 @@
 
 pub(super) mod launch;
 mod output;
+mod outsider;
 pub(super) mod pace;
 pub(super) mod stderr;
 

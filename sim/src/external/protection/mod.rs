@@ -7,13 +7,16 @@
 mod crash_times;
 mod replays;
 mod restrictions;
+mod service;
 
 use crate::external::boot::sessions::{self, Session};
 use crate::external::boot::with_world;
+use crate::external::command::request_file::{Acted, RequestFile};
 use crate::external::command::{ExternalProgram, settings};
 use crate::external::diagnosis::invariants::{NoExit, NumberOnce};
+use crate::external::diagnosis::service_invariants::{Acknowledged, CommittedOnce, NotLost};
 use crate::external::gate::{self, faults, generate, server};
-use crate::external::node;
+use crate::external::node::{self, http};
 use crate::external::protocol::NUMBER_BITS;
 use crate::external::protocol::wire;
 use crate::invariants::InvariantSelection;
@@ -76,7 +79,12 @@ impl Program for Proxy {
         let mut invariants = default_invariants();
         // The list is ordered by severity. Insert these after its first entry, `program/acted-once`. A reused
         // number also causes refusals, so it must outrank their invariants.
-        invariants.splice(1..1, [judged(NumberOnce::default()), judged(NoExit::default())]);
+        let own =
+            [judged(NumberOnce::default()), judged(NotLost), judged(Acknowledged), judged(NoExit::default())];
+        invariants.splice(1..1, own);
+        if ExternalProgram::http().is_some_and(|file| matches!(file.acted, Acted::Command(_))) {
+            invariants[0] = judged(CommittedOnce);
+        }
         invariants
     }
 }
@@ -97,10 +105,13 @@ impl Protection for Supervised {
         if settings::has_server() {
             generate::add_server(draft);
         }
+        service::record_time_limits(draft);
         self.inner.draw(draft);
         generate::add_attacks_and_faults(draft);
         replays::generate(draft);
+        service::keep_losses_visible(draft);
         crash_times::spread(draft);
+        crash_times::add_late_crashes(draft);
         generate::add_drills(draft);
         let timed_boots: u8 = settings::sample(draft, &EXEC.timed_boots);
         // Unless the scenario gives boots a duration, the load and the faults wait until a node is ready.
@@ -140,13 +151,16 @@ impl Protection for Supervised {
     }
 
     fn due(&self, world: &mut World, timer_number: u32) {
-        self.inner.due(world, timer_number);
-        faults::update_stall(world);
+        if !http::handle_timer(world, timer_number) {
+            self.inner.due(world, timer_number);
+            faults::update_stall(world);
+        }
     }
 
     /// Breaks the connections of a crashed node, and kills its processes.
     fn died(&self, world: &mut World, node: NodeId) {
         self.inner.died(world, node);
+        http::record_crash(world, node);
         if settings::has_server() {
             gate::with_gate(world, |gate| gate.node_crashed(node));
         }
@@ -159,9 +173,22 @@ impl Protection for Supervised {
     fn over(&self, world: &mut World) {
         self.inner.over(world);
         gate::remove();
+        http::end_run();
         if let Err(cause) = sessions::take_all().try_for_each(|mut session| session.stop()) {
             world.abort(cause);
         }
+    }
+
+    fn unfinished(&self, world: &World) -> u64 {
+        self.inner.unfinished(world) + http::unfinished_work(world)
+    }
+
+    fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError> {
+        // A minimal case may have only a lost message, but `acted` has matched in the run that it came from.
+        if plan.shows.is_some() {
+            http::record_match();
+        }
+        self.inner.set_up(plan, invariants)
     }
 
     fn id(&self) -> &str {
@@ -176,6 +203,14 @@ impl Protection for Supervised {
     fn told(&self, node: NodeId, act: &Entry) -> String {
         let description = self.inner.told(node, act);
         let declaration = match act.read::<Attack>() {
+            Ok(Attack::Retry { to, .. }) if service::is_retried() => {
+                return format!("the next acknowledgement of a message from {node} to {to} is lost");
+            }
+            // The request file has made these declarations.
+            Ok(Attack::Race { .. }) if ExternalProgram::http().is_some() => return description,
+            Ok(Attack::Forge { .. }) if ExternalProgram::http().is_some_and(RequestFile::is_signed) => {
+                return description;
+            }
             Ok(Attack::Forge { .. }) => "authenticates",
             Ok(Attack::Retry { .. }) => "retries",
             Ok(Attack::Race { to, target, .. }) if to == target => "concurrent",
@@ -196,10 +231,6 @@ impl Protection for Supervised {
         self.inner.at_rest_us(plan)
     }
 
-    fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError> {
-        self.inner.set_up(plan, invariants)
-    }
-
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         self.inner.conflict(scenario)
     }
@@ -214,10 +245,6 @@ impl Protection for Supervised {
 
     fn first_due_us(&self, world: &World, action_index: u32) -> u64 {
         self.inner.first_due_us(world, action_index)
-    }
-
-    fn unfinished(&self, world: &World) -> u64 {
-        self.inner.unfinished(world)
     }
 
     fn has_instant_boots(&self, plan: &Plan) -> bool {

@@ -100,3 +100,8 @@ pub fn forged(packet: &Bytes, ahead: u64) -> Bytes {
     let wire = Wire::decode(packet);
     Wire { number: wire.number.saturating_add(ahead), forged: true, ..wire }.padded(packet.len())
 }
+
+/// A copy of the packet that its sender has stamped again.
+pub fn restamped(packet: &Bytes, stamp_ms: u64) -> Bytes {
+    Wire { stamp_ms, ..Wire::decode(packet) }.padded(packet.len())
+}

@@ -11,7 +11,7 @@ declare! {
     TIME TimeKeys time {
         /// Length of the period with faults, in milliseconds.
         chaos_ms = 2_000, 1..=604_800_000;
-        /// Length of the fault-free period at the end of the run, in milliseconds.
+        /// Length of the fault-free period at the end of the run, in milliseconds. An HTTP service gets this long for background work before its effects are counted.
         settle_ms = 5_000, 100..=604_800_000;
         /// If 1, the run is lengthened for faults that would otherwise be cut short. A --set of a fault's duration implies it.
         fit_faults = 0, 0..=1;

@@ -85,7 +85,7 @@ declare! {
         long_run_messages = 1_100, 1..=MAX_LONG_RUN_MESSAGES as i64;
         /// Forged packets, if the program declares that it authenticates packets.
         forgeries = 4, COUNT;
-        /// Accepted messages that their sender retries, if the program declares retries.
+        /// Accepted messages that their sender retries, if the program declares retries. For an HTTP service with `acknowledged`: acknowledgements that are lost.
         retries = 4, COUNT;
         /// In every Nth seed, a sender that declares the width of its numbers skips to each power of two, which extends the period with faults; 0 is never.
         number_gaps_every = 4, COUNT;
@@ -133,7 +133,7 @@ declare! {
         lasts_ms = 20, TIME_MS;
         /// Longest time for which one replica is cut off from the server while it decides a packet, in milliseconds. The stall ends when it answers. With 0, there is none.
         stall_ms = 0, 0..=MAX_DRILL_MS;
-        /// Time within which every replica must accept a new packet after the faults have ended, in milliseconds. With 0, it may refuse only the packets whose calls fail.
+        /// Time within which every replica must accept a new packet after the faults have ended, in milliseconds. With 0, it may refuse only the packets whose calls fail. An HTTP service has this long, or else the default, to acknowledge each message and commit its effect.
         recovery_ms = 60_000, 0..=MAX_DRILL_MS;
     }
 }

@@ -98,6 +98,11 @@ impl RequestFile {
             .any(|(_, template)| placeholders.iter().any(|placeholder| template.contains(placeholder)))
     }
 
+    /// Whether there is more to know about a request than the status of its response.
+    pub(in crate::external) const fn has_effects(&self) -> bool {
+        !matches!(self.acted, Acted::Status(_))
+    }
+
     pub(in crate::external) const fn is_signed(&self) -> bool {
         self.signature.is_some()
     }
@@ -113,13 +118,11 @@ impl RequestFile {
     }
 
     /// Whether only `{number}` tells events apart, so that no two senders may use the same number.
-    #[allow(dead_code)]
     pub(in crate::external) fn needs_shared_numbers(&self) -> bool {
         self.has_any(&[NUMBER]) && !self.has_any(&[ID, UUID, FROM])
     }
 
     /// The distinct words, in lower case, by which a line of `acted.command` may name this packet's event.
-    #[allow(dead_code)]
     pub(in crate::external) fn names_of(&self, packet: &Header) -> Vec<String> {
         let uuid = uuid_for(&packet.id);
         let mut names = vec![packet.id.to_lowercase(), uuid.replace('-', ""), uuid];

@@ -18,7 +18,7 @@ pub(super) const BODY: &str = "{body}";
 pub(super) const OF_PACKET: [&str; 7] = [ID, UUID, NUMBER, FROM, STAMP_MS, STAMP_S, UNSIGNED];
 
 /// The placeholders of commands.
-pub(super) const PORTS: [&str; 3] = [port::PLACEHOLDER, "{port2}", port::LISTEN_PLACEHOLDER];
+pub(super) const PORTS: [&str; 3] = ["{port}", "{port2}", port::LISTEN_PLACEHOLDER];
 
 /// The known placeholders that `text` contains.
 pub(super) fn found_in(text: &str) -> impl Iterator<Item = &'static str> {

@@ -1,34 +1,41 @@
 //! Tests an HTTP service as it is: each packet becomes one request on a connection of its own.
 //!
-//! A [`RequestFile`] describes the request, and whether the status of the response or a line of the service's
-//! output shows that it has acted.
+//! A [`RequestFile`] describes the request, and whether the status of the response, a line of the service's
+//! output or a command shows that it has acted.
 
+pub(super) mod counts;
+pub(super) mod deliveries;
+mod listing;
+pub(super) mod provider;
 mod response;
+mod run;
 mod unmatched;
 
-pub(in crate::external) use unmatched::record_output;
+pub(in crate::external) use counts::Counted;
+pub(in crate::external) use deliveries::remove as end_run;
+pub(in crate::external) use run::{file_with_effects, handle_timer, record_crash, unfinished_work};
 pub use unmatched::unmatched_answers;
+pub(in crate::external) use unmatched::{record_match, record_output};
 
 use crate::external::command::request_file::{Acted, NO_RESPONSE, RequestFile};
 use crate::external::files::trace::Batch;
 use crate::external::process::OutputLine;
-use crate::external::protocol::{Header, Opened, Verdict};
+use crate::external::protocol::{Header, Opened};
 use crate::external::system::port::Port;
 use crate::external::system::socket::Socket;
 use crate::program::Packet;
 use crate::sorted::SortedMap;
-use response::{Response, ResponseReader};
+use deliveries::Named;
+use response::ResponseReader;
 use std::io;
 use std::net::{Ipv4Addr, TcpStream};
 
 /// What a service has done in a turn.
 pub(in crate::external) enum ServiceOutput {
     /// It has reported an act on the message of this packet.
-    Acted(Packet),
-    Responded {
-        request: u64,
-        verdict: Verdict,
-    },
+    Logged(Packet),
+    /// `status` is a refusal reason, such as `status-200`.
+    Responded { request: u64, status: String, is_success: bool },
 }
 
 /// A request that awaits its response.
@@ -44,13 +51,11 @@ pub(in crate::external) struct Service {
     file: &'static RequestFile,
     port: Port,
     exchanges: SortedMap<u64, Exchange>,
-    /// A copy of each packet that the service has got, by its id, if its output shows what it acts on.
-    packets: SortedMap<String, Packet>,
 }
 
 impl Service {
     pub fn new(file: &'static RequestFile) -> Result<Self, String> {
-        Ok(Self { file, port: Port::reserve()?, exchanges: SortedMap::new(), packets: SortedMap::new() })
+        Ok(Self { file, port: Port::reserve()?, exchanges: SortedMap::new() })
     }
 
     /// The value of `{listen}`.
@@ -73,10 +78,7 @@ impl Service {
     }
 
     /// The text of the request for a packet.
-    pub fn request_for(&mut self, header: &Header, packet: &Packet) -> String {
-        if let Acted::Log(pattern) = &self.file.acted {
-            self.packets.insert(pattern.id_of(header), packet.extra_copy());
-        }
+    pub fn request_for(&self, header: &Header) -> String {
         self.file.render(header, self.port())
     }
 
@@ -106,9 +108,9 @@ impl Service {
         if let Acted::Log(pattern) = &self.file.acted {
             for line in lines {
                 let text = String::from_utf8_lossy(&line.bytes);
-                for packet in pattern.ids_in(&text).filter_map(|id| self.packets.get(id)) {
+                for packet in pattern.ids_in(&text).filter_map(packet_named) {
                     unmatched::record_match();
-                    outputs.push((line.position, ServiceOutput::Acted(packet.extra_copy())));
+                    outputs.push((line.position, ServiceOutput::Logged(packet)));
                 }
             }
         }
@@ -117,12 +119,15 @@ impl Service {
             exchange.socket.flush();
             let Some(received) = exchange.socket.receive() else { continue };
             let Some(response) = exchange.response.feed(&received.bytes, received.is_last)? else { continue };
-            let verdict = verdict_of(self.file, &response);
-            // A refusal takes effect last, because a line later in the turn may still report an act.
-            let response_position =
-                batch.reply_positions.get(&exchange.port).filter(|_| verdict == Verdict::Accept);
-            let position = response_position.copied().unwrap_or(batch.operations.len());
-            outputs.push((position, ServiceOutput::Responded { request, verdict }));
+            let is_success = response.status.is_some_and(|status| is_success(self.file, status));
+            let status = response.status.map_or(NO_RESPONSE.to_owned(), |status| format!("status-{status}"));
+            unmatched::record_answer(&status, &response.summary);
+            // A response that promises nothing takes effect last, so that it follows the lines of its turn.
+            let is_promise =
+                is_success && (self.file.acknowledged.is_some() || !matches!(self.file.acted, Acted::Log(_)));
+            let sent_at = if is_promise { batch.reply_positions.get(&exchange.port) } else { None };
+            let position = sent_at.copied().unwrap_or(batch.operations.len());
+            outputs.push((position, ServiceOutput::Responded { request, status, is_success }));
             finished.push(request);
         }
         self.exchanges.retain(|request, _| !finished.contains(request));
@@ -131,14 +136,17 @@ impl Service {
     }
 }
 
-fn verdict_of(file: &RequestFile, response: &Response) -> Verdict {
-    if let (Acted::Status(statuses), Some(status)) = (&file.acted, response.status)
-        && statuses.contains(&status)
-    {
-        unmatched::record_match();
-        return Verdict::Accept;
+/// A copy of the packet that has this name in the log.
+fn packet_named(name: &str) -> Option<Packet> {
+    deliveries::with(|deliveries| match *deliveries.names.get(name)? {
+        Named::Genuine(message) => Some(deliveries.of(message).packet.frameless_copy()),
+        Named::Forged(ref packet) => Some(packet.extra_copy()),
+    })
+}
+
+fn is_success(file: &RequestFile, status: u16) -> bool {
+    match (&file.acted, &file.acknowledged) {
+        (Acted::Status(statuses), _) | (_, Some(statuses)) => statuses.contains(&status),
+        _ => (200..300).contains(&status),
     }
-    let reason = response.status.map_or_else(|| NO_RESPONSE.to_owned(), |status| format!("status-{status}"));
-    unmatched::record_answer(&reason, &response.summary);
-    Verdict::Refuse { reason: Some(reason) }
 }

@@ -21,7 +21,7 @@ fn while_unmatched<T>(action: impl FnOnce(&mut Sample) -> T) -> Option<T> {
     if sample.has_matched { None } else { Some(action(&mut sample)) }
 }
 
-pub(super) fn record_match() {
+pub fn record_match() {
     while_unmatched(|sample| sample.has_matched = true);
 }
 

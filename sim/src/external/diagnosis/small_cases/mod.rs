@@ -7,16 +7,18 @@
 //!
 //! Each case is only a guess until it has been run.
 
+mod interruptions;
+
 use super::evidence::{Diagnosis, follows_fault, is_stall};
 use super::repetition::{Decision, Incident};
 use crate::explore::shrink::{Hints, without_unused_nodes};
 use crate::outcome::{Outcome, Violation};
 use crate::plan::{Action, ClockPlan, Entry, Fault, FaultKind, Plan, When};
-use crate::program::attacks::Attack;
-use crate::program::{Act, Burst, RecordedPacket, ReplayMode, drills};
-use crate::units::{ActionId, FaultId, NodeId, SimTime};
+use crate::program::attacks::{Attack, ReplaySelection};
+use crate::program::{Act, Authentic, Burst, Judge, RecordedPacket, ReplayMode, drills};
+use crate::units::{ActionId, NodeId, SimTime};
 
-/// The time between two steps of a case that must not overlap.
+/// The time between two steps of a case that must not overlap, if the first takes no time.
 const PAUSE_US: u64 = 50_000;
 
 /// A longer time between two requests may be what the failure needs, as with an expiry.
@@ -24,6 +26,8 @@ const LONG_GAP_US: u64 = 10 * PAUSE_US;
 
 /// The number of seeds for a case that depends on chance: on the order of calls, or on what a crash loses.
 const ATTEMPTS: u64 = 4;
+
+const FAR_AHEAD: u64 = 1_000_000;
 
 /// Simpler plans that may show the same violation.
 #[derive(Clone, Debug, Default)]
@@ -47,19 +51,28 @@ impl SmallCases {
             calm.actions.retain(|action| !is_stall(action));
             cases.without_faults = Some(calm);
         }
-        cases.hints.may_end_early = diagnosis.incident.is_some_and(|incident| incident.earlier.is_some());
+        cases.hints.may_end_early = !diagnosis.story.is_empty()
+            || diagnosis.incident.is_some_and(|incident| incident.earlier.is_some());
         cases.hints.small_cases = drill_cases(plan, violation);
         let Some(incident) = diagnosis.incident else {
-            cases.hints.small_cases.extend(first_message_alone(plan));
+            let alone = first_message_alone(plan);
+            if violation.invariant == Authentic::ID {
+                // An effect is known to be a forgery's only if no genuine packet has its number.
+                cases
+                    .hints
+                    .small_cases
+                    .splice(..0, alone.as_ref().and_then(|case| with_forgery(case, FAR_AHEAD)));
+            }
+            cases.hints.small_cases.extend(alone);
             return cases;
         };
-        let Some(builder) = CaseBuilder::new(plan, outcome, incident) else { return cases };
+        let Some(builder) = CaseBuilder::new(plan, outcome, incident, diagnosis) else { return cases };
         // A drill sends messages that the shrinker does not count.
         cases.hints.needs_message = !drills::is_drill(builder.send);
         let message_cases = match incident.earlier {
             Some(earlier) => {
                 cases.plain_replay = Some(without_unused_nodes(&builder.plain_replay(earlier)));
-                builder.repetition_cases(earlier, diagnosis.blamed_crashes.first().copied())
+                builder.repetition_cases(earlier)
             }
             None => builder.refusal_cases(),
         };
@@ -76,6 +89,14 @@ fn first_message_alone(plan: &Plan) -> Option<Plan> {
     })?;
     let end_us = send.at_us + PAUSE_US;
     Some(ended_at(without_faults(Plan { actions: vec![send], ..plan.clone() }), end_us))
+}
+
+/// Precedes the only message of `case` with a forgery whose number is higher by `ahead`.
+fn with_forgery(case: &Plan, ahead: u64) -> Option<Plan> {
+    let send = case.actions.first()?;
+    let Ok(Act::Send(Burst { to, .. })) = send.act.read() else { return None };
+    let forge = Action { id: ActionId(0), act: Entry::of(&Attack::Forge { to, ahead }), ..send.clone() };
+    Some(Plan { actions: vec![forge, Action { id: ActionId(1), ..send.clone() }], ..case.clone() })
 }
 
 /// For a violation after the faults have ended: a stall alone, and then with the probe that follows it.
@@ -125,38 +146,55 @@ struct CaseBuilder<'a> {
     plan: &'a Plan,
     outcome: &'a Outcome,
     incident: Incident,
+    diagnosis: &'a Diagnosis,
+    /// The time from the arrival of a packet until the program has finished with it, with a margin.
+    request_us: u64,
     /// The action that sent the message, and its burst.
     send: &'a Action,
     burst: Burst,
 }
 
 impl<'a> CaseBuilder<'a> {
-    /// `None` unless the message is from an ordinary burst, or from a drill that met a race.
-    fn new(plan: &'a Plan, outcome: &'a Outcome, incident: Incident) -> Option<Self> {
+    /// `None` unless the message is from an ordinary burst, or from a drill that met a race or a loss.
+    fn new(
+        plan: &'a Plan,
+        outcome: &'a Outcome,
+        incident: Incident,
+        diagnosis: &'a Diagnosis,
+    ) -> Option<Self> {
         let send = plan.actions.iter().find(|action| action.id == incident.message.action)?;
         let burst = match (send.act.read(), send.act.read()) {
             (Ok(Act::Send(burst)), _) => burst,
-            (_, Ok(Attack::Probe { to } | Attack::Stall { to, .. })) if incident.is_overlap() => {
+            (_, Ok(Attack::Probe { to } | Attack::Stall { to, .. }))
+                if incident.is_overlap() || !diagnosis.story.is_empty() =>
+            {
                 Burst { to, count: 1, every_us: 0, bytes: 0 }
             }
             _ => return None,
         };
-        Some(Self { plan, outcome, incident, send, burst })
+        // Whole pauses keep the times of a case round.
+        let request_us = PAUSE_US + diagnosis.usual_request_us * 2 / PAUSE_US * PAUSE_US;
+        Some(Self { plan, outcome, incident, diagnosis, request_us, send, burst })
     }
 
     /// The cases for a message that was accepted twice. Those without a race or a fault come first, so that a
     /// minimal case has one only if it was needed.
-    fn repetition_cases(&self, earlier: Decision, blamed_crash: Option<FaultId>) -> Vec<Plan> {
+    fn repetition_cases(&self, earlier: Decision) -> Vec<Plan> {
         let observed = self.observed_arrivals(earlier);
         let mut cases = vec![self.plain_replay(earlier)];
-        if let Some(crash) = blamed_crash.and_then(|crash| self.crash_between(earlier, crash)) {
-            cases.extend(with_several_seeds(crash));
+        if self.diagnosis.was_altered {
+            cases.push(self.altered_replay(earlier));
+        }
+        cases.extend(self.crashes_between(earlier, Some(self.copy_target(earlier))));
+        if !self.incident.is_overlap() {
+            cases.extend(self.interruptions(Some(self.copy_target(earlier))));
         }
         let is_long_gap = self.incident.violating.asked_at.as_us() > earlier.at.as_us() + LONG_GAP_US;
         let without_faults = without_faults(self.case(observed, Vec::new()));
         let with_faults = self.cases_with_faults(observed);
         if self.incident.is_overlap() {
             cases.extend(self.races(earlier));
+            cases.extend(self.interruptions(Some(self.copy_target(earlier))));
             cases.extend(with_faults);
             cases.extend(with_several_seeds(without_faults));
         } else {
@@ -169,16 +207,35 @@ impl<'a> CaseBuilder<'a> {
         cases
     }
 
-    /// The cases for a message that was refused.
+    /// The cases for a message that was refused or lost.
     fn refusal_cases(&self) -> Vec<Plan> {
         let arrivals = Arrivals { original_us: self.incident.violating.asked_at.as_us(), copy: None };
-        vec![without_faults(self.case(arrivals, Vec::new()))]
+        let alone = without_faults(self.case(arrivals, Vec::new()));
+        let mut cases = vec![alone.clone()];
+        if self.diagnosis.story.is_empty() {
+            return cases;
+        }
+        if self.diagnosis.was_forged {
+            cases.extend(with_forgery(&alone, 0));
+        }
+        cases.extend(self.interruptions(None));
+        cases.extend(self.crashes_between(self.incident.violating, None));
+        cases.push(self.with_original_attacks());
+        cases
     }
 
     fn plain_replay(&self, earlier: Decision) -> Plan {
         let original_us = earlier.asked_at.as_us();
-        let copy = Some((self.copy_target(earlier), original_us + PAUSE_US));
+        let copy = Some((self.copy_target(earlier), original_us + self.request_us));
         without_faults(self.case(Arrivals { original_us, copy }, Vec::new()))
+    }
+
+    fn altered_replay(&self, earlier: Decision) -> Plan {
+        let mut case = self.plain_replay(earlier);
+        let selection = ReplaySelection { latest: 1, older: false, altered: true };
+        case.actions[1].node = self.burst.to;
+        case.actions[1].act = Entry::of(&Attack::ReplayAccepted(selection));
+        case
     }
 
     /// The message in a race. The observed times seldom make one, because an idle node answers sooner.
@@ -195,23 +252,34 @@ impl<'a> CaseBuilder<'a> {
         stages.map(race).collect()
     }
 
-    /// The message, then the crash, and then a replay, with a pause between each.
-    fn crash_between(&self, earlier: Decision, crash: FaultId) -> Option<Plan> {
-        let fault = self.plan.faults.iter().find(|fault| fault.id == crash)?;
-        let FaultKind::Crash { down_us, .. } = fault.kind else { return None };
-        let original_us = earlier.asked_at.as_us();
-        let crash_us = original_us + PAUSE_US;
-        let copy = Some((self.copy_target(earlier), crash_us + down_us + PAUSE_US));
+    /// The message, then the blamed crash, and then a replay to `copy_target`, with a pause between each.
+    fn crashes_between(&self, first: Decision, copy_target: Option<NodeId>) -> Vec<Plan> {
+        let blamed = self.diagnosis.blamed_crashes.first();
+        let Some(fault) = self.plan.faults.iter().find(|fault| Some(&fault.id) == blamed) else {
+            return Vec::new();
+        };
+        let FaultKind::Crash { down_us, .. } = fault.kind else { return Vec::new() };
+        let original_us = first.asked_at.as_us();
+        // A lost message may have been waiting for work in the background, which a pause would let finish.
+        let crash_us =
+            match (copy_target, self.outcome.fault_spans.iter().find(|span| span.fault == fault.id)) {
+                (None, Some(span)) => span.from.as_us().clamp(original_us, original_us + self.request_us),
+                _ => original_us + self.request_us,
+            };
+        let restarted_us = crash_us + down_us + PAUSE_US;
+        let copy = copy_target.map(|target| (target, restarted_us));
         let mut case = without_faults(self.case(Arrivals { original_us, copy }, Vec::new()));
         case.faults.push(Fault { at: When::Time { us: crash_us }, until_us: None, ..fault.clone() });
-        if case.protection.server(&case).is_some() {
+        case.end_us = case.end_us.max(restarted_us);
+        if case.protection.server(&case).is_some()
+            && let Some(replay) = case.actions.get(1).cloned()
+        {
             // A replica may refuse the first replay, because only then does it find its connection broken.
-            let replay = case.actions.last()?.clone();
             case.actions.push(Action { id: ActionId(2), at_us: replay.at_us + LONG_GAP_US, ..replay });
             case.end_us += LONG_GAP_US;
         }
         case.quiesce_us = case.end_us;
-        Some(case)
+        with_several_seeds(case).collect()
     }
 
     /// The cases with the faults that the requests can have met: first without those of clocks, which seldom

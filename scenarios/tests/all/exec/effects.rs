@@ -1,0 +1,117 @@
+//! The effects of an HTTP service, and senders that retry. `charges.py` lists its modes.
+
+use super::Project;
+use crate::common::{exit, single_spaced};
+
+const SCENARIO: &str = "format = 1\nname = 'few'\nnodes = 2\ntime = { chaos_ms = 40, settle_ms = 100 }\n\
+    links = { hubs = 1, spokes = 1, chords = 0 }\nattacks.final_replays = 4\n\
+    load = { bursts = 1, after_quiesce_bursts = 1, messages = 3, every_us = 5000 }\n";
+
+const CRASHES: &str = "--set crashes.at_operation=2 --set crashes.down_us=1000";
+
+const BY_LOG: &str = "acted = { log = 'charged {id}' }";
+const BY_FILE: &str = "acted = { command = 'cat charges' }\nacknowledged = [200]";
+
+fn project(request_file: &str) -> Project {
+    let request = if request_file.starts_with("request") { "" } else { "request = 'POST //{id}'\n" };
+    Project::new()
+        .with_file("few.toml", SCENARIO)
+        .with_file("hook.toml", &format!("{request}{request_file}"))
+        .with_file("charges.py", include_str!("charges.py"))
+}
+
+fn service(mode: &str) -> String {
+    format!("--http hook.toml -- python3 charges.py {{listen}} {mode}")
+}
+
+fn exec(options: &str, mode: &str) -> String {
+    format!("exec --scenario few.toml --jobs 1 {options} {}", service(mode))
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_fault_between_two_commits_is_shrunk_to_the_story_of_one_message() {
+    // A file of the user's with the same name must not be read instead of the node's.
+    let project = project(BY_FILE).with_file("charges", "");
+    project.assert_run(&exec(&format!("{CRASHES} --seeds 2 --check"), ""), exit::SUCCESS, "PASSED");
+    for (mode, case, finding) in [
+        ("claims-first", "not-lost.json", "was acknowledged with status-200, and had no effect"),
+        ("orphans", "acknowledged.json", "still got status-409"),
+        ("charges-first", "acted-once.json", "has 2 committed effects"),
+    ] {
+        let text = single_spaced(&project.assert_run(&exec(CRASHES, mode), exit::FAILED, finding));
+        assert!(text.contains("1 action, 1 fault") && text.contains("retry to node"), "{text}");
+        let path = text.split(' ').find(|word| word.ends_with(case)).unwrap();
+        project.assert_run(&format!("replay {path} {}", service(mode)), exit::FAILED, finding);
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn an_effect_counts_whenever_it_appears() {
+    for acted in [BY_LOG, BY_FILE, "acted = { command = 'cat charges' }"] {
+        project(acted).assert_run(&exec("--seed 0", "later"), exit::SUCCESS, "PASSED");
+    }
+    project(BY_LOG).assert_run(&exec(CRASHES, "recharges"), exit::FAILED, "FAILED program/acted-once");
+    project(BY_LOG).assert_run(&exec(CRASHES, ""), exit::FAILED, "use `acted = { command");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_replay_does_not_hide_a_loss() {
+    // The crash drops the queue, and the final replays would charge its messages.
+    let run = exec("--set crashes.at_time=2 --set crashes.down_us=1000 --no-shrink", "later");
+    project(BY_FILE).assert_run(&run, exit::FAILED, "FAILED exec/not-lost");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_command_may_ask_the_service_and_must_succeed() {
+    let ask = r#"python3 -c "from urllib.request import *; print(build_opener(ProxyHandler({})).open('http://127.0.0.1:{listen}').read().decode())""#;
+    let run = exec("--seed 0", "");
+    project(&format!("acted.command = '''{ask}'''")).assert_run(&run, exit::SUCCESS, "PASSED");
+    for (command, code, cause) in [
+        ("cat absent", exit::INCOMPLETE, "cat: absent"),
+        ("sh -c \"xargs < charges\"", exit::INCOMPLETE, "one has several ids"),
+        ("echo nothing here", exit::INCOMPLETE, "output: nothing here"),
+        ("absent-command", exit::ERROR, "is not an executable file"),
+        ("cat {port}", exit::ERROR, "{port} leads to no --server"),
+    ] {
+        project(&format!("acted.command = '{command}'")).assert_run(&run, code, cause);
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_forgery_must_have_no_effect_and_block_nothing() {
+    let signature = "signature = { hmac = 'sha256', key = 'key', of = '{id}', encoding = 'hex' }";
+    let project = project(&format!("request = 'POST /{{signature}}/{{id}}'\n{signature}\n{BY_FILE}"));
+    let options = "--set attacks.forgeries=6 --no-shrink";
+    project.assert_run(&exec(&format!("{options} --seed 0"), ""), exit::SUCCESS, "PASSED");
+    project.assert_run(&exec(options, "trusts"), exit::FAILED, "FAILED program/authentic");
+    project.assert_run(&exec(options, "trusts-early"), exit::FAILED, "FAILED exec/not-lost");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn crashes_and_replays_wait_for_a_slow_service() {
+    let project = project(BY_LOG);
+    project.assert_run(
+        &exec("--set crashes.at_time=2", "slow"),
+        exit::FAILED,
+        "wrote nothing before its answer",
+    );
+    let run = exec("--set exec.overlaps=2 --no-shrink", "slow-unchecked");
+    project.assert_run(&run, exit::FAILED, "no race or fault is needed");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn senders_share_one_counter_if_only_the_number_identifies_a_message() {
+    let project = project("request = 'POST //0-{number}'\nacted = { status = [200] }");
+    let run = exec(
+        "--seed 0 --set nodes=3 --set links.spokes=2 --set load.bursts=6 --set attacks.final_replays=0",
+        "refuses",
+    );
+    project.assert_run(&run, exit::SUCCESS, "PASSED");
+}

@@ -1,0 +1,73 @@
+//! The small cases in which a fault interrupts the only request to an HTTP service.
+//!
+//! A request to an idle service has other timing than the observed one, and may first have to connect. Where
+//! possible, a fault is therefore aimed at a call instead of a time.
+
+use super::{Arrivals, CaseBuilder, PAUSE_US, with_several_seeds, without_faults};
+use crate::external::command::settings::server_count;
+use crate::external::diagnosis::story::{Call, Ending, Request};
+use crate::external::gate::faults::GateFault;
+use crate::plan::{Entry, Fault, FaultKind, Plan, When};
+use crate::units::{FaultId, NodeId};
+
+/// The number of the request's last calls whose replies are lost, each in a case of its own.
+const MAX_CALLS: usize = 4;
+
+/// A call is recognised by this many words at its start.
+const MAX_WORDS: usize = 4;
+
+impl CaseBuilder<'_> {
+    /// Cases that interrupt the request as the observed fault did, the most similar first. They end with a replay
+    /// to `copy_target`.
+    pub(super) fn interruptions(&self, copy_target: Option<NodeId>) -> Vec<Plan> {
+        let Some(request) = &self.diagnosis.interrupted else { return Vec::new() };
+        let Some((ended_at, ending)) = request.end else { return Vec::new() };
+        let original_us = request.asked_at.as_us();
+        let until_us = ended_at.as_us() + self.request_us;
+        let case = |fault: Fault| {
+            let copy = copy_target.map(|target| (target, until_us + PAUSE_US));
+            let mut case = without_faults(self.case(Arrivals { original_us, copy }, Vec::new()));
+            case.faults.push(fault);
+            case.end_us = case.end_us.max(until_us);
+            case.quiesce_us = case.end_us;
+            case
+        };
+        let gate_case = |fault: GateFault| {
+            let kind = FaultKind::Own(Entry::of(&fault));
+            let at = When::Time { us: original_us.saturating_sub(1) };
+            case(Fault { id: FaultId(0), at, until_us: Some(until_us), kind })
+        };
+        let mut cases: Vec<Plan> = self.gate_faults(request).into_iter().map(gate_case).collect();
+        if let Ending::Crashed(crash) = ending
+            && let Some(planned) = self.plan.faults.iter().find(|fault| Some(fault.id) == crash.fault)
+            && let mut kind @ FaultKind::Crash { .. } = planned.kind.clone()
+        {
+            if let FaultKind::Crash { node, .. } = &mut kind {
+                *node = self.burst.to;
+            }
+            let at = When::Time { us: crash.at.as_us() };
+            let mut crashes = with_several_seeds(case(Fault { id: planned.id, at, until_us: None, kind }));
+            cases.splice(..0, crashes.next());
+            cases.extend(crashes);
+        }
+        cases
+    }
+
+    fn gate_faults(&self, request: &Request) -> Vec<GateFault> {
+        let node = self.burst.to;
+        let mut servers: Vec<usize> = (0..server_count()).rev().collect();
+        servers.sort_by_key(|index| request.failed_server != Some(*index));
+        let outages = servers.into_iter().map(|server_index| GateFault::Outage { node, server_index });
+        let (lost, others): (Vec<_>, Vec<_>) =
+            request.calls.iter().rev().take(MAX_CALLS).partition(|call| call.is_reply_lost);
+        let lose_reply = |call: &&Call| {
+            // The message has another id in the case.
+            let start =
+                call.text.split(|character: char| character.is_ascii_digit()).next().unwrap_or_default();
+            let from_call =
+                Some(start.split(' ').take(MAX_WORDS).collect::<Vec<_>>().join(" ").trim().to_owned());
+            GateFault::LostReply { node, skip: 0, from_call, server_index: call.server_index }
+        };
+        lost.iter().map(lose_reply).chain(outages).chain(others.iter().map(lose_reply)).collect()
+    }
+}
