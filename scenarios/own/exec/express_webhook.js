@@ -5,19 +5,17 @@ const Redis = require("ioredis");
 const [listenPort, redisPort, mode] = process.argv.slice(2);
 const redis = new Redis(Number(redisPort), "127.0.0.1");
 
-async function claim(id) {
-  if (mode !== "--get-then-set") return (await redis.set(id, 1, "NX")) !== null;
+const CHARGE_ONCE = "if redis.call('SET', KEYS[1], 1, 'NX') then redis.call('RPUSH', KEYS[2], KEYS[1]) end";
+
+async function charge(id) {
+  if (mode !== "--get-then-set") return redis.eval(CHARGE_ONCE, 2, id, "charges");
   // Another request can run during this await, even in the same process.
-  if (await redis.get(id)) return false;
-  await redis.set(id, 1);
-  return true;
+  if (!(await redis.get(id))) await redis.multi().set(id, 1).rpush("charges", id).exec();
 }
 
 const app = express();
 app.post("/webhook", async (request, response) => {
-  const id = request.get("Webhook-Id");
-  if (!(await claim(id))) return response.sendStatus(409);
-  console.log(`charged ${id}`);
+  await charge(request.get("Webhook-Id"));
   response.sendStatus(200);
 });
 app.listen(Number(listenPort), "127.0.0.1");

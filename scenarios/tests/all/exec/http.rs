@@ -7,7 +7,11 @@ const SCENARIO: &str = "format = 1\nname = 'few'\nnodes = 2\nexec.overlaps = 2\n
     load = { bursts = 1, after_quiesce_bursts = 1, messages = 2, replays = 2 }\n";
 
 const RUN: &str = "exec --scenario few.toml --seed 0";
-const BY_LOG: &str = include_str!("../../../own/exec/webhook.toml");
+const BY_LOG: &str = r#"request = "POST /webhook"
+headers = { Webhook-Id = "{id}" }
+body = '{"event": "{id}"}'
+acted = { log = "charged {id}" }
+"#;
 const SERVICE: &str = "--http webhook.toml -- node service.js {listen}";
 
 fn project(request_file: &str) -> Project {
@@ -104,8 +108,8 @@ fn a_malformed_request_file_is_rejected_with_its_line() {
 
 #[test]
 #[ignore = "needs strace, redis-server, Debian's gunicorn, python3-flask and python3-redis, and the NODE_PATH packages"]
-fn the_examples_fail_only_in_their_racing_modes() {
-    let project = project(BY_LOG)
+fn the_examples_fail_only_in_their_faulty_modes() {
+    let project = project(include_str!("../../../own/exec/webhook.toml"))
         .with_file("flask_webhook.py", include_str!("../../../own/exec/flask_webhook.py"))
         .with_file("express_webhook.js", include_str!("../../../own/exec/express_webhook.js"));
     let run = format!(
@@ -121,4 +125,10 @@ fn the_examples_fail_only_in_their_racing_modes() {
         project.assert_run(&format!("{run} {correct}"), exit::SUCCESS, "PASSED");
         project.assert_run(&format!("{run} {racing}"), exit::FAILED, "look for a race");
     }
+    let run = run.replace("server.races=2", "server.lost_replies=6").replace("--no-shrink", "");
+    project.assert_run(
+        &format!("{run} env CLAIM_FIRST=1 {flask}"),
+        exit::FAILED,
+        "1 NX` -> `OK` is lost; status-500",
+    );
 }
