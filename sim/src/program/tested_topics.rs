@@ -57,6 +57,8 @@ struct NodeHistory {
 pub(super) struct TestedTopics {
     is_disk_strict: bool,
     is_signed: bool,
+    /// The age beyond which a replay may be accepted, and so tests nothing. 0 if there is none.
+    horizon_ms: u64,
     server: Option<NodeId>,
     nodes: Vec<NodeHistory>,
     /// When a node first accepted each message, and its history at that time.
@@ -81,6 +83,7 @@ impl TestedTopics {
             server,
             is_disk_strict: plan.profile.disk == DiskProfile::Strict,
             is_signed: false,
+            horizon_ms: Guarantee::of(plan).horizon_ms,
             nodes: vec![NodeHistory::default(); plan.nodes.len()],
             accepted: SortedMap::new(),
             decided_numbers: SortedMap::new(),
@@ -215,7 +218,9 @@ impl TestedTopics {
         self.count_if(Topic::StrictDisk, has_lost_power && self.is_disk_strict);
         let newer_packets = at_replay.new_packets - at_accept.new_packets;
         self.count_if(Topic::LongRuns, newer_packets >= LONG_RUN_MESSAGES);
-        self.tested.record_replay(newer_packets, (at.as_us() - accepted_at.as_us()) / 1_000);
+        let age_ms = (at.as_us() - accepted_at.as_us()) / 1_000;
+        let judged_age_ms = if self.horizon_ms > 0 { age_ms.min(self.horizon_ms) } else { age_ms };
+        self.tested.record_replay(newer_packets, judged_age_ms);
     }
 
     /// Counts the disk faults of all boots, and adds the counts to the outcome.
