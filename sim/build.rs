@@ -3,9 +3,10 @@
 //! The simulator preloads this C library into their processes. Only the `external` feature needs it.
 
 const HEADER: &str = "src/external/preload/clock/preload.h";
-const SOURCES: [&str; 6] = [
+const SOURCES: [&str; 7] = [
     "src/external/preload/clock/aliases.c",
     "src/external/preload/clock/shared.c",
+    "src/external/preload/clock/spins.c",
     "src/external/preload/clock/time.c",
     "src/external/preload/clock/timers.c",
     "src/external/preload/clock/waits.c",
@@ -33,6 +34,6 @@ fn compile_clock_library() {
         return std::fs::write(library, []).expect("the output directory is writable");
     }
     let mut compiler = cc::Build::new().opt_level(2).debug(false).pic(true).get_compiler().to_command();
-    compiler.args(["-std=gnu11", "-shared"]).args(SOURCES).args(["-ldl", "-o"]).arg(library);
+    compiler.args(["-std=gnu11", "-shared", "-pthread"]).args(SOURCES).args(["-ldl", "-o"]).arg(library);
     assert!(compiler.status().is_ok_and(|status| status.success()), "{compiler:?} failed");
 }

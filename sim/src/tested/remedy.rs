@@ -66,6 +66,7 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         | Topic::OutsideServer
         | Topic::RealClock
         | Topic::IgnoredClock
+        | Topic::RealWaits
         | Topic::Signatures
         | Topic::RealTimers => Vec::new(),
     }
@@ -102,7 +103,9 @@ pub(super) const fn for_unavailable_topic(topic: Topic, is_external: bool) -> &'
         (Topic::LongOutages | Topic::ClientTimeouts, _) => {
             "it was still waiting when the stall reached its limit, so give it a timeout or raise server.stall_ms"
         }
-        (Topic::CrashAfterSkip | Topic::SeparateCrashes | Topic::RealTimers, _) => "not supported",
+        (Topic::CrashAfterSkip | Topic::SeparateCrashes | Topic::RealTimers | Topic::RealWaits, _) => {
+            "not supported"
+        }
         (Topic::OutsideServer, _) => "start it with --server",
         (Topic::RealClock, _) => "remove --real-clock; needs 64-bit Linux with glibc",
         (Topic::IgnoredClock, _) => "take the time from at_ms",

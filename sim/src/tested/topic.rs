@@ -38,6 +38,7 @@ topics! {
     Loss = "loss", "loss of acknowledged events";
     RealClock = "real-clock", "expiry and clock faults in code that reads the system's clocks";
     IgnoredClock = "ignored-clock", "expiry and clock faults in a process that ignores the simulated clocks, as static and Go executables do";
+    RealWaits = "real-waits", "repeatable timing, because the program waited for something in real time";
     BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
     Durability = "durability", "durability, because no power failure was followed by a replay";
     Crashes = "crashes", "replays after a crash";
@@ -87,6 +88,7 @@ impl Topic {
                 | Self::OutsideServer
                 | Self::RealClock
                 | Self::IgnoredClock
+                | Self::RealWaits
                 | Self::RealTimers
                 | Self::Signatures
         )

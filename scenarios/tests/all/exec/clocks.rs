@@ -5,7 +5,7 @@
 
 use super::Project;
 use crate::common::exit;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 /// Replays within a horizon of 300 s, while clocks step back by a second.
 const TTL_SCENARIO: &str = "format = 1\nname = 'ttl'\nnodes = 2\nguarantee.horizon_ms = 300_000\ncrashes.power_per_mille = 0\n\
@@ -131,17 +131,51 @@ fn a_certificate_error_names_the_start_date_and_ends_the_run_early() {
 }
 
 #[test]
-#[ignore = "needs strace and a static C library"]
-fn waits_take_simulated_time_and_a_static_executable_is_reported() {
-    let project = project();
+#[ignore = "needs strace and python3"]
+fn real_work_takes_no_simulated_time() {
+    let line = format!("{ONE_PACKET} -- python3 expiring.py time 310 evicts works");
+    project().assert_run(&line, exit::SUCCESS, "PASSED");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_wait_in_real_time_is_reported() {
+    let line = format!("{ONE_PACKET} -- python3 expiring.py time 310 blocks");
+    project().assert_run(&line, exit::SUCCESS, "waited for something in real time");
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn waits_and_timers_give_the_same_results_as_on_linux() {
+    let project = project().with_file("simulated.txt", "");
     compile(&project, &["deadlines.c", "-pthread", "-o", "dynamic"]);
+    let mut native = Command::new(project.path("dynamic"));
+    assert!(native.arg(project.path("native.txt")).stdin(Stdio::null()).status().unwrap().success());
+    let line = format!("{ONE_PACKET} --allow simulated.txt -- ./dynamic simulated.txt");
+    let text = project.assert_run(&line, exit::SUCCESS, "PASSED");
+    assert!(!text.contains("simulated clocks") && !text.contains("something in real time"), "{text}");
+    let read = |name| std::fs::read_to_string(project.path(name)).unwrap();
+    let native = read("native.txt");
+    let simulated = read("simulated.txt");
+    for (index, (simulated, native)) in simulated.lines().zip(native.lines()).enumerate() {
+        assert!(
+            simulated == native && !native.contains("WRONG"),
+            "line {}: {simulated}\nLinux: {native}",
+            index + 1
+        );
+    }
+    assert_eq!(simulated.len(), native.len());
+}
+
+#[test]
+#[ignore = "needs strace and a static C library"]
+fn a_static_executable_is_reported() {
+    let project = project();
     compile(&project, &["deadlines.c", "-pthread", "-static", "-o", "static"]);
-    let text = project.assert_run(&format!("{ONE_PACKET} -- ./dynamic"), exit::SUCCESS, "PASSED");
-    assert!(!text.contains("simulated clocks"), "{text}");
     // The clock library cannot be preloaded into a static executable.
     for options in ["", "--no-trace"] {
         project.assert_run(
-            &format!("{ONE_PACKET} {options} -- ./static without-waits"),
+            &format!("{ONE_PACKET} {options} -- ./static"),
             exit::SUCCESS,
             "ignores the simulated clocks",
         );

@@ -1,14 +1,18 @@
 """An in-memory replay cache for `groundhog exec` that expires ids by the system's clocks.
 
-Usage: expiring.py time|monotonic TTL_SECONDS [sleeps|clears|evicts|fresh]
+Usage: expiring.py time|monotonic TTL_SECONDS [sleeps|works|blocks|clears|evicts|fresh]
 
 sleeps  Sleeps before each answer. Without it, the program checks that the wall clock equals `at_ms`.
+works   Computes for 2.2 real seconds before it decides a packet.
+blocks  Waits for half a real second before it decides a packet, in a send with a timeout.
 clears  Also forgets all ids once per TTL, however recent they are.
 evicts  Also forgets all ids after a minute, in a background thread.
 fresh   Also refuses a packet whose stamp is older than the TTL.
 """
 
 import json
+import socket
+import struct
 import sys
 import threading
 import time
@@ -22,6 +26,13 @@ if "evicts" in sys.argv:
     threading.Timer(60, accepted_at.clear).start()
 
 for request in map(json.loads, sys.stdin):
+    if "works" in sys.argv and request["do"] == "packet":
+        while time.process_time() < 2.2:
+            pass
+    if "blocks" in sys.argv and request["do"] == "packet":
+        sender, receiver = socket.socketpair()
+        sender.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", 0, 500_000))
+        sender.send(bytes(1 << 20))
     if sleeps:
         time.sleep(0.002)
     elif round(time.time() * 1000) != request["at_ms"]:

@@ -304,7 +304,7 @@ impl ExternalProgram {
     /// Advice to append if a process has timed out. Empty if `--real-clock` cannot help.
     pub(super) fn clock_advice() -> &'static str {
         if Self::installed().is_some_and(Self::has_simulated_clock) {
-            "; if it waits for a clock to move, try --real-clock"
+            "; if one of its threads never blocks, try --real-clock"
         } else {
             ""
         }

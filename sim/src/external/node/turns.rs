@@ -122,7 +122,10 @@ impl ProgramNode {
         let timeout = self.boot.with_process(|process| Ok(process.timeout))?;
         let clock_advice = ExternalProgram::clock_advice();
         let Some(oldest) = self.pending.values().next() else {
-            return Ok("the program stays busy after its answer".to_owned());
+            return Ok(format!(
+                "the program stays busy for {timeout:?} after its answer; if it is only slow, raise \
+                 --answer-timeout{clock_advice}"
+            ));
         };
         if self.service.as_ref().is_some_and(|service| port::is_bound_only_on_ipv6(service.port())) {
             return Ok("the service listens only on ::1; make it listen on 127.0.0.1:{listen}".to_owned());

@@ -1,8 +1,8 @@
 //! Waits until a blocked program has a reason to run again.
 //!
 //! Simulated time normally jumps to the program's next deadline. If nothing in the simulation can end the
-//! wait for an answer, the program may be waiting for something real. Time then passes in growing steps, both
-//! real and simulated, until it answers or times out.
+//! wait for an answer, the program may be waiting for something real. Real time then passes in growing steps
+//! until it answers or times out. If it does continue after such a step, the result reports that.
 
 use super::ProgramNode;
 use crate::external::boot::{Stop, with_world};
@@ -10,7 +10,9 @@ use crate::external::gate::ToReplica;
 use crate::external::gate::replica::{self, Expectation, Replica};
 use crate::external::process::Process;
 use crate::external::process::pace;
+use crate::program::tested_topics::TopicReport;
 use crate::program::{Work, drills};
+use crate::tested::Topic;
 use futures_util::future::{pending, select};
 use std::pin::pin;
 use std::time::Duration;
@@ -57,7 +59,10 @@ impl ProgramNode {
         let wait = self.plan_wait()?;
         let input = match wait {
             Wait::Simulated(length) | Wait::Real(length) if self.stops_simulation(wait) => {
-                self.boot.with_process(|process| process.run_ahead(length))?;
+                // Real time moves the clocks only if some of the program's processes read the real ones.
+                if matches!(wait, Wait::Simulated(_)) || self.boot.with_process(Process::needs_real_time)? {
+                    self.boot.with_process(|process| process.run_ahead(length))?;
+                }
                 self.ran_ahead += length;
                 Input::Time
             }
@@ -70,12 +75,19 @@ impl ProgramNode {
                 let replica = self.replica.as_mut().expect("only a replica gets deliveries");
                 if replica.deliver(&mut self.boot, delivery) { self.take_turn().await } else { Ok(()) }
             }
-            Input::Time if matches!(wait, Wait::Real(_)) => {
-                self.prepare_turn()?;
-                self.take_turn_after_wait().await
-            }
+            Input::Time if matches!(wait, Wait::Real(_)) => self.take_turn_after_real_wait().await,
             Input::Time => self.run_timers().await,
         }
+    }
+
+    async fn take_turn_after_real_wait(&mut self) -> Result<(), Stop> {
+        let is_timer_due = self.prepare_turn()?;
+        let before = (self.pending.len(), self.expectation());
+        self.take_turn_after_wait().await?;
+        if !is_timer_due && before != (self.pending.len(), self.expectation()) {
+            self.peer.observe(&TopicReport::Unavailable(Topic::RealWaits));
+        }
+        Ok(())
     }
 
     /// Whether only the program's clocks advance during this wait.
@@ -131,7 +143,8 @@ impl ProgramNode {
         if expectation == Expectation::StallEnd && waited > timeout / REAL_STALL_DIVISOR {
             with_world(&self.peer, drills::cut_stall_short);
         }
-        Ok(Wait::Real(step))
+        // A simulated deadline is no real wait, although this step has counted towards the timeout.
+        Ok(if until_timer.is_some() && !needs_real_time { Wait::Simulated(step) } else { Wait::Real(step) })
     }
 
     async fn next_input(&self, wait: Wait) -> Input {

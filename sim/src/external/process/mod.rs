@@ -4,7 +4,8 @@
 //! ends when the program exits, times out or is *asleep*: all of its threads are blocked, and none of their
 //! deadlines has passed.
 //!
-//! The methods of [`Process`] block in real time, during which no simulated time passes.
+//! The methods of [`Process`] block in real time, during which no simulated time passes. However long
+//! the program works, real time can only end a turn with a timeout.
 
 pub(super) mod launch;
 mod output;
@@ -26,7 +27,6 @@ use output::ProcessOutput;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::{self, PipeWriter, Write};
 use std::process::ExitStatus;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 /// After the pipes have been silent for some time, Groundhog checks whether the program is asleep. That time
@@ -37,15 +37,6 @@ const LONGEST_SILENCE: Duration = Duration::from_millis(10);
 /// strace writes twice for each system call, and waking up for every write costs more than the call. While
 /// output keeps coming, Groundhog therefore reads it only at this interval.
 const READ_INTERVAL: Duration = SHORTEST_SILENCE;
-
-/// A program that stays busy for this long is assumed to be spinning until one of its timers fires. Its clocks
-/// are then advanced to that deadline.
-const BUSY_LIMIT: Duration = Duration::from_secs(2);
-
-/// Once this many boots have been [restless](Process::is_restless), all later ones are assumed to be, because
-/// finding out takes `BUSY_LIMIT` each time.
-const RESTLESS_BOOTS_TO_GIVE_UP: u32 = 3;
-static RESTLESS_BOOTS: AtomicU32 = AtomicU32::new(0);
 
 /// Why a turn ended.
 #[derive(Clone, Copy)]
@@ -74,7 +65,6 @@ pub struct Turn {
 enum Progress {
     Line(Vec<u8>),
     Ended(TurnEnd),
-    StillBusy,
 }
 
 /// A running program with its descendants. Dropping it kills them.
@@ -95,9 +85,9 @@ pub struct Process {
     unanswered: usize,
     /// Whether it uses sockets that Groundhog reads, which is possible only while it is asleep.
     needs_sleep: bool,
-    /// Whether its turns end without waiting until it is asleep, as soon as it owes no answer. That is so if
-    /// it stays busy in the background, or has no simulated deadlines to wait for.
-    is_restless: bool,
+    /// Whether its turns end as soon as it owes no answer, without waiting until it is asleep. That is so only
+    /// if it reads the real clocks.
+    skips_sleep_checks: bool,
 }
 
 impl Process {
@@ -130,8 +120,6 @@ impl Process {
         let group = ProcessGroup::spawn(command)?;
         let is_traced = recorder.is_some();
         let needs_sleep = is_service || launch.program.has_server();
-        let expects_no_sleep =
-            clock.is_none() || RESTLESS_BOOTS.load(Ordering::Relaxed) >= RESTLESS_BOOTS_TO_GIVE_UP;
         let mut output = ProcessOutput::new(stdout, stderr, trace, trace_writer, recorder);
         if is_service {
             output.treat_as_log();
@@ -139,7 +127,7 @@ impl Process {
         Ok(Self {
             unanswered: 0,
             needs_sleep,
-            is_restless: expects_no_sleep && !needs_sleep,
+            skips_sleep_checks: clock.is_none() && !needs_sleep,
             threads: Threads::new(group.leader.id(), is_traced),
             group,
             stdin,
@@ -177,7 +165,7 @@ impl Process {
 
     /// Stops waiting until it is asleep after an answer, if only its deadlines required that.
     pub const fn skip_sleep_checks(&mut self) {
-        self.is_restless = !self.needs_sleep;
+        self.skips_sleep_checks = !self.needs_sleep;
     }
 
     /// Whether some of its waits end by the real clocks.
@@ -253,8 +241,8 @@ impl Process {
         let mut batch = Batch::default();
         let mut lines = Vec::new();
         let end = loop {
-            let may_end_early = !self.needs_sleep && (self.unanswered == 0 || !lines.is_empty());
-            if may_end_early && self.is_restless && self.exit_status()?.is_none() {
+            let owes_nothing = self.unanswered == 0 || !lines.is_empty();
+            if self.skips_sleep_checks && owes_nothing && self.exit_status()?.is_none() {
                 while self.fire_timer()? {}
                 break TurnEnd::Asleep;
             }
@@ -267,16 +255,6 @@ impl Process {
                     // The report must quote this line, and not call the real answer after it a second one.
                     if is_malformed {
                         break TurnEnd::Asleep;
-                    }
-                }
-                Progress::StillBusy | Progress::Ended(TurnEnd::TimedOut) if may_end_early => {
-                    self.is_restless = true;
-                    RESTLESS_BOOTS.fetch_add(1, Ordering::Relaxed);
-                }
-                Progress::StillBusy => {
-                    if let Some(until_timer) = self.time_until_timer()? {
-                        self.run_ahead(until_timer.max(BUSY_LIMIT))?;
-                        while self.fire_timer()? {}
                     }
                 }
                 Progress::Ended(TurnEnd::Asleep) if self.fire_timer()? => {}
@@ -308,15 +286,11 @@ impl Process {
         self.output.take_connection_attempts()
     }
 
-    /// Waits for at most `BUSY_LIMIT`, and counts the wait towards the timeout.
+    /// Counts the wait towards the timeout.
     fn await_progress(&mut self) -> Result<Progress, String> {
-        let limit = BUSY_LIMIT.min(self.time_left);
-        let mut deadline = Deadline::after(limit);
+        let mut deadline = Deadline::after(self.time_left);
         let progress = self.read_until_progress(&mut deadline)?;
-        self.time_left -= limit - deadline.time_left();
-        if matches!(progress, Progress::StillBusy) && self.time_left.is_zero() {
-            return Ok(Progress::Ended(TurnEnd::TimedOut));
-        }
+        self.time_left = deadline.time_left();
         Ok(progress)
     }
 
@@ -331,7 +305,7 @@ impl Process {
                 continue;
             }
             if deadline.has_passed() {
-                return Ok(Progress::StillBusy);
+                return Ok(Progress::Ended(TurnEnd::TimedOut));
             }
             let pause = if has_just_read { READ_INTERVAL } else { Duration::ZERO };
             std::thread::sleep(pause);

@@ -20,8 +20,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use table::{Deadline, Handshake, Table, Timer};
 
-/// The library infers from the value of a deadline which clock it refers to. The monotonic clock therefore
-/// starts years away from both 1970 and every start date.
+/// This is years away from any real uptime, so that the library can tell whether a process sees its clocks.
 const MONOTONIC_START: Duration = Duration::from_secs(100_000_000);
 
 /// The number of `WAKE_SIGNAL` in `preload.h`.
@@ -149,8 +148,7 @@ impl SharedClock {
         self.signalled.insert(timer.index, timer);
         let mut signal = Signal::from_named_raw(WAKE_SIGNAL);
         if timer.is_alarm {
-            let next = if timer.interval.is_zero() { Duration::ZERO } else { now.monotonic + timer.interval };
-            self.table.write_deadline(timer, next)?;
+            self.table.write_deadline(timer, timer.next_expiration(now.monotonic))?;
             signal = Some(Signal::ALARM);
         }
         if (is_known(timer.owner) || self.is_mapped_by(timer.owner))

@@ -12,13 +12,17 @@ use std::time::Duration;
 const WORD_BYTES: usize = 8;
 const HEADER_BYTES: usize = 6 * WORD_BYTES;
 const USED_OFFSET: u64 = 4 * WORD_BYTES as u64;
-const ENTRY_BYTES: usize = 6 * WORD_BYTES;
+const ENTRY_BYTES: usize = 9 * WORD_BYTES;
 const INTERVAL_WORD: usize = 3;
 const DEADLINE_WORD: usize = 4;
 const ENTRY_COUNT: usize = 4_096;
 
 const HANDSHAKE: u64 = 1;
 const ALARM: u64 = 3;
+const SILENT_TIMER: u64 = 6;
+
+/// Programs wait forever by passing a huge time, so a deadline after about 250 years is none.
+const NEVER_NS: u64 = 8_000_000_000_000_000_000;
 
 /// A time on one of the two clocks.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -38,6 +42,17 @@ pub struct Timer {
     pub is_alarm: bool,
     /// Zero unless the timer repeats.
     pub interval: Duration,
+}
+
+impl Timer {
+    /// Its first expiration after `now`, or zero if it does not repeat. It keeps its phase if it fires late.
+    pub fn next_expiration(self, now: Duration) -> Duration {
+        let late = now.saturating_sub(self.deadline.at);
+        let Some(phase_ns) = late.as_nanos().checked_rem(self.interval.as_nanos()) else {
+            return Duration::ZERO;
+        };
+        now - Duration::from_nanos(phase_ns as u64) + self.interval
+    }
 }
 
 /// The library's report that a process reads the simulated clocks.
@@ -87,7 +102,7 @@ impl Table {
             let kind = word(1);
             if kind == HANDSHAKE {
                 entries.handshakes.push(Handshake { process: owner, executable_inode: word(2) });
-            } else if word(DEADLINE_WORD) != 0 {
+            } else if kind != SILENT_TIMER && (1..NEVER_NS).contains(&word(DEADLINE_WORD)) {
                 let at = Duration::from_nanos(word(DEADLINE_WORD));
                 let deadline = Deadline { at, is_wall: word(DEADLINE_WORD + 1) != 0 };
                 let interval = Duration::from_nanos(word(INTERVAL_WORD));
