@@ -83,6 +83,10 @@ fn a_service_that_cannot_be_judged_gets_no_verdict() {
     assert!(text.matches("NOTHING CHECKED").count() == 1 && !text.contains("FAILED"), "{text}");
     for (command, cause) in [
         (format!("{SERVICE} garbage"), "hello"),
+        (
+            format!("--no-trace --set crashes.power_per_mille=0 {SERVICE} floods"),
+            "too many lines that match acted.log",
+        ),
         (format!("--answer-timeout 5s {SERVICE} hangs"), "did not answer `POST /webhook"),
         (
             "--answer-timeout 300ms --http webhook.toml -- sh -c 'read _' {listen}".to_owned(),

@@ -5,6 +5,7 @@
 // caches   Answers a copy with status 200 too.
 // verifies Checks the header Signature, an HMAC of the Webhook-Id with the key `k`.
 // hangs    Never responds.
+// floods   Reports an act in an endless loop.
 // garbage  Responds with something other than HTTP.
 const [port, mode] = process.argv.slice(2);
 const seen = new Set();
@@ -26,6 +27,8 @@ async function respond(request, response) {
   if (mode === "hangs") return;
   if (mode === "garbage") return request.socket.end("hello\r\n");
   const id = request.headers["webhook-id"];
+  const longLine = `charged ${id} ${"x".repeat(60000)}\n`;
+  while (mode === "floods") await new Promise((resolve) => process.stdout.write(longLine, resolve));
   const signature = require("node:crypto").createHmac("sha256", "k").update(id).digest("hex");
   if (mode === "verifies" && request.headers.signature !== signature) response.statusCode = 401;
   else if (await isNew(id)) console.log(`charged ${id}`);

@@ -8,6 +8,7 @@
 //! the program works, real time can only end a turn with a timeout.
 
 pub(super) mod launch;
+mod log;
 mod output;
 mod outsider;
 pub(super) mod pace;
@@ -240,6 +241,7 @@ impl Process {
     pub fn take_turn(&mut self) -> Result<Turn, String> {
         let mut batch = Batch::default();
         let mut lines = Vec::new();
+        let mut kept_bytes = 0;
         let end = loop {
             let owes_nothing = self.unanswered == 0 || !lines.is_empty();
             if self.skips_sleep_checks && owes_nothing && self.exit_status()?.is_none() {
@@ -248,9 +250,11 @@ impl Process {
             }
             match self.await_progress()? {
                 Progress::Line(bytes) => {
+                    kept_bytes += size_of::<OutputLine>() + bytes.len();
+                    self.output.check_kept_bytes(kept_bytes)?;
                     self.unanswered = self.unanswered.saturating_sub(1);
                     batch.append(self.output.take_operations()?);
-                    let is_malformed = !self.output.is_log && !bytes.trim_ascii_start().starts_with(b"{");
+                    let is_malformed = !self.output.is_log() && !bytes.trim_ascii_start().starts_with(b"{");
                     lines.push(OutputLine { position: batch.operations.len(), bytes });
                     // The report must quote this line, and not call the real answer after it a second one.
                     if is_malformed {
@@ -267,7 +271,7 @@ impl Process {
             workspace::check_free_space()?;
         }
         // What a program does after its answer reaches the disk in its next turn, so a crash can lose it.
-        let defers_rest = !lines.is_empty() && !self.output.is_log && matches!(end, TurnEnd::Asleep);
+        let defers_rest = !lines.is_empty() && !self.output.is_log() && matches!(end, TurnEnd::Asleep);
         if !defers_rest {
             batch.append(self.output.take_operations()?);
         }

@@ -4,6 +4,7 @@
 //! output. With tracing, answers are taken from those writes and not from the pipe, because only the trace
 //! shows which file operations preceded an answer.
 
+use super::log::{LogFilter, MAX_KEPT_BYTES};
 use super::stderr::StderrExcerpt;
 use crate::external::files::trace::{Batch, Recorder};
 use crate::external::protocol::{MAX_ANSWER_BYTES, excerpt, extra_output};
@@ -32,8 +33,8 @@ pub struct ProcessOutput {
     recorder: Option<Recorder>,
     /// The standard output that has been processed, but not yet taken as an answer.
     answers: Lines,
-    /// Whether standard output is the log of an HTTP service, which may contain anything.
-    pub is_log: bool,
+    /// Set if standard output is the log of an HTTP service, which may contain anything.
+    log: Option<LogFilter>,
     /// Whether the program has used a server that Groundhog did not start.
     pub uses_outside_server: bool,
 }
@@ -54,14 +55,18 @@ impl ProcessOutput {
             _trace_writer: trace_writer,
             recorder,
             answers: Lines::default(),
-            is_log: false,
+            log: None,
             uses_outside_server: false,
         }
     }
 
     pub fn treat_as_log(&mut self) {
-        self.is_log = true;
+        self.log = Some(LogFilter::default());
         self.allow_any_output();
+    }
+
+    pub const fn is_log(&self) -> bool {
+        self.log.is_some()
     }
 
     /// Stops requiring a read before each line.
@@ -71,9 +76,9 @@ impl ProcessOutput {
         }
     }
 
-    /// Takes the next complete line of standard output, if there is one.
+    /// Takes the next complete line of standard output. Of a log, only lines that match `acted.log` are left.
     pub fn next_line(&mut self) -> Result<Option<Vec<u8>>, String> {
-        if !self.is_log && self.answers.pending().len() > MAX_ANSWER_BYTES {
+        if !self.is_log() && self.answers.pending().len() > MAX_ANSWER_BYTES {
             let start = excerpt(self.answers.pending());
             return Err(format!("the program's answer is longer than {MAX_ANSWER_BYTES} bytes: {start}"));
         }
@@ -101,7 +106,7 @@ impl ProcessOutput {
     /// Processes the next buffered line of the trace, or all buffered standard output if tracing is off.
     /// Threads that appear in the trace are added to `threads`. Returns false if nothing was buffered.
     pub fn process_buffered(&mut self, threads: &mut Threads) -> Result<bool, String> {
-        let Some(recorder) = &mut self.recorder else { return Ok(self.move_stdout_to_answers()) };
+        let Some(recorder) = &mut self.recorder else { return self.move_stdout_to_answers() };
         let line = self.trace.lines.next_line();
         let written_to_stdout =
             line.map(|line| recorder.record(&String::from_utf8_lossy(line))).transpose()?;
@@ -109,25 +114,41 @@ impl ProcessOutput {
         // Discard what came through the pipe, because the same bytes appear in the trace.
         self.stdout.lines.keep_last(0);
         let Some(written_to_stdout) = written_to_stdout else { return Ok(false) };
-        self.add_output(&written_to_stdout);
+        self.add_output(&written_to_stdout)?;
         Ok(true)
     }
 
-    fn add_output(&mut self, bytes: &[u8]) {
-        self.answers.extend(bytes);
-        if self.is_log {
+    fn add_output(&mut self, bytes: &[u8]) -> Result<(), String> {
+        if let Some(log) = &mut self.log {
+            log.add(bytes, &mut self.answers);
             self.stderr.lines.extend(bytes);
+        } else {
+            self.answers.extend(bytes);
         }
+        self.check_kept_bytes(self.answers.pending().len())
+    }
+
+    /// Fails if lines of this total size are too much to keep. They cannot be dropped, because the verdict
+    /// depends on them.
+    pub fn check_kept_bytes(&self, size: usize) -> Result<(), String> {
+        if size <= MAX_KEPT_BYTES {
+            return Ok(());
+        }
+        let lines = if self.is_log() { "lines that match acted.log" } else { "answers" };
+        Err(format!(
+            "the program printed too many {lines} at once: they take over {} MiB",
+            MAX_KEPT_BYTES >> 20
+        ))
     }
 
     /// Returns false if there was nothing to move.
-    fn move_stdout_to_answers(&mut self) -> bool {
+    fn move_stdout_to_answers(&mut self) -> Result<bool, String> {
         if self.stdout.lines.pending().is_empty() {
-            return false;
+            return Ok(false);
         }
         let output = std::mem::take(&mut self.stdout.lines);
-        self.add_output(output.pending());
-        true
+        self.add_output(output.pending())?;
+        Ok(true)
     }
 
     /// Waits at most `wait` for output on any pipe. Returns whether one was ready.
@@ -140,7 +161,7 @@ impl ProcessOutput {
     /// Fails if there is unread output, which would be taken for the answer to the next request.
     pub fn check_no_extra_output(&self) -> Result<(), String> {
         match self.answers.pending() {
-            extra @ [_, ..] if !self.is_log => Err(extra_output(extra)),
+            extra @ [_, ..] if !self.is_log() => Err(extra_output(extra)),
             _ => Ok(()),
         }
     }

@@ -88,8 +88,8 @@ impl LogPattern {
 
 /// The length of the `{id}` at the start of `text`, if there is one.
 fn leading_id_length(text: &str) -> Option<usize> {
-    let (from, number) = text.split_once('-')?;
-    let digits = number.bytes().take_while(u8::is_ascii_digit).count();
-    let is_id = !from.is_empty() && from.bytes().all(|byte| byte.is_ascii_digit()) && digits > 0;
-    is_id.then_some(from.len() + 1 + digits)
+    let count_digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
+    let from_digits = count_digits(text);
+    let number_digits = count_digits(text[from_digits..].strip_prefix('-')?);
+    (from_digits > 0 && number_digits > 0).then_some(from_digits + 1 + number_digits)
 }
