@@ -2,7 +2,8 @@
 //! gets input.
 
 use crate::sorted::SortedSet;
-use std::fs;
+use std::fs::{self, File};
+use std::io::Read;
 use std::path::PathBuf;
 
 pub fn proc_path(thread: u32, name: &str) -> PathBuf {
@@ -69,21 +70,23 @@ impl Threads {
         let Some(first_scan) = self.scan() else { return false };
         // The first status is that of the leader, which may be strace. Without tracing, the leader is the
         // program itself, and is listed again among the threads.
-        first_scan.len() > 1 && self.scan().is_some_and(|second_scan| second_scan == first_scan)
+        first_scan.len() > 1
+            && first_scan.iter().all(|(thread, _)| !is_runnable(*thread))
+            && self.scan().is_some_and(|second_scan| second_scan == first_scan)
     }
 
     /// The status of the leader and of each thread, or `None` if one of them can run.
-    fn scan(&mut self) -> Option<Vec<Status>> {
+    fn scan(&mut self) -> Option<Vec<(u32, Status)>> {
         let leader = Status::read(self.leader)?;
         if leader.state != Status::SLEEPING {
             return None;
         }
-        let mut statuses = vec![leader];
+        let mut statuses = vec![(self.leader, leader)];
         for thread in self.thread_ids() {
             match Status::read(thread) {
                 None => _ = self.known.remove(&thread),
                 Some(Status { state: Status::ZOMBIE, .. }) => {}
-                Some(status @ Status { state: Status::SLEEPING, .. }) => statuses.push(status),
+                Some(status @ Status { state: Status::SLEEPING, .. }) => statuses.push((thread, status)),
                 Some(_) => return None,
             }
         }
@@ -103,6 +106,17 @@ impl Threads {
     pub fn contains(&self, thread: u32) -> bool {
         self.thread_ids().contains(&thread)
     }
+}
+
+/// A thread's status shows it as sleeping from the moment it prepares to block, as every `wait4` does. On a
+/// busy machine it can be preempted there, and later continue without blocking. A read of its `syscall` file
+/// waits until it has really blocked or runs again.
+fn is_runnable(thread: u32) -> bool {
+    const RUNNING: &[u8; 7] = b"running";
+    let mut start = [0; RUNNING.len()];
+    // Without the permission to read it, the status has to do.
+    let read = File::open(proc_path(thread, "syscall")).and_then(|mut file| file.read_exact(&mut start));
+    read.is_ok() && start == *RUNNING
 }
 
 /// The threads of a process and of its descendants.
