@@ -88,7 +88,7 @@ impl ledger::Monitor for StreamsMonitor {
         // The model is updated in two steps. `before_monitors` adds what the monitors need in order to read
         // this event, such as the record that it refers to. `after_monitors` updates the state that they
         // check the event against, such as custody, which they must see as it was before the event.
-        self.model.before_monitors(event, view);
+        self.model.before_monitors(at, event, view);
         let now = Now { at, view, model: &self.model };
         self.collector.event(event, &now);
         self.checkers.event(event, &now, violations);

@@ -17,7 +17,12 @@ use crate::sorted::SortedSet;
 impl SharedModel {
     /// Applies the updates that monitors must see together with the event.
     #[inline]
-    pub(in crate::protections::streams) fn before_monitors(&mut self, event: &Event<'_>, view: &dyn View) {
+    pub(in crate::protections::streams) fn before_monitors(
+        &mut self,
+        at: SimTime,
+        event: &Event<'_>,
+        view: &dyn View,
+    ) {
         // Look up the indices of the event's stream, record and transaction, which the other parts use.
         self.numbers.event(event);
         self.budget.event(event);
@@ -48,8 +53,11 @@ impl SharedModel {
             }
             // A dispatch immediately follows its node's answer, so it has the same connection.
             Event::Seen(Observed::Dispatched { node, .. }) => self.link = *self.last_answer_link.at(*node),
-            Event::Seen(Observed::ConnectionAdmitted { node, .. })
-            | Event::Seen(Observed::ConnectionRetired { node, .. }) => self.update_slots(*node, event),
+            Event::Seen(Observed::ConnectionAdmitted { node, .. }) => {
+                self.slots.at(*node).clock_at_connection = view.wall_clock(*node, at).unwrap_or_default();
+                self.update_slots(*node, event);
+            }
+            Event::Seen(Observed::ConnectionRetired { node, .. }) => self.update_slots(*node, event),
             _ => {}
         }
     }

@@ -1,7 +1,8 @@
 //! Tracks which slots have a connection, and checks that a new connection gets the least used free slot.
 //!
 //! Streams stay charged to a slot after its connection closes. A choice is certainly wrong if the lower bound
-//! on the chosen slot's streams exceeds the upper bound of another free slot.
+//! on the chosen slot's streams exceeds the upper bound of another free slot. Streams that were spent at
+//! the time of the choice do not count, whether or not they have been retired.
 
 use super::ReferenceSlots;
 use crate::protections::streams::model::prelude::*;
@@ -10,7 +11,8 @@ use groundhog_engine::streams::slots::SlotIndex;
 
 /// A connection has taken or freed a slot.
 pub(super) enum ConnectionChange {
-    Opened(SlotIndex),
+    /// With the node's clock at that time.
+    Opened(SlotIndex, WallMs),
     Closed(SlotIndex),
 }
 
@@ -20,8 +22,8 @@ impl ReferenceSlots {
         let mut finding = None;
         for change in std::mem::take(&mut self.connection_changes) {
             match change {
-                ConnectionChange::Opened(slot) => {
-                    finding = finding.or_else(|| self.find_less_used_slot(slot, limits));
+                ConnectionChange::Opened(slot, wall) => {
+                    finding = finding.or_else(|| self.find_less_used_slot(slot, wall, limits));
                     self.occupied_slots.insert(slot);
                     self.started_by_connection.insert(Introducer::Slot(slot), 0);
                 }
@@ -32,7 +34,12 @@ impl ReferenceSlots {
     }
 
     /// Looks for a free slot that certainly has fewer streams than `slot`, which is about to be taken.
-    fn find_less_used_slot(&mut self, slot: SlotIndex, limits: &SlotLimits) -> Option<SlotFinding> {
+    fn find_less_used_slot(
+        &mut self,
+        slot: SlotIndex,
+        wall: WallMs,
+        limits: &SlotLimits,
+    ) -> Option<SlotFinding> {
         self.drop_spent_from_certain();
         // Slots are compared only by how much of their floor is used.
         let floor = u64::from(limits.floor);
@@ -41,7 +48,7 @@ impl ReferenceSlots {
             return None;
         }
         let capped_slot_bound = |(introducer, most): (Introducer, u64)| match introducer {
-            Introducer::Slot(slot) => Some((slot, most.min(floor))),
+            Introducer::Slot(slot) => Some((slot, (most - self.spent_count(introducer, wall)).min(floor))),
             Introducer::Inbox | Introducer::Own | Introducer::Slotless => None,
         };
         let mut free: SortedMap<SlotIndex, u64> = self.upper_bounds().filter_map(capped_slot_bound).collect();

@@ -119,6 +119,8 @@ pub struct ReferenceSlots {
     /// introducer's set, but may still have counted there when a pending arrival was refused.
     /// `bounds_at_refusal` therefore adds the moves since that arrival to its bounds.
     introducer_moves: u64,
+    /// The node's clock when it admitted its latest connection.
+    pub(crate) clock_at_connection: WallMs,
     /// The slots that have a connection.
     occupied_slots: SortedSet<SlotIndex>,
     /// The changes since the last arrival. They are applied at the next arrival, because its clock reading
@@ -153,7 +155,7 @@ impl ReferenceSlots {
                 return self.note_answer(numbers.record(), transaction, *passage, *answer);
             }
             Event::Seen(Observed::ConnectionAdmitted { slot, .. }) => {
-                self.connection_changes.push(ConnectionChange::Opened(*slot))
+                self.connection_changes.push(ConnectionChange::Opened(*slot, self.clock_at_connection))
             }
             Event::Seen(Observed::ConnectionRetired { freed, .. }) => {
                 self.connection_changes.push(ConnectionChange::Closed(freed.slot))

@@ -35,6 +35,16 @@ impl ReferenceSlots {
         with_streams.chain(only_pending.map(|(introducer, pending)| (*introducer, *pending)))
     }
 
+    /// How many of the introducer's possible charges are spent at `wall`.
+    pub(super) fn spent_count(&self, introducer: Introducer, wall: WallMs) -> u64 {
+        let Some(possible) = self.possible.get(&introducer) else { return 0 };
+        let is_extended = |(key, stream): &(WallMs, usize)| {
+            let state = &self.streams[*stream];
+            state.possible_key == Some(*key) && state.charge.is_some_and(|(_, spent)| spent >= wall)
+        };
+        possible.range(..(wall, usize::MIN)).filter(|entry| !is_extended(entry)).count() as u64
+    }
+
     /// Lists the stream as both possibly and certainly charged.
     pub(super) fn list_as_certain(&mut self, stream: usize) {
         self.list_as_possible(stream);
