@@ -70,6 +70,19 @@ pub trait Machine: Send + Sync + 'static {
             path: request.path(|_| None),
         })))
     }
+    /// Performs [`Host::write`] and, if that succeeds, [`Host::flush_data`]. Override it if one request costs
+    /// less than two.
+    fn write_and_flush_data(
+        &self,
+        file: FileHandle,
+        offset: u64,
+        bytes: bytes::Bytes,
+    ) -> BoxFuture<'_, Result<(), DiskError>> {
+        Box::pin(async move {
+            self.disk(DiskRequest::Write { file, offset, bytes }).await?;
+            self.file_operation(FileRequest::FlushData { file }).await.map(drop)
+        })
+    }
     /// How many files a record store reads or writes at once. `None` selects the store's default.
     fn concurrent_files(&self) -> Option<NonZeroUsize> {
         None

@@ -149,6 +149,20 @@ impl Machine for NativeMachine {
         self.blocking(move |files| files.perform_file(&request).inspect_err(|error| log.disk_error(error)))
     }
 
+    fn write_and_flush_data(
+        &self,
+        file: FileHandle,
+        offset: u64,
+        bytes: bytes::Bytes,
+    ) -> BoxFuture<'_, Result<(), DiskError>> {
+        let log = Arc::clone(&self.log);
+        self.blocking(move |files| {
+            let written = files.perform(DiskRequest::Write { file, offset, bytes });
+            let flushed = written.and_then(|_| files.perform_file(&FileRequest::FlushData { file }));
+            flushed.map(drop).inspect_err(|error| log.disk_error(error))
+        })
+    }
+
     fn close(&self, file: FileHandle) {
         self.files.close(file);
     }

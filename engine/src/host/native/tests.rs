@@ -48,6 +48,19 @@ fn a_file_is_written_flushed_renamed_and_read() {
 }
 
 #[test]
+fn a_combined_write_and_flush_stores_the_bytes_or_reports_the_failed_write() {
+    with_temporary_machine(async |host, base, _| {
+        let path = DiskPath::new("a");
+        let file = host.create(&path).await.expect("created");
+        host.write_and_flush_data(file, 1, Bytes::from_static(b"hi")).await.expect("written");
+        assert_eq!(std::fs::read(base.join("a")).expect("on the disk"), b"\0hi");
+        let read_only = host.open(&path).await.expect("opened");
+        let result = host.write_and_flush_data(read_only, 0, Bytes::from_static(b"x")).await;
+        assert_eq!(result.expect_err("it cannot be written").operation, "write");
+    });
+}
+
+#[test]
 fn a_listing_is_sorted_and_reports_entry_kinds() {
     with_temporary_machine(async |host, base, _| {
         std::fs::write(base.join("b"), b"12").expect("a file");

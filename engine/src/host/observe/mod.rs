@@ -19,6 +19,7 @@ pub use encode::{Encode, Event, number};
 pub use crate::identity::NodeLookup;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
+use std::cmp::Ordering;
 use std::fmt;
 
 /// A type-erased event of a protection, which can be compared, hashed and displayed. Code that knows the
@@ -70,8 +71,24 @@ impl Table {
 }
 
 /// A record's name: the first 20 bytes of SHA-256 of its storage key. Its file's name is this in hex.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct RecordName(pub [u8; 20]);
+
+/// The order of the bytes. Comparing the first eight as an integer nearly always saves a call to `memcmp`.
+impl Ord for RecordName {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let prefix = |name: &Self| name.0.first_chunk().copied().map(u64::from_be_bytes);
+        prefix(self).cmp(&prefix(other)).then_with(|| self.0.cmp(&other.0))
+    }
+}
+
+impl PartialOrd for RecordName {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 impl fmt::Display for RecordName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
