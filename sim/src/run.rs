@@ -12,6 +12,7 @@ pub use crate::compat::paths::run::*;
 
 use crate::executor::Runtime;
 use crate::invariants::Explanation;
+use crate::ledger::totals::cryptography_figure;
 use crate::outcome::Outcome;
 use crate::plan::{Plan, PlanError};
 use crate::world::nondeterminism::InjectedNondeterminism;
@@ -21,6 +22,7 @@ pub use crate::world::options::{POLL_BUDGET, RunOptions};
 use crate::world::panics::{THREAD_NAME, install_panic_hook, last_panic};
 use crate::world::probe::{Probe, Probed};
 use crate::world::{Shared, World};
+use groundhog_engine::identity::tally::{TALLY, Tally};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -132,6 +134,8 @@ fn simulate(
     let stop = Arc::clone(&options.stop);
     let reached_us = Arc::clone(&options.reached_us);
     let world = World::begin(plan, runtime.handle(), options, nondeterminism, probe)?;
+    // Building the world is no cost of the nodes.
+    TALLY.set(Tally::default());
     let driver = drive_to_outcome(world.clone(), stop, reached_us);
     let finished = match logs {
         Logs::Ignored => runtime.block_on(driver),
@@ -153,7 +157,9 @@ async fn drive_to_outcome(
     let early_end_reason = crate::world::drive(&shared, &stop, &reached_us).await;
     check_not_aborted(&shared)?;
     let finished = shared.with(|world| {
-        let outcome = world.outcome(early_end_reason);
+        let cryptography = cryptography_figure(TALLY.get());
+        let mut outcome = world.outcome(early_end_reason);
+        outcome.figures.extend(cryptography);
         FinishedRun { explanations: world.explain(&outcome), probed: world.probed(), outcome }
     });
     // The protection's final checks can still abort the run.

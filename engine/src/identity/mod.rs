@@ -5,6 +5,9 @@ pub mod delegation;
 #[doc(hidden)]
 pub mod memo;
 pub mod signing;
+#[cfg(feature = "signature-memo")]
+#[doc(hidden)]
+pub mod tally;
 
 pub use crate::compat::identity::*;
 

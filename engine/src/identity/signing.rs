@@ -107,6 +107,8 @@ impl PublicKey {
     /// party cannot turn a valid signature into another valid one.
     #[doc(hidden)]
     pub fn verifies(&self, crypto: Crypto, statement: &Statement, signature: &Signature) -> bool {
+        #[cfg(feature = "signature-memo")]
+        super::tally::count(|tally| tally.verifications += 1);
         match crypto {
             // A simulation skips the verification of signatures that this thread has made itself.
             #[cfg(feature = "signature-memo")]
@@ -159,6 +161,8 @@ impl KeyPair {
     /// Signs `statement`. The same statement gives the same signature each time.
     #[doc(hidden)]
     pub fn sign(&self, crypto: Crypto, statement: &Statement) -> Signature {
+        #[cfg(feature = "signature-memo")]
+        super::tally::count(|tally| tally.signatures += 1);
         match crypto {
             Crypto::Ed25519 => {
                 let signature = Signature(self.signing.sign(statement.as_bytes()).to_bytes());
@@ -181,6 +185,12 @@ impl fmt::Debug for KeyPair {
 #[doc(hidden)]
 pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
     #[cfg(feature = "signature-memo")]
+    super::tally::count(|tally| tally.digests += 1);
+    uncounted_sha256(parts)
+}
+
+fn uncounted_sha256(parts: &[&[u8]]) -> [u8; 32] {
+    #[cfg(feature = "signature-memo")]
     if let Some(digest) = super::memo::sha256(parts) {
         return digest;
     }
@@ -193,7 +203,7 @@ pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
 
 /// The insecure signature of [`Crypto::KeyedHash`]: a digest, padded to 64 bytes with its complement.
 fn keyed_hash(key: &PublicKey, statement: &Statement) -> Signature {
-    let digest = sha256(&[&key.0, statement.as_bytes()]);
+    let digest = uncounted_sha256(&[&key.0, statement.as_bytes()]);
     let halves = [digest, digest.map(|byte| !byte)];
     Signature(halves.as_flattened().try_into().expect("two halves of 32 bytes"))
 }

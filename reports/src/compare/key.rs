@@ -4,7 +4,7 @@
 //! are part of the baseline format and never reworded. Text for people comes from [`MetricKey::label`].
 
 use groundhog_sim::latency::LADDER;
-use groundhog_sim::metrics::{BYTES, DISK_OPERATIONS};
+use groundhog_sim::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
 
 /// The path segment of latencies that are measured from the actual send time.
 pub(super) const UNCORRECTED: &str = "uncorrected";
@@ -34,8 +34,8 @@ impl<'a> MetricKey<'a> {
     /// intended send time), violations and losses.
     pub fn is_in_baselines(&self) -> bool {
         match self.segments[..] {
-            // A total such as `events` has one segment. Costs are counts of disk operations and bytes.
-            [_] | [DISK_OPERATIONS | BYTES, _] => true,
+            // A total such as `events` has one segment. Costs are counts of operations and bytes.
+            [_] | [DISK_OPERATIONS | BYTES | CRYPTOGRAPHY, _] => true,
             ["latency", .., UNCORRECTED, _] => false,
             ["latency", ..] => true,
             // Injected bugs, violations and losses.

@@ -8,7 +8,7 @@ use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};
 use crate::format::percentage;
 use groundhog_sim::latency::LADDER;
-use groundhog_sim::metrics::{BYTES, DISK_OPERATIONS};
+use groundhog_sim::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -34,11 +34,14 @@ pub(super) struct Cost {
     count: &'static str,
 }
 
-pub(super) const COSTS: [Cost; 4] = [
+pub(super) const COSTS: [Cost; 7] = [
     Cost { threshold: "flushes", metric: DISK_OPERATIONS, count: "flushes" },
     Cost { threshold: "writes", metric: DISK_OPERATIONS, count: "writes" },
     Cost { threshold: "bytes_written", metric: BYTES, count: "written" },
     Cost { threshold: "bytes_sent", metric: BYTES, count: "sent" },
+    Cost { threshold: "signatures", metric: CRYPTOGRAPHY, count: "signatures" },
+    Cost { threshold: "verifications", metric: CRYPTOGRAPHY, count: "verifications" },
+    Cost { threshold: "digests", metric: CRYPTOGRAPHY, count: "digests" },
 ];
 
 impl Cost {
@@ -67,9 +70,10 @@ pub(super) struct Slowdown {
 }
 
 impl Measured {
-    /// Whether every one of the `COSTS` was counted. Earlier releases did not count them.
+    /// Whether the costs that every run has were counted. Earlier releases did not count them.
     pub fn has_costs(&self) -> bool {
-        COSTS.iter().all(|cost| self.figures.contains_key(&cost.key()))
+        let mut universal = COSTS.iter().filter(|cost| cost.metric != CRYPTOGRAPHY);
+        universal.all(|cost| self.figures.contains_key(&cost.key()))
     }
 
     /// The value of a metric that is a whole number, such as `events`.

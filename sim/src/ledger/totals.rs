@@ -7,6 +7,7 @@ use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
 use crate::plan::{DiskOperation, Plan};
 use crate::units::SimTime;
+use groundhog_engine::identity::tally::Tally;
 use std::collections::BTreeMap;
 
 /// The id of the metric that counts crashes by kind.
@@ -16,6 +17,17 @@ pub(crate) const CRASHES: &str = "deaths";
 pub const DISK_OPERATIONS: &str = "disk-operations";
 /// The id of the metric that counts the bytes `written` to disks and `sent` in frames by all nodes.
 pub const BYTES: &str = "io-bytes";
+/// The id of the metric that counts the `signatures`, `verifications` and `digests` of all nodes.
+#[doc(hidden)]
+pub const CRYPTOGRAPHY: &str = "crypto-operations";
+
+/// The metric [`CRYPTOGRAPHY`] with its id. `None` for a program that does not use the engine's cryptography.
+pub(crate) fn cryptography_figure(tally: Tally) -> Option<(&'static str, Figure)> {
+    let Tally { signatures, verifications, digests } = tally;
+    let counts = [("signatures", signatures), ("verifications", verifications), ("digests", digests)];
+    let figure = Figure::new("Cryptographic operations", "operations", Shape::Counts(counts.into()));
+    (tally != Tally::default()).then_some((CRYPTOGRAPHY, figure))
+}
 
 /// Counts the messages, crashes, disk operations and bytes of one run, and collects the spans of its faults.
 #[derive(Default)]

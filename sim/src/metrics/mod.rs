@@ -19,6 +19,8 @@ pub(crate) mod slices;
 #[cfg(any(feature = "streams", feature = "receipts"))]
 pub(crate) mod token_bucket;
 
+#[doc(hidden)]
+pub use crate::ledger::totals::CRYPTOGRAPHY;
 pub use crate::ledger::totals::{BYTES, DISK_OPERATIONS};
 pub(crate) use capacity::CapacityMeter;
 #[doc(hidden)]
