@@ -39,4 +39,7 @@ crate::bugs::list! { BUILT_IN_PROTECTION "docs/guard.md";
     JournalStaleFramesAccepted "journal-stale-frames-accepted" "A compaction leaves the previous file's frames after the tail of the journal, and recovery accepts them.";
     JournalNoDirectoryFlush "journal-no-directory-flush" "A batch that compacts the journal is reported as durable although the directory was not flushed.";
     JournalFlushRetried "journal-flush-retried" "After a failed flush the journal is flushed again, and the second answer is trusted.";
+    JournalUnfenced "journal-unfenced" "The first journal is renamed into place while earlier releases can still open the directory as files.";
+    JournalMarkerTrusted "journal-marker-trusted" "The journal's marker is assumed to be durable if it is visible, even after a failed directory flush.";
+    JournalUnknown "journal-unknown" "The store of files takes a journal for a file of another program, as releases up to 0.1.3 do.";
 }

@@ -10,6 +10,9 @@
 use super::regime::Regime;
 use crate::bugs::{Bug, Bugs};
 use crate::identity::Did;
+use crate::store::Record;
+use crate::store::journal::Schema;
+use crate::store::name::record_name;
 use crate::units::Sequence;
 use bytes::Bytes;
 use std::sync::Arc;
@@ -91,6 +94,40 @@ pub fn encode_own(semantics: u32, lease: u64) -> Bytes {
 pub fn decode_own(value: &[u8], semantics: u32) -> Option<u64> {
     let ((version, lease), []) = postcard::take_from_bytes::<(u32, u64)>(value).ok()? else { return None };
     (version == semantics || version == LEGACY_VERSION).then_some(lease)
+}
+
+/// What a journal must know about these records.
+pub fn journal_schema() -> Schema {
+    // No quarantine makes up for a lost lease, so it is pinned.
+    Schema { pinned: record_name(OWN_KEY), merge: merge_versions }
+}
+
+/// Implements [`Schema::merge`]. An unusable version replaces a usable one, because it blocks the peer or
+/// keeps the node from sending.
+fn merge_versions(versions: [Option<&Record>; 2]) -> Option<Record> {
+    let intact = || versions.into_iter().flatten();
+    let storage_key = Arc::clone(&intact().next()?.storage_key);
+    if *storage_key == *OWN_KEY {
+        // An unusable lease may cover any sequence. A tie goes to the first version.
+        let rank = |version: &Option<&Record>| {
+            let end = version.and_then(|version| decode_own(&version.value, SEMANTICS));
+            (end.is_none(), end, version.is_some())
+        };
+        return versions.into_iter().rev().max_by_key(rank)?.cloned();
+    }
+    let row = |version: &Record| decode(&version.value, SEMANTICS, Bugs::NONE);
+    if let Some(unsupported) = intact().find(|version| row(version) == Some(Row::Unsupported)) {
+        return Some(unsupported.clone());
+    }
+    let mut merged = Remembered::default();
+    for version in versions {
+        match version.and_then(row) {
+            current @ Some(Row::Current { .. }) => merged = merged.and(current),
+            _ => return version.cloned(),
+        }
+    }
+    let value = encode(SEMANTICS, merged.regime(Bugs::NONE), merged.highest(Bugs::NONE));
+    Some(Record { storage_key, value })
 }
 
 /// The merge of all records of one peer. There are several if an earlier release stored one for each spelling

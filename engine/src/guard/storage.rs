@@ -1,13 +1,12 @@
 //! Opens a guard's store, as files or as a journal.
 
 use super::limits::Limits;
-use super::record::OWN_KEY;
+use super::record::journal_schema;
 use super::table::MAX_DORMANT_PEERS;
 use crate::bugs::Bugs;
 use crate::host::Host;
 use crate::host::disk::DiskPath;
 use crate::store::journal::{Journal, JournalConfig, SPARE_BYTES};
-use crate::store::name::record_name;
 use crate::store::{Backend, FileStore, OpenError, Scan, StoreConfig};
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use std::time::Duration;
 #[non_exhaustive]
 pub struct JournalOptions {
     /// The least room that a compaction leaves for commits, 256 KiB by default. More room makes compactions
-    /// rarer, and the file longer.
+    /// rarer, and the file longer. A large commit that compacts leaves up to 16 times as much.
     pub spare_bytes: u32,
     /// The number of idle peers whose regime is kept, [`MAX_DORMANT_PEERS`] by default.
     pub max_dormant_peers: usize,
@@ -53,8 +52,7 @@ impl OpenStore {
         bugs: Bugs,
     ) -> Result<Self, OpenError> {
         let config = JournalConfig {
-            // No quarantine makes up for a lost lease.
-            pinned: record_name(OWN_KEY),
+            schema: journal_schema(),
             spare_bytes: options.spare_bytes,
             quarantine: Duration::from_millis(limits.wait_ms()),
             bugs,

@@ -16,7 +16,7 @@
 //! for the first time concurrently. The host's root belongs to the operator and is never removed.
 
 use super::OpenError;
-use super::name::{FileName, JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY};
+use super::name::{FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DirectoryEntry, DiskError, DiskErrorKind, DiskPath, EntryKind, FileHandle};
@@ -40,6 +40,7 @@ pub(super) struct Listing {
     pub(super) temporaries: Vec<DiskPath>,
     pub(super) has_journal: bool,
     pub(super) has_journal_marker: bool,
+    pub(super) has_journal_fence: bool,
 }
 
 impl Listing {
@@ -47,8 +48,10 @@ impl Listing {
     pub(super) async fn read(host: &Host, root: &DiskPath) -> Result<Self, DiskError> {
         let mut listing = Listing::default();
         for DirectoryEntry { name, kind, length } in host.list(root).await? {
+            if listing.add_journal_file(root, &name) {
+                continue;
+            }
             match FileName::parse(&name) {
-                FileName::Record(_) if name == JOURNAL_MARKER => listing.has_journal_marker = true,
                 FileName::Record(record) => {
                     listing.records.insert(record, RecordEntry { kind, length: length.unwrap_or(0) });
                 }
@@ -56,12 +59,39 @@ impl Listing {
                     listing.markers.insert(record);
                 }
                 FileName::Temporary(_) => listing.temporaries.push(root.join(&name)),
-                FileName::Foreign if name == JOURNAL => listing.has_journal = true,
-                FileName::Foreign if name == JOURNAL_TEMPORARY => listing.temporaries.push(root.join(&name)),
                 FileName::Foreign => {}
             }
         }
         Ok(listing)
+    }
+
+    /// Returns false if the file does not belong to a journal.
+    fn add_journal_file(&mut self, root: &DiskPath, name: &str) -> bool {
+        match name {
+            JOURNAL => self.has_journal = true,
+            JOURNAL_MARKER => self.has_journal_marker = true,
+            JOURNAL_FENCE => self.has_journal_fence = true,
+            JOURNAL_TEMPORARY => self.temporaries.push(root.join(name)),
+            // An earlier release takes a damaged marker or fence for a bad record, and marks it.
+            _ if matches!(name.strip_suffix(".p"), Some(JOURNAL_MARKER | JOURNAL_FENCE)) => {
+                self.temporaries.push(root.join(name));
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Implements the injected bug `JournalUnknown`: the marker and the fence are ordinary records, and the
+    /// journal is foreign.
+    pub(super) fn forget_journal(&mut self) {
+        self.has_journal = false;
+        let has_marker = std::mem::take(&mut self.has_journal_marker);
+        let has_fence = std::mem::take(&mut self.has_journal_fence);
+        for (name, exists) in [(JOURNAL_MARKER, has_marker), (JOURNAL_FENCE, has_fence)] {
+            if exists && let FileName::Record(record) = FileName::parse(name) {
+                self.records.insert(record, RecordEntry { kind: EntryKind::File, length: 0 });
+            }
+        }
     }
 
     /// Total length of the record files.
@@ -74,9 +104,9 @@ impl Listing {
         self.records.keys().copied().filter(|name| !self.markers.contains(name))
     }
 
-    /// Whether the directory's records are in a journal.
+    /// Whether the directory's records are in a journal, or are being moved into one.
     pub(super) const fn is_journal(&self) -> bool {
-        self.has_journal || self.has_journal_marker
+        self.has_journal || self.has_journal_marker || self.has_journal_fence
     }
 
     /// Fails if the records are in a journal, which would otherwise look like an empty store of files.

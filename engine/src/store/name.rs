@@ -22,7 +22,11 @@ pub const JOURNAL: &str = "records.journal";
 /// The presence marker of a journal. It has the name of a record, so that earlier releases read it.
 pub const JOURNAL_MARKER: &str = "f2d461f89d76d093820d7d4ec803139967acfa12";
 
-/// A new journal or marker, before it is renamed into place.
+/// Keeps earlier releases out of a directory until its first journal has a marker. It too has the name of a
+/// record.
+pub const JOURNAL_FENCE: &str = "b20d6cc29fb679fbbc60846dbaf533bcc5d752aa";
+
+/// A new journal, before it is renamed into place.
 pub const JOURNAL_TEMPORARY: &str = "records.journal.tmp";
 
 /// Hex digits of a record's name.

@@ -98,8 +98,11 @@ impl FileStore {
     /// Recovers the store. `listing` must have been read under the lock, so that the flush makes the listed
     /// files durable.
     async fn restore(&mut self, mut listing: Listing) -> Result<Scan, OpenError> {
-        listing.require_files(&self.root)?;
         // Each `bugs.has` branch in this file is an injected bug, which is off in production.
+        if self.bugs.has(Bug::JournalUnknown) {
+            listing.forget_journal();
+        }
+        listing.require_files(&self.root)?;
         if self.bugs.has(Bug::MarkBeforeFlushAtOpen) {
             self.create_missing_markers(&listing).await?;
             listing = Listing::read(&self.host, &self.root).await?;

@@ -84,7 +84,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "custody-stall-reset",
     "restart-rejoin", "lossy-flush", "corrupt-row", "skew-at-the-edge", "frozen-snapshot",
     "upgrade-order", "filter-rotation", "slow-shared-flush", "idle-peers", "inherited-records", "short-leases",
-    "guard-edges", "guard-defaults", "journal-crashes", "journal-damage", "store-reopens",
+    "guard-edges", "guard-defaults", "journal-crashes", "journal-damage", "journal-rollback", "store-reopens",
     "same-id-everywhere", "registry-full", "registry-flood", "expiry-second", "handler-rejects", "registry-limits",
     "registry-edges",
     "slow-handler", "retry-storm", "lost-receipts", "wait-table-full", "receipts-limits",
@@ -114,7 +114,7 @@ const PLANS: &[Entry] = catalogue! { "plans" ".json"
     "journal-commits"
     "A small plan for `groundhog sweep`: a guard creates its journal, appends to it and compacts it.",
     "journal-import"
-    "A small plan for `groundhog sweep`: a guard keeps files until it crashes, and then imports them into a journal.",
+    "A small plan for `groundhog sweep`: a guard imports its files after a crash, and is rolled back after the next one.",
     "slow-introduction"
     "A published incident: the handler of an introduction takes 20 s, twice the receipt window.",
     "restart-outage"

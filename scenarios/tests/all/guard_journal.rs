@@ -32,9 +32,19 @@ fn appends_and_a_compaction_pass_at_every_crash_point() {
 
 #[test]
 fn an_import_passes_at_every_crash_point() {
-    // The import is the recovery from a crash at the end of the last commit of the first boot.
+    // The import is the recovery from a crash at the end of the last commit of the first boot. A release that
+    // knows only files starts after each crash of the import.
     let summary = run("sweep journal-import --node 0 --depth 1 --from 0.0428 --no-shrink", exit::SUCCESS);
     assert_eq!(summary["points"]["done"], summary["points"]["of"]);
+}
+
+#[test]
+fn a_message_costs_one_signature_and_one_verification() {
+    let summary = run("run steady-guard --seeds 1 --set traffic.duration_ms=1000", exit::SUCCESS);
+    let scenario = &summary["scenarios"][0];
+    for operation in ["signatures", "verifications"] {
+        assert_eq!(scenario["figures"]["crypto-operations"]["counts"][operation], scenario["dispatched"]);
+    }
 }
 
 #[test]

@@ -59,6 +59,11 @@ pub trait View {
     fn visible_temporaries(&self, _node: NodeId) -> Vec<String> {
         Vec::new()
     }
+    /// The bytes of a guard's journal that a reader sees now. `None` if it is missing or unreadable.
+    #[doc(hidden)]
+    fn visible_journal(&self, _node: NodeId) -> Option<bytes::Bytes> {
+        None
+    }
     /// The current size of the store.
     fn store_use(&self, node: NodeId) -> StoreUse;
     /// The state that the node publishes with

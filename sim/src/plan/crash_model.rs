@@ -28,6 +28,9 @@ pub(crate) struct CrashModel {
     pub waits_for_restart: bool,
     /// How many of the packets that a node accepted last are replayed to it when it restarts from a crash.
     pub recent_replays: u32,
+    /// A guard opens its journal with a fence and a new marker. Otherwise it makes the disk operations of
+    /// 0.1.4, at which the plan's faults were aimed.
+    pub journal_fence: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub triggers: Vec<Trigger>,
 }
@@ -86,6 +89,7 @@ impl CrashModel {
             fsync_needs_change: true,
             waits_for_restart: true,
             recent_replays,
+            journal_fence: true,
             triggers,
         }
     }
@@ -123,6 +127,7 @@ impl Plan {
             fsync_needs_change: false,
             waits_for_restart: false,
             recent_replays: 0,
+            journal_fence: false,
             triggers: Vec::new(),
         };
         self.extensions().crash_model.as_ref().unwrap_or(&ALL_OFF)

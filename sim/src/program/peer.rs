@@ -87,6 +87,11 @@ impl Peer {
         bugs.expect("the plan was checked before the run")
     }
 
+    #[cfg(feature = "guard")]
+    pub(crate) fn has_journal_fence(&self) -> bool {
+        self.node.shared().with(|world| world.plan.crash_model().journal_fence)
+    }
+
     /// This node's signing key, which is the same in every boot.
     pub fn key_pair(&self) -> KeyPair {
         let seed = self.node.shared().with(|world| world.plan.seed);

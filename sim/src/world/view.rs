@@ -158,6 +158,10 @@ impl View for DiskView<'_> {
         names.filter(|name| name.ends_with(".tmp")).map(str::to_owned).collect()
     }
 
+    fn visible_journal(&self, node: NodeId) -> Option<Bytes> {
+        self.disk(node).readable_at(&self.journal_path()).flatten()
+    }
+
     fn store_use(&self, node: NodeId) -> StoreUse {
         let (records, bytes) = self.disk(node).counted_files();
         StoreUse { records, bytes }
@@ -199,12 +203,14 @@ impl View for DiskView<'_> {
         // boot.
         let mut effects = self.disk(node).lasting_effects(&path);
         effects.extend(faults.effects_on(&path, since).cloned());
+        effects.sort_by_key(|effect| effect.number);
+        effects.dedup_by_key(|effect| effect.number);
+        // One flush can affect both the journal and the file of an imported record, under the same number.
         if let FileId::Record(name) = file {
             let on_journal = self.effects_on(node, FileId::Path(&self.root.join(JOURNAL)), since);
             effects.extend(on_journal.iter().filter_map(|effect| effect.on_journal_record(name)));
+            effects.sort_by_key(|effect| effect.number);
         }
-        effects.sort_by_key(|effect| effect.number);
-        effects.dedup_by_key(|effect| effect.number);
         effects
     }
 

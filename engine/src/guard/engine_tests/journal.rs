@@ -44,6 +44,29 @@ fn an_import_keeps_floors_and_the_lease() {
 }
 
 #[test]
+fn files_beside_a_journal_without_a_marker_are_merged_with_it() {
+    let with_journal = MemoryMachine::new();
+    let guard = reboot(&with_journal);
+    assert_eq!(receive(&with_journal, &guard, ALICE, 7), "accept");
+    assert_eq!(receive(&with_journal, &guard, BOB, 7), "accept");
+
+    let machine = MemoryMachine::new();
+    let guard = run(&machine, Guard::open(&machine.host(), store_root(), config(Bugs::NONE))).unwrap();
+    assert_eq!(receive(&machine, &guard, ALICE, 9), "accept");
+    assert_eq!(receive(&machine, &guard, BOB, 5), "accept");
+    assert_eq!(issue(&machine, &guard), Ok(1));
+    let path = store_root().join(JOURNAL);
+    machine.put(&path, with_journal.content(&path));
+
+    let guard = reboot(&machine);
+    for (peer, highest) in [(ALICE, 9), (BOB, 7)] {
+        assert_eq!(receive(&machine, &guard, peer, highest), "floor");
+        assert_eq!(receive(&machine, &guard, peer, highest + 1), "accept");
+    }
+    assert_eq!(issue(&machine, &guard), Ok(1_001));
+}
+
+#[test]
 fn damage_quarantines_known_and_unknown_peers_for_the_horizon() {
     let machine = MemoryMachine::new();
     let guard = reboot(&machine);

@@ -42,6 +42,21 @@ pub(super) enum Entry {
 }
 
 impl Entry {
+    pub(super) const fn record(&self) -> Option<&Record> {
+        match self {
+            Self::Put(record) => Some(record),
+            Self::Removal | Self::Damaged(_) => None,
+        }
+    }
+
+    pub(super) const fn storage_key(&self) -> Option<&Arc<str>> {
+        match self {
+            Self::Put(record) => Some(&record.storage_key),
+            Self::Removal => None,
+            Self::Damaged(key) => key.as_ref(),
+        }
+    }
+
     fn kind_key_and_value(&self) -> (u8, &str, &[u8]) {
         match self {
             Self::Put(record) => (PUT, &record.storage_key, &record.value),
@@ -106,20 +121,23 @@ impl Payloads {
         pinned: Option<(RecordName, &Entry)>,
         entries: impl Iterator<Item = (RecordName, &'a Entry)>,
     ) -> Self {
-        let mut empty = Vec::new();
-        if let Some((name, entry)) = pinned {
-            entry.encode(name, &mut empty);
-        }
+        let new_payload = || {
+            let mut payload = Vec::with_capacity(PAYLOAD_BYTES);
+            if let Some((name, entry)) = pinned {
+                entry.encode(name, &mut payload);
+            }
+            payload
+        };
         let mut payloads = Vec::new();
-        let mut current = empty.clone();
+        let mut current = new_payload();
         for (name, entry) in entries {
             if current.len() + entry.encoded_length() > PAYLOAD_BYTES {
-                payloads.push(std::mem::replace(&mut current, empty.clone()));
+                payloads.push(std::mem::replace(&mut current, new_payload()));
             }
             entry.encode(name, &mut current);
         }
         payloads.push(current);
-        payloads.resize(payloads.len().max(MIN_FRAME_BLOCKS), empty);
+        payloads.resize_with(payloads.len().max(MIN_FRAME_BLOCKS), new_payload);
         Self(payloads)
     }
 
@@ -155,14 +173,10 @@ pub(super) fn seal(block: &mut [u8]) {
 }
 
 fn checksum(block: &[u8]) -> [u8; 4] {
-    crc32(&[&block[..CHECKSUM.start], &block[CHECKSUM.end..]]).to_le_bytes()
-}
-
-/// The CRC-32 of the concatenated `parts`.
-pub fn crc32(parts: &[&[u8]]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
-    parts.iter().for_each(|part| hasher.update(part));
-    hasher.finalize()
+    hasher.update(&block[..CHECKSUM.start]);
+    hasher.update(&block[CHECKSUM.end..]);
+    hasher.finalize().to_le_bytes()
 }
 
 /// A block that is as it was written, and in the place for which it was written.

@@ -11,22 +11,22 @@
 //! One record is *pinned*: every block repeats it, so that damage to other frames cannot lose it.
 
 mod block;
+mod import;
 mod open;
 mod recovery;
 #[cfg(test)]
 mod tests;
 
-pub use block::crc32;
 pub use open::{JournalContents, clear, read_contents};
 
 use super::name::{JOURNAL, JOURNAL_TEMPORARY};
-use super::{BatchError, Put, Removal, StoreError, count_records_by_table};
+use super::{BatchError, Put, Record, Removal, StoreError, count_records_by_table};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DiskError, DiskPath, FileHandle, OpenOptions};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use crate::units::MonotonicNs;
-use block::{BLANK, BLOCK_BYTES, Entry, FrameHeader, Payloads};
+use block::{BLANK, BLOCK_BYTES, Entry, FrameHeader, MIN_FRAME_BLOCKS, Payloads};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,6 +37,10 @@ pub(crate) const SPARE_BYTES: u32 = 256 * 1024;
 /// The room for appends is at least this many times the first frame, which bounds the share of compactions in
 /// all bytes written.
 const SPARE_FACTOR: usize = 4;
+
+/// The least room is meant for the smallest frames. It grows with the frame that did not fit, by at most this
+/// factor, so that large batches do not compact more often.
+const MAX_SPARE_GROWTH: usize = 16;
 
 /// A journal does not store batch numbers. They start here at each open, and restored records have 0.
 pub(crate) const FIRST_BATCH: BatchNumber = BatchNumber(1);
@@ -51,10 +55,20 @@ fn apply(records: &mut Records, name: RecordName, entry: Entry) {
     };
 }
 
+/// What a journal must know about its owner's records.
+#[derive(Clone, Copy, Debug)]
+pub struct Schema {
+    /// The record that every block repeats.
+    pub(crate) pinned: RecordName,
+    /// Combines two versions of a record, of which either may be the newer, into one that protects all that
+    /// they do. `None` is a damaged record.
+    pub(crate) merge: fn([Option<&Record>; 2]) -> Option<Record>,
+}
+
 /// Options for opening a journal.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct JournalConfig {
-    pub pinned: RecordName,
+    pub schema: Schema,
     pub spare_bytes: u32,
     /// How long the owner must run before it no longer needs the changes that damage has lost.
     pub quarantine: Duration,
@@ -101,7 +115,7 @@ impl Journal {
         let written = puts.iter().map(|put| (put.name, Entry::Put(put.record.clone())));
         let removed = removals.iter().map(|removal| (removal.name, Entry::Removal));
         let changes: Records = written.chain(removed).collect();
-        let pinned = self.config.pinned;
+        let pinned = self.config.schema.pinned;
         let payloads = self.pack(&changes, changes.get(&pinned).or_else(|| self.records.get(&pinned)));
         let result = match self.tail {
             Some(tail) if tail.next_block + payloads.block_count() <= tail.file_blocks => {
@@ -112,7 +126,9 @@ impl Journal {
                 changes.iter().for_each(|(name, entry)| apply(&mut records, *name, entry.clone()));
                 let roles = count_records_by_table(puts, removals);
                 let is_incomplete = self.is_incomplete();
-                self.compact(&records, is_incomplete, Occasion::Batch(batch, roles)).await
+                let growth = (payloads.block_count() / MIN_FRAME_BLOCKS).min(MAX_SPARE_GROWTH);
+                let spare_blocks = self.spare_blocks() * growth;
+                self.compact(&records, is_incomplete, spare_blocks, Occasion::Batch(batch, roles)).await
             }
         };
         if let Err(error) = result {
@@ -135,13 +151,17 @@ impl Journal {
         }
     }
 
+    const fn spare_blocks(&self) -> usize {
+        (self.config.spare_bytes as usize).div_ceil(BLOCK_BYTES)
+    }
+
     fn is_incomplete(&self) -> bool {
         self.host.monotonic_now() < self.incomplete_until
     }
 
     /// Divides `entries` into blocks, each of which repeats `pinned_entry`.
     fn pack(&self, entries: &Records, pinned_entry: Option<&Entry>) -> Payloads {
-        let pinned = self.config.pinned;
+        let pinned = self.config.schema.pinned;
         let others = entries.iter().map(|(name, entry)| (*name, entry)).filter(|(name, _)| *name != pinned);
         Payloads::pack(pinned_entry.map(|entry| (pinned, entry)), others)
     }
@@ -151,9 +171,11 @@ impl Journal {
         let end = next_block + payloads.block_count();
         let is_incomplete = self.is_incomplete();
         let header = FrameHeader { epoch: self.epoch, blocks: next_block..end, file_blocks, is_incomplete };
-        self.host.write(file, (next_block * BLOCK_BYTES) as u64, payloads.encode(&header).into()).await?;
-        let mut flushed = self.host.flush_data(file).await;
-        if flushed.is_err() && self.config.bugs.has(Bug::JournalFlushRetried) {
+        let offset = (next_block * BLOCK_BYTES) as u64;
+        let mut flushed = self.host.write_and_flush_data(file, offset, payloads.encode(&header).into()).await;
+        if self.config.bugs.has(Bug::JournalFlushRetried)
+            && flushed.as_ref().is_err_and(|error| error.operation == "flush")
+        {
             flushed = self.host.flush_data(file).await;
         }
         flushed?;
@@ -161,18 +183,18 @@ impl Journal {
         Ok(())
     }
 
-    /// Durably replaces the file with one that holds `records`.
+    /// Durably replaces the file with one that holds `records`, and has at least `spare_blocks` of room.
     async fn compact(
         &mut self,
         records: &Records,
         is_incomplete: bool,
+        spare_blocks: usize,
         occasion: Occasion,
     ) -> Result<(), DiskError> {
         self.close_file();
         self.epoch = self.epoch.saturating_add(1);
-        let payloads = self.pack(records, records.get(&self.config.pinned));
+        let payloads = self.pack(records, records.get(&self.config.schema.pinned));
         let next_block = payloads.block_count();
-        let spare_blocks = (self.config.spare_bytes as usize).div_ceil(BLOCK_BYTES);
         let file_blocks = next_block + spare_blocks.max(next_block * SPARE_FACTOR);
         let header = FrameHeader { epoch: self.epoch, blocks: 0..next_block, file_blocks, is_incomplete };
         let mut bytes = payloads.encode(&header);
@@ -185,9 +207,10 @@ impl Journal {
         // With its blank blocks written now, an append changes neither the file's length nor its allocation.
         bytes.resize(file_blocks * BLOCK_BYTES, BLANK);
 
-        self.write_temporary(bytes.into()).await?;
+        let temporary = self.root.join(JOURNAL_TEMPORARY);
+        self.write_temporary(&temporary, bytes.into()).await?;
         self.report(occasion, Step::TemporaryFlushed, None);
-        self.host.rename(&self.root.join(JOURNAL_TEMPORARY), &path).await?;
+        self.host.rename(&temporary, &path).await?;
         self.report(occasion, Step::Renamed, Some(Step::OpenRewritten));
         let skips_flush =
             matches!(occasion, Occasion::Batch(..)) && self.config.bugs.has(Bug::JournalNoDirectoryFlush);
@@ -200,9 +223,8 @@ impl Journal {
         Ok(())
     }
 
-    async fn write_temporary(&self, bytes: Bytes) -> Result<(), DiskError> {
-        let path = self.root.join(JOURNAL_TEMPORARY);
-        let file = self.host.create(&path).await?;
+    async fn write_temporary(&self, path: &DiskPath, bytes: Bytes) -> Result<(), DiskError> {
+        let file = self.host.create(path).await?;
         let mut written = self.host.write(file, 0, bytes).await;
         if written.is_ok() {
             written = self.host.flush_data(file).await;
@@ -210,7 +232,7 @@ impl Journal {
         self.host.close(file);
         if written.is_err() {
             // This only frees the space. The next attempt overwrites a file that remains.
-            let _ = self.host.remove(&path).await;
+            let _ = self.host.remove(path).await;
         }
         written
     }

@@ -1,29 +1,21 @@
-//! Opens a journal, imports a store of files into one, and serves the operator's tools.
-//!
-//! Once the directory has a journal or its marker, the journal alone counts. An import therefore takes effect
-//! with one rename, and deletes the files of the records only after that is durable. The marker is created
-//! after the journal is durable, and reveals if the journal is lost.
+//! Opens a journal, and serves the operator's tools.
 
-use super::block::{Entry, MAX_ENTRY_BYTES};
+use super::block::Entry;
+use super::import::{FENCE_KEY, MARKER_KEY};
 use super::recovery::{Recovered, UnsupportedFormat, recover};
-use super::{Journal, JournalConfig, Occasion, Records, SPARE_BYTES};
-use crate::bugs::Bugs;
+use super::{Journal, JournalConfig, Occasion, Records, SPARE_BYTES, Schema};
+use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, FileHandle};
 use crate::host::observe::{BatchNumber, RecordName, Step};
-use crate::store::bounded::try_run_all;
 use crate::store::claim::{Listing, claim, lock_and_list};
-use crate::store::frame::{self, FrameError};
+use crate::store::frame::FrameError;
 use crate::store::inspect::StoreContents;
-use crate::store::name::{JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY, marker_path, record_path};
-use crate::store::write::ignore_not_found;
-use crate::store::{BadReason, BadRecord, FileStore, OpenError, Record, Scan, StoreConfig, StoredRecord};
+use crate::store::name::JOURNAL;
+use crate::store::{BadReason, BadRecord, OpenError, Scan, StoredRecord};
 use crate::units::MonotonicNs;
 use bytes::Bytes;
 use std::time::Duration;
-
-/// The storage key whose record name is [`JOURNAL_MARKER`].
-const MARKER_KEY: &str = "groundhog:journal";
 
 /// What an open has found.
 pub(crate) struct Restored {
@@ -78,18 +70,9 @@ impl Journal {
             self.host.remove(&path).await?;
             self.report_open_step(Step::OpenTemporaryRemoved);
         }
-        let Recovered { records, epoch, is_incomplete, .. } = if listing.is_journal() {
-            self.read(&listing).await?.0
-        } else {
-            Recovered { records: self.import(&mut listing).await?, ..Recovered::default() }
-        };
-        self.epoch = epoch;
-        self.compact(&records, is_incomplete, Occasion::Open).await?;
-        self.records = records;
-        if !listing.has_journal_marker {
-            self.create_marker().await?;
-        }
-        self.remove_imported(&listing).await?;
+        let (recovered, _) = self.read(&mut listing).await?;
+        let is_incomplete = recovered.is_incomplete;
+        self.rewrite(recovered, listing).await?;
         if is_incomplete {
             self.incomplete_until = self.host.monotonic_now().plus(self.config.quarantine);
         }
@@ -97,15 +80,27 @@ impl Journal {
         Ok(Restored { scan: to_scan(&self.records), is_incomplete })
     }
 
-    /// Reads the journal, and also returns its length. A read error is no evidence of damage, so it is
-    /// returned: the compaction that follows would make the loss permanent.
-    async fn read(&self, listing: &Listing) -> Result<(Recovered, u64), DiskError> {
-        if !listing.has_journal {
-            return Ok((Recovered::lost(self.config.pinned), 0));
+    /// Reads the records, including any that are not imported yet. Also returns the length of the journal.
+    async fn read(&self, listing: &mut Listing) -> Result<(Recovered, u64), OpenError> {
+        let (mut recovered, file_bytes) = if listing.has_journal {
+            self.read_journal().await?
+        } else if listing.has_journal_marker {
+            (Recovered::lost(self.config.schema.pinned), 0)
+        } else {
+            (Recovered::default(), 0)
+        };
+        if !listing.has_journal_marker {
+            self.import(listing, &mut recovered.records).await?;
         }
+        Ok((recovered, file_bytes))
+    }
+
+    /// A read error is no evidence of damage, so it is returned: the compaction that follows would make the
+    /// loss permanent.
+    async fn read_journal(&self) -> Result<(Recovered, u64), DiskError> {
         let path = self.root.join(JOURNAL);
         let bytes = read_file(&self.host, &path).await?;
-        match recover(&bytes, self.config.pinned, self.config.bugs) {
+        match recover(&bytes, self.config.schema.pinned, self.config.bugs) {
             Ok(recovered) => Ok((recovered, bytes.len() as u64)),
             Err(UnsupportedFormat) => {
                 let operation = "read the format in which a newer release wrote";
@@ -114,76 +109,41 @@ impl Journal {
         }
     }
 
-    /// Reads the records that are stored as files. A damaged or missing one stays damaged in the journal.
-    async fn import(&self, listing: &mut Listing) -> Result<Records, OpenError> {
-        let mut files = FileStore::new(&self.host, self.root.clone(), StoreConfig::default(), self.lock);
-        let scan = files.scan(listing).await?.scan;
-        let error =
-            |kind, operation, name| DiskError { kind, operation, path: record_path(&self.root, name) };
-        let mut records = Records::new();
-        for StoredRecord { name, record, .. } in scan.records {
-            let entry = Entry::Put(record);
-            if entry.encoded_length() > MAX_ENTRY_BYTES {
-                let operation = "import a record that is too long for a guard's journal,";
-                return Err(error(DiskErrorKind::WrongKind, operation, name).into());
-            }
-            records.insert(name, entry);
+    /// Makes a journal with the `recovered` records the directory's only store. A visible fence or marker may
+    /// not be durable, so they are written again too.
+    async fn rewrite(&mut self, recovered: Recovered, mut listing: Listing) -> Result<(), DiskError> {
+        let Recovered { records, epoch, is_incomplete, .. } = recovered;
+        let bugs = self.config.bugs;
+        if !listing.has_journal_marker && !bugs.has(Bug::JournalUnfenced) {
+            self.write_stop_record(FENCE_KEY).await?;
+            listing.has_journal_fence = true;
         }
-        for BadRecord { name, reason, storage_key } in scan.bad {
-            let entry = match reason {
-                // The next attempt may be able to read it.
-                BadReason::Unreadable(kind) => return Err(error(kind, "import", name).into()),
-                // The key in the file belongs to another record.
-                BadReason::Misfiled => Entry::Damaged(None),
-                BadReason::Undecodable(_) | BadReason::Missing => Entry::Damaged(storage_key),
-            };
-            let fits = entry.encoded_length() <= MAX_ENTRY_BYTES;
-            records.insert(name, if fits { entry } else { Entry::Damaged(None) });
+        self.epoch = epoch;
+        self.compact(&records, is_incomplete, self.spare_blocks(), Occasion::Open).await?;
+        self.records = records;
+        if !(listing.has_journal_marker && bugs.has(Bug::JournalMarkerTrusted)) {
+            self.write_stop_record(MARKER_KEY).await?;
         }
-        Ok(records)
-    }
-
-    /// Durably creates the marker. To a release that does not know journals, it is a record with the last
-    /// possible batch number, so that release refuses the directory instead of starting with an empty store.
-    async fn create_marker(&self) -> Result<(), DiskError> {
-        let record = Record { storage_key: MARKER_KEY.into(), value: Bytes::new() };
-        self.write_temporary(frame::encode(BatchNumber(u64::MAX), BatchNumber(0), &record)).await?;
-        self.host.rename(&self.root.join(JOURNAL_TEMPORARY), &self.root.join(JOURNAL_MARKER)).await?;
-        self.report_open_step(Step::OpenMarked);
-        self.host.flush_directory(&self.root).await
-    }
-
-    /// Deletes the files of imported records. They no longer count, so this needs no flush.
-    async fn remove_imported(&self, listing: &Listing) -> Result<(), DiskError> {
-        let records = listing.records.keys().map(|name| record_path(&self.root, *name));
-        let markers = listing.markers.iter().map(|name| marker_path(&self.root, *name));
-        let removals: Vec<_> =
-            records.chain(markers).map(|path| remove_if_present(&self.host, path)).collect();
-        try_run_all(&self.host, removals.into_iter()).await
+        self.remove_imported(&listing).await
     }
 
     /// Locks an existing directory for an operator's tool.
-    async fn lock(host: &Host, root: &DiskPath, pinned: RecordName) -> Result<(Self, Listing), OpenError> {
+    async fn lock(host: &Host, root: &DiskPath, schema: Schema) -> Result<(Self, Listing), OpenError> {
         let bugs = Bugs::NONE;
         let (lock, listing) = lock_and_list(host, root, bugs).await?;
-        let config = JournalConfig { pinned, spare_bytes: SPARE_BYTES, quarantine: Duration::ZERO, bugs };
+        let config = JournalConfig { schema, spare_bytes: SPARE_BYTES, quarantine: Duration::ZERO, bugs };
         Ok((Self::new(host, root.clone(), config, lock), listing))
     }
 
-    async fn rewrite_without(&mut self, listing: &Listing, name: RecordName) -> Result<(), DiskError> {
+    async fn rewrite_without(&mut self, mut listing: Listing, name: RecordName) -> Result<(), OpenError> {
         if !listing.is_journal() {
             let path = self.root.join(JOURNAL);
-            return Err(DiskError { kind: DiskErrorKind::NotFound, operation: "open", path });
+            return Err(DiskError { kind: DiskErrorKind::NotFound, operation: "open", path }.into());
         }
-        let (Recovered { mut records, epoch, is_incomplete, .. }, _) = self.read(listing).await?;
-        records.remove(&name);
-        self.epoch = epoch;
-        self.compact(&records, is_incomplete, Occasion::Open).await
+        let (mut recovered, _) = self.read(&mut listing).await?;
+        recovered.records.remove(&name);
+        Ok(self.rewrite(recovered, listing).await?)
     }
-}
-
-async fn remove_if_present(host: &Host, path: DiskPath) -> Result<(), DiskError> {
-    ignore_not_found(host.remove(&path).await)
 }
 
 pub(super) async fn read_file(host: &Host, path: &DiskPath) -> Result<Bytes, DiskError> {
@@ -225,42 +185,39 @@ pub struct JournalContents {
 }
 
 /// Inspects the journal in `root` while holding its lock, and changes nothing. Returns `None` if the
-/// directory holds no journal. `pinned` is the record that its owner repeats in every block.
+/// directory holds no journal.
 ///
 /// # Errors
 /// [`OpenError`]; `RootMissing` if the directory does not exist, `Locked` if a node has it open.
 pub async fn read_contents(
     host: &Host,
     root: &DiskPath,
-    pinned: RecordName,
+    schema: Schema,
 ) -> Result<Option<JournalContents>, OpenError> {
-    let (mut journal, listing) = Journal::lock(host, root, pinned).await?;
-    let read = if listing.is_journal() { Some(journal.read(&listing).await) } else { None };
+    let (mut journal, mut listing) = Journal::lock(host, root, schema).await?;
+    let read = if listing.is_journal() { Some(journal.read(&mut listing).await) } else { None };
     journal.close();
     let Some((recovered, file_bytes)) = read.transpose()? else { return Ok(None) };
     let Recovered { records, is_incomplete, has_torn_tail, .. } = recovered;
+    let leftovers =
+        if listing.has_journal_marker { listing.records.len() + listing.markers.len() } else { 0 };
     let contents = StoreContents {
         scan: to_scan(&records),
         file_bytes: records.iter().map(|(name, entry)| (*name, entry.encoded_length() as u64)).collect(),
-        temporaries: listing.temporaries.len() + listing.records.len() + listing.markers.len(),
+        temporaries: listing.temporaries.len() + leftovers,
         ..StoreContents::default()
     };
     Ok(Some(JournalContents { contents, file_bytes, is_incomplete, has_torn_tail }))
 }
 
 /// Durably removes one record from the journal in `root`, while holding its lock. An incomplete journal stays
-/// incomplete.
+/// incomplete, and an interrupted import is finished.
 ///
 /// # Errors
 /// [`OpenError`]. The record is then either unchanged or removed.
-pub async fn clear(
-    host: &Host,
-    root: &DiskPath,
-    pinned: RecordName,
-    name: RecordName,
-) -> Result<(), OpenError> {
-    let (mut journal, listing) = Journal::lock(host, root, pinned).await?;
-    let rewritten = journal.rewrite_without(&listing, name).await;
+pub async fn clear(host: &Host, root: &DiskPath, schema: Schema, name: RecordName) -> Result<(), OpenError> {
+    let (mut journal, listing) = Journal::lock(host, root, schema).await?;
+    let rewritten = journal.rewrite_without(listing, name).await;
     journal.close();
-    Ok(rewritten?)
+    rewritten
 }

@@ -7,7 +7,7 @@ use super::*;
 use crate::host::disk::DiskErrorKind;
 use crate::host::memory::MemoryMachine;
 use crate::host::observe::Table;
-use crate::store::name::{JOURNAL_MARKER, marker_path, record_name, record_path};
+use crate::store::name::{JOURNAL_FENCE, JOURNAL_MARKER, marker_path, record_name, record_path};
 use crate::store::{FileStore, OpenError, Record, StoreConfig, frame, inspect};
 use futures_util::FutureExt;
 use proptest::prelude::*;
@@ -45,9 +45,14 @@ fn now<T>(future: impl Future<Output = T>) -> T {
     future.now_or_never().expect("the disk answers at once")
 }
 
+/// The higher of two values wins, unless one is damaged.
+fn schema() -> Schema {
+    let merge = |[a, b]: [Option<&Record>; 2]| Some(std::cmp::max_by_key(a?, b?, |it| &it.value).clone());
+    Schema { pinned: record_name(LEASE), merge }
+}
+
 fn try_open(machine: &Arc<MemoryMachine>) -> Result<(Journal, Restored), OpenError> {
-    let pinned = record_name(LEASE);
-    let config = JournalConfig { pinned, spare_bytes: 0, quarantine: QUARANTINE, bugs: Bugs::NONE };
+    let config = JournalConfig { schema: schema(), spare_bytes: 0, quarantine: QUARANTINE, bugs: Bugs::NONE };
     now(Journal::open(&machine.host(), root(), config))
 }
 
@@ -106,6 +111,16 @@ fn store_of_files(value_of_b: &[u8]) -> Arc<MemoryMachine> {
 
 fn file_names(machine: &Arc<MemoryMachine>) -> Vec<String> {
     now(machine.host().list(&root())).unwrap().into_iter().map(|entry| entry.name).collect()
+}
+
+/// Whether the directory holds an intact record with the last batch number.
+fn refuses_earlier_releases(machine: &Arc<MemoryMachine>) -> bool {
+    file_names(machine).iter().any(|name| {
+        frame::decode(&machine.content(&root().join(name)).unwrap()).is_ok_and(|file| {
+            file.header.generation == BatchNumber(u64::MAX)
+                && record_name(&file.record.storage_key).to_string() == *name
+        })
+    })
 }
 
 #[test]
@@ -247,6 +262,19 @@ fn only_a_full_file_or_a_failure_causes_a_compaction() {
 }
 
 #[test]
+fn the_room_grows_with_the_frame_that_did_not_fit() {
+    // A block holds two of these records.
+    for (records, room_blocks) in [(6, 1_000), (12, 3_000), (80, 16_000)] {
+        let machine = MemoryMachine::new();
+        let (mut journal, _) = reboot(&machine);
+        journal.config.spare_bytes = 1_000 * BLOCK_BYTES as u32;
+        journal.close_file();
+        write(&mut journal, &Vec::from_iter((0..records).map(|key| put(&key.to_string(), &[0; 200]))));
+        assert_eq!(file(&machine).len() / BLOCK_BYTES, records / 2 + room_blocks);
+    }
+}
+
+#[test]
 fn an_import_keeps_values_and_damage_and_deletes_the_files() {
     let machine = store_of_files(&[3]);
     machine.put(&record_path(&root(), record_name("a")), None);
@@ -267,14 +295,18 @@ fn an_import_that_fails_at_any_operation_loses_nothing() {
         ("create", JOURNAL_TEMPORARY),
         ("write", JOURNAL_TEMPORARY),
         ("flush", JOURNAL_TEMPORARY),
+        ("rename", JOURNAL_FENCE),
         ("rename", JOURNAL),
         ("rename", JOURNAL_MARKER),
         ("remove", &*name),
+        ("remove", JOURNAL_FENCE),
     ];
     for (operation, path) in failures {
         let machine = store_of_files(&[3]);
         machine.fail(operation, path, DiskErrorKind::Io);
         assert!(try_open(&machine).is_err(), "{operation}");
+        let has_journal = machine.content(&root().join(JOURNAL)).is_some();
+        assert!(!has_journal || refuses_earlier_releases(&machine), "{operation} {path}");
         let (journal, _) = try_open(&machine).unwrap();
         assert_eq!(values_in(&journal.records), values([(LEASE, Some(1)), ("a", Some(2)), ("b", Some(3))]));
         assert_eq!(file_names(&machine), [JOURNAL_MARKER, JOURNAL]);
@@ -305,20 +337,30 @@ fn a_journal_does_not_open_as_files() {
 }
 
 #[test]
-fn the_marker_is_a_record_that_makes_earlier_releases_refuse_the_directory() {
+fn a_marker_whose_flush_has_failed_is_written_again() {
     let machine = two_batches();
     machine.lose_power();
-    let marker = frame::decode(&machine.content(&root().join(JOURNAL_MARKER)).unwrap()).unwrap();
-    assert_eq!(record_name(&marker.record.storage_key).to_string(), JOURNAL_MARKER);
-    assert_eq!(marker.header.generation, BatchNumber(u64::MAX));
+    assert!(refuses_earlier_releases(&machine));
+    // Only a new directory entry makes a later flush cover the name.
+    machine.fail("rename", JOURNAL_MARKER, DiskErrorKind::Io);
+    assert!(try_open(&machine).is_err());
+}
+
+#[test]
+fn the_tools_see_and_clear_files_beside_a_journal_without_a_marker() {
+    let machine = store_of_files(&[3]);
+    machine.put(&root().join(JOURNAL), Some(file(&two_batches()).into()));
+    let listed = now(read_contents(&machine.host(), &root(), schema())).unwrap().unwrap();
+    assert!(listed.contents.scan.records.iter().any(|stored| stored.record == put("b", &[3]).record));
+    now(clear(&machine.host(), &root(), schema(), record_name("a"))).unwrap();
+    assert_eq!(values_in(&reboot(&machine).0.records), values([(LEASE, Some(2)), ("b", Some(3))]));
 }
 
 #[test]
 fn clearing_a_record_keeps_the_others_and_the_quarantine() {
     let machine = two_batches();
     damage_first_batch(&machine);
-    let lease = record_name(LEASE);
-    now(clear(&machine.host(), &root(), lease, lease)).unwrap();
+    now(clear(&machine.host(), &root(), schema(), record_name(LEASE))).unwrap();
     let (journal, is_incomplete) = reboot(&machine);
     assert_eq!(values_in(&journal.records), values([("a", Some(2))]));
     assert!(is_incomplete);

@@ -2,7 +2,7 @@
 //! advice.
 
 use crate::support::Result;
-use groundhog_engine::guard::record::OWN_KEY;
+use groundhog_engine::guard::record::journal_schema;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::native::{NativeError, NativeMachine};
@@ -10,7 +10,7 @@ use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::OpenError;
 use groundhog_engine::store::inspect::{Cleared, StoreContents, clear, read_contents};
 use groundhog_engine::store::journal::{self, JournalContents};
-use groundhog_engine::store::name::{FileName, JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY, record_name};
+use groundhog_engine::store::name::{FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY};
 use groundhog_engine::streams::inspect::{Inspection, inspect};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ fn file_names(path: &Path) -> Vec<String> {
 }
 
 fn is_foreign(name: &str) -> bool {
-    ![LOCK_FILE, JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY].contains(&name)
+    ![LOCK_FILE, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY].contains(&name)
         && FileName::parse(name) == FileName::Foreign
 }
 
@@ -70,7 +70,7 @@ impl Store {
         match self {
             Self::Files(_) => clear_record(path, name).map(drop),
             Self::Journal(_) => with_host(path, NativeMachine::new, async |host| {
-                journal::clear(&host, &DiskPath::root(), record_name(OWN_KEY), name).await
+                journal::clear(&host, &DiskPath::root(), journal_schema(), name).await
             }),
         }
     }
@@ -99,7 +99,7 @@ pub fn read(path: &Path) -> Result<Store> {
     }
     with_host(path, NativeMachine::read_only, async |host| {
         let root = DiskPath::root();
-        match journal::read_contents(&host, &root, record_name(OWN_KEY)).await? {
+        match journal::read_contents(&host, &root, journal_schema()).await? {
             Some(journal) => Ok(Store::Journal(journal)),
             None => read_contents(&host, &root).await.map(Store::Files),
         }

@@ -3,24 +3,29 @@
 //! This follows `docs/reference/journal.md` and shares no logic with the engine, so that a mistake in the
 //! engine's recovery is noticed.
 
-use super::{Effect, EffectKind, FileVersion};
+use super::{Effect, EffectKind, FileVersion, crc32, guard_values};
 use crate::ledger::view::RecordImage;
 use bytes::{Buf, Bytes};
 use groundhog_engine::guard::record::OWN_KEY;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::journal::crc32;
-use groundhog_engine::store::name::{JOURNAL, JOURNAL_TEMPORARY, record_name};
+use groundhog_engine::store::name::{JOURNAL, JOURNAL_TEMPORARY};
+use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
-const BLOCK_BYTES: usize = 512;
-const BLANK_BLOCK: [u8; BLOCK_BYTES] = [0xa5; BLOCK_BYTES];
-const PUT: u8 = 1;
-const REMOVAL: u8 = 2;
+pub(crate) const BLOCK_BYTES: usize = 512;
+pub(crate) const BLANK_BLOCK: [u8; BLOCK_BYTES] = [0xa5; BLOCK_BYTES];
+pub(crate) const PUT: u8 = 1;
+pub(crate) const REMOVAL: u8 = 2;
 
-static LEASE: LazyLock<RecordName> = LazyLock::new(|| record_name(OWN_KEY));
+pub(crate) static LEASE: LazyLock<RecordName> = LazyLock::new(|| name_of(OWN_KEY.as_bytes()));
+
+/// The name of the record with this storage key.
+pub(crate) fn name_of(key: &[u8]) -> RecordName {
+    RecordName(*Sha256::digest(key).first_chunk().expect("a digest has 32 bytes"))
+}
 
 /// Whether the path is a journal, or a new one that is about to be renamed into place.
 pub(crate) fn is_journal(path: &DiskPath) -> bool {
@@ -38,20 +43,28 @@ pub struct JournalImage {
 }
 
 /// A block with a valid checksum.
-struct Block<'a> {
-    epoch: u64,
-    index: usize,
-    frame: Range<usize>,
-    file_blocks: usize,
-    is_incomplete: bool,
-    entries: &'a [u8],
+pub(crate) struct Block<'a> {
+    pub epoch: u64,
+    pub index: usize,
+    pub frame: Range<usize>,
+    pub file_blocks: usize,
+    pub is_incomplete: bool,
+    pub entries: &'a [u8],
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Entry<'a> {
+    pub kind: u8,
+    pub name: RecordName,
+    pub key: &'a [u8],
+    pub value: &'a [u8],
 }
 
 impl<'a> Block<'a> {
     fn parse(bytes: &'a [u8]) -> Option<Self> {
         let mut rest = bytes.strip_prefix(b"ghJ\x01").filter(|_| bytes.len() == BLOCK_BYTES)?;
         let checksum = rest.get_u32_le();
-        (crc32(&[&bytes[..4], rest]) == checksum).then(|| Self {
+        (crc32([&bytes[..4], rest]) == checksum).then(|| Self {
             epoch: rest.get_u64_le(),
             index: rest.get_u32_le() as usize,
             frame: rest.get_u32_le() as usize..rest.get_u32_le() as usize,
@@ -61,21 +74,20 @@ impl<'a> Block<'a> {
         })
     }
 
-    /// The name, kind and value of each entry.
-    fn entries(&self) -> impl Iterator<Item = (RecordName, u8, &'a [u8])> {
+    pub fn entries(&self) -> impl Iterator<Item = Entry<'a>> {
         let mut rest = self.entries;
         std::iter::from_fn(move || {
             let kind = rest.try_get_u8().ok().filter(|kind| *kind != 0)?;
             let name = RecordName(rest.split_off(..20)?.try_into().ok()?);
             let &[key_bytes, value_bytes] = rest.split_off(..2)? else { return None };
-            rest.split_off(..usize::from(key_bytes))?;
-            Some((name, kind, rest.split_off(..usize::from(value_bytes))?))
+            let key = rest.split_off(..usize::from(key_bytes))?;
+            Some(Entry { kind, name, key, value: rest.split_off(..usize::from(value_bytes))? })
         })
     }
 }
 
 /// The blocks that have a valid checksum and are at their own index.
-fn intact_blocks(file: &[u8]) -> Vec<Block<'_>> {
+pub(crate) fn intact_blocks(file: &[u8]) -> Vec<Block<'_>> {
     let in_place = |(index, sector)| Block::parse(sector).filter(|block| block.index == index);
     file.chunks(BLOCK_BYTES).enumerate().filter_map(in_place).collect()
 }
@@ -101,9 +113,10 @@ impl JournalImage {
         let is_tail_lost = end + 2 <= last.file_blocks && !is_blank(end) && !is_blank(end + 1);
 
         // The newest entry of each record counts. That of the lease is in the last block, even if it is torn.
-        let lease = last.entries().filter(|(name, ..)| *name == *LEASE);
+        let lease = last.entries().filter(|entry| entry.name == *LEASE);
         let mut records = BTreeMap::new();
-        for (name, kind, value) in lease.chain(acknowledged.iter().rev().flat_map(Block::entries)) {
+        for Entry { name, kind, value, .. } in lease.chain(acknowledged.iter().rev().flat_map(Block::entries))
+        {
             records.entry(name).or_insert_with(|| match kind {
                 // The value is copied, because a slice would keep the whole file in memory.
                 PUT => RecordImage::Whole { generation: 0, value: Bytes::copy_from_slice(value) },
@@ -117,6 +130,11 @@ impl JournalImage {
         }
         let is_incomplete = last.is_incomplete || is_tail_lost || acknowledged.len() < acknowledged_end;
         Self { records, is_incomplete }
+    }
+
+    /// A record after the import of its file. A missing file with a marker is `Torn`.
+    pub(crate) fn merged_entry(&self, name: RecordName, file: &RecordImage) -> RecordImage {
+        guard_values::merge(&self.entry(name), file, name == *LEASE)
     }
 
     /// The highest epoch among the intact blocks of `file`.

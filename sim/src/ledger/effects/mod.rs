@@ -5,15 +5,19 @@
 
 mod clock_span;
 mod explanation;
-mod journal;
+mod guard_values;
+pub(crate) mod journal;
 mod loaded_record;
 mod record_file;
 
 pub use clock_span::ClockSpan;
 pub use explanation::Explanation;
+#[cfg(feature = "guard")]
+pub(crate) use guard_values::decode_integers;
 pub use journal::JournalImage;
 pub(crate) use journal::is_journal;
 pub use loaded_record::LoadedRecord;
+pub(crate) use record_file::crc32;
 #[cfg(feature = "streams")]
 pub(crate) use record_file::seal_record_file;
 

@@ -4,7 +4,6 @@
 
 use crate::ledger::view::RecordImage;
 use bytes::{Buf, Bytes};
-use groundhog_engine::store::journal::crc32;
 use std::ops::Range;
 
 /// The magic number and the format version.
@@ -13,8 +12,15 @@ const PREFIX: &[u8] = b"ghR\x01\x01\x00";
 /// The last field of the header. It covers all other bytes of the file.
 const CHECKSUM: Range<usize> = 28..32;
 
+/// The CRC-32 of the concatenated parts.
+pub(crate) fn crc32(parts: [&[u8]; 2]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new();
+    parts.iter().for_each(|part| hasher.update(part));
+    hasher.finalize()
+}
+
 fn checksum(file: &[u8]) -> [u8; 4] {
-    crc32(&[&file[..CHECKSUM.start], &file[CHECKSUM.end..]]).to_le_bytes()
+    crc32([&file[..CHECKSUM.start], &file[CHECKSUM.end..]]).to_le_bytes()
 }
 
 /// Stores the checksum in a file that has a whole header.

@@ -42,13 +42,13 @@ declare! {
         probes = 0, 0..=10_000;
         /// If 1, node 1 fills a filter, a peer table and a reputation table of the default sizes after each boot.
         probe_floods = 0, 0..=1;
-        /// `files` keeps one file per peer, `journal` one for all, and `import` files in the first boot and a journal from then on.
-        store = 0, 0..=2, notation: Words(&["files", "journal", "import"]);
+        /// `files` keeps one file per peer, `journal` one for all, and `import` files in the first boot and a journal from then on. `rollback` alternates: every second boot runs a release that knows only files, and exits if that refuses the store.
+        store = 0, 0..=3, notation: Words(&["files", "journal", "import", "rollback"]);
         /// Least room for commits that a compaction of the journal leaves, in bytes.
         journal_spare_bytes = 262_144, 0..=1_048_576, needs: &[store];
         /// Times that a node retries a failed open of its store in the same process, before it exits and restarts.
         open_retries = 0, 0..=100;
-        /// If 1, the store's directory also holds a foreign file, some inherited records are damaged, and each boot closes the store and opens it again. In between, it inspects damaged copies of a journal, and tries to open it as files.
+        /// If 1, the store's directory also holds a foreign file, some inherited records are damaged or lost, and each boot closes the store and opens it again. In between, it inspects copies of a journal that are damaged or have files beside them, and tries to open it as files.
         reopens = 0, 0..=1;
     }
 }

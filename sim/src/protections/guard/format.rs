@@ -1,6 +1,8 @@
 //! The stored format of a guard's records, written independently of the engine so that a change there is
 //! noticed.
 
+pub(super) use crate::ledger::effects::decode_integers as decode;
+
 use bytes::Bytes;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::identity::Did;
@@ -44,20 +46,6 @@ pub(super) const fn regime_tag(regime: Regime) -> u64 {
         Regime::Durable => 1,
         Regime::Migrates => 2,
     }
-}
-
-/// Decodes a value, which is a series of LEB128 integers. A peer's record holds its version, its regime and
-/// the highest accepted sequence. A lease holds its version and its last sequence.
-pub(super) fn decode(value: &[u8]) -> Vec<u64> {
-    value.split_inclusive(|byte| *byte < CONTINUATION_BIT).map(decode_integer).collect()
-}
-
-fn decode_integer(bytes: &[u8]) -> u64 {
-    let mut integer = 0;
-    for byte in bytes.iter().rev() {
-        integer = (integer << VALUE_BITS) | u64::from(byte & !CONTINUATION_BIT);
-    }
-    integer
 }
 
 /// The inverse of [`decode`].

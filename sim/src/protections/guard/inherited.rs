@@ -2,7 +2,7 @@
 //!
 //! This implements the key `guard.inherited_peers`. The records include several spellings of one peer,
 //! truncated values and unknown versions, which the guard must merge, quarantine or block when it first
-//! opens. With `guard.reopens`, some files are also damaged or as long as a journal can import.
+//! opens. With `guard.reopens`, some files are also damaged, lost, misfiled or as long as a journal can import.
 
 use super::format::{LEASE_KEY, storage_keys};
 use super::{Config, probes};
@@ -12,7 +12,7 @@ use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskPath, OpenOptions};
-use groundhog_engine::host::observe::Table;
+use groundhog_engine::host::observe::{BatchNumber, Table};
 use groundhog_engine::store::name::{record_name, record_path};
 use groundhog_engine::store::{FileStore, Put, Record, StoreConfig, frame};
 
@@ -26,7 +26,7 @@ const MAX_JOURNAL_RECORD_BYTES: usize = 216;
 const DAMAGED_EVERY: usize = 4;
 
 /// Generates a record's version, regime and highest sequence, or no record.
-fn generate_value(random: u64) -> Option<Bytes> {
+pub(super) fn generate_value(random: u64) -> Option<Bytes> {
     const CHOICES: u64 = 32;
     const LEGACY: u8 = 0;
     const CURRENT: u8 = 1;
@@ -76,6 +76,15 @@ pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'
     if config.is_probed(node.id()) {
         records.extend(probes::inherited_records(node));
     }
+    write_files(node.host(), records).await?;
+    for (index, record) in to_damage.iter().enumerate() {
+        damage(node.host(), record, index).await.map_err(|_| "not-durable")?;
+    }
+    Ok(())
+}
+
+/// Writes a store of files, unless there are no records.
+pub(super) async fn write_files(host: &Host, records: Vec<Record>) -> Result<(), &'static str> {
     let to_put = |record: Record| {
         // The records for probes include the node's own lease. All others are peer records.
         let table = if *record.storage_key == *LEASE_KEY { Table::Sender } else { Table::Receiver };
@@ -85,23 +94,35 @@ pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'
     if puts.is_empty() {
         return Ok(());
     }
-    let opened = FileStore::open(node.host(), DiskPath::new(DATA_DIRECTORY), StoreConfig::default()).await;
+    let opened = FileStore::open(host, DiskPath::new(DATA_DIRECTORY), StoreConfig::default()).await;
     let (mut store, _) = opened.map_err(|error| error.id())?;
     store.write_batch(store.next_batch(), &puts, &[]).await.map_err(|_| "not-durable")?;
     // This creates the marker file beside each new record.
     store.finish_batch().await;
     store.close();
-    for record in &to_damage {
-        damage(node.host(), record).await.map_err(|_| "not-durable")?;
-    }
     Ok(())
 }
 
-/// Overwrites the last byte of a record's file, which leaves its storage key legible.
-async fn damage(host: &Host, record: &Record) -> Result<(), DiskError> {
-    let path = record_path(&DiskPath::new(DATA_DIRECTORY), record_name(&record.storage_key));
+/// Damages a record's file in the way that `index` selects.
+async fn damage(host: &Host, record: &Record, index: usize) -> Result<(), DiskError> {
+    let root = DiskPath::new(DATA_DIRECTORY);
+    let path = record_path(&root, record_name(&record.storage_key));
+    let (offset, bytes) = match index % 3 {
+        // This leaves its storage key legible.
+        0 => (frame::length(record) - 1, Bytes::from_static(&[u8::MAX])),
+        // This leaves only its marker.
+        1 => {
+            host.remove(&path).await?;
+            return host.flush_directory(&root).await;
+        }
+        // This makes it an intact record of another key.
+        _ => {
+            let storage_key = record.storage_key.to_ascii_uppercase().into();
+            (0, frame::encode(BatchNumber(1), BatchNumber(0), &Record { storage_key, ..record.clone() }))
+        }
+    };
     let file = host.open_with(&path, OpenOptions::new()).await?;
-    let mut written = host.write(file, frame::length(record) - 1, Bytes::from_static(&[u8::MAX])).await;
+    let mut written = host.write(file, offset, bytes).await;
     if written.is_ok() {
         written = host.flush(file).await;
     }

@@ -5,15 +5,16 @@
 
 use super::format::LEASE_KEY;
 use super::opening::StoreStep;
-use crate::ledger::effects::JournalImage;
+use crate::ledger::effects::{JournalImage, crc32};
 use crate::plan::Dice;
 use crate::program::Peer;
 use bytes::Bytes;
+use groundhog_engine::guard::record::journal_schema;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::OpenError;
-use groundhog_engine::store::journal::{JournalContents, clear, crc32, read_contents};
+use groundhog_engine::store::journal::{JournalContents, clear, read_contents};
 use groundhog_engine::store::name::{JOURNAL, JOURNAL_MARKER, record_name};
 
 const BLOCK_BYTES: usize = 512;
@@ -60,7 +61,7 @@ impl Damage {
             Self::NewerVersion => {
                 let block = &mut bytes[first..first + BLOCK_BYTES];
                 block[..4].copy_from_slice(b"ghJ\x02");
-                let checksum = crc32(&[&block[..4], &block[8..]]);
+                let checksum = crc32([&block[..4], &block[8..]]);
                 block[4..8].copy_from_slice(&checksum.to_le_bytes());
             }
         }
@@ -84,12 +85,12 @@ pub(super) async fn inspect(peer: &Peer, journal: &[u8], successor: &[u8], marke
         return;
     }
     let root = DiskPath::root();
-    let lease = record_name(LEASE_KEY);
+    let schema = journal_schema();
     let mut dice = Dice::new(peer.random(0), "journal copies", 0);
     let observe = |inspection| peer.observe(&StoreStep::Inspected(Box::new(inspection)));
     observe_epochs(peer, journal, successor);
     // A journal that the tool created here would hide the records of a store of files.
-    if clear(&MemoryMachine::new().host(), &root, lease, lease).await.is_ok() {
+    if clear(&MemoryMachine::new().host(), &root, schema, record_name(LEASE_KEY)).await.is_ok() {
         peer.observe(&StoreStep::ClearedWithoutJournal);
     }
     for damage in Damage::ALL {
@@ -99,13 +100,13 @@ pub(super) async fn inspect(peer: &Peer, journal: &[u8], successor: &[u8], marke
         machine.put(&root.join(JOURNAL), copy.clone());
         machine.put(&root.join(JOURNAL_MARKER), marker.clone());
         let host = machine.host();
-        let result = read_contents(&host, &root, lease).await;
+        let result = read_contents(&host, &root, schema).await;
         observe(Inspection { damage, expected: expected.clone(), cleared: None, result });
 
         let cleared = dice.pick(&Vec::from_iter(expected.names())).copied();
         let Some(name) = cleared else { continue };
-        let result = match clear(&host, &root, lease, name).await {
-            Ok(()) => read_contents(&host, &root, lease).await,
+        let result = match clear(&host, &root, schema, name).await {
+            Ok(()) => read_contents(&host, &root, schema).await,
             Err(error) => Err(error),
         };
         if result.is_ok()

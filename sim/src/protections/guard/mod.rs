@@ -17,6 +17,7 @@ mod observed;
 mod opening;
 mod probes;
 mod tampering;
+mod two_stores;
 
 pub use observed::Observed;
 
@@ -34,6 +35,11 @@ use bytes::Bytes;
 use format::{CURRENT_VERSION, LEGACY_VERSION};
 use serde::Deserialize;
 use tampering::Tampering;
+
+// Values of `guard.store`.
+const FILES: u8 = 0;
+const JOURNAL: u8 = 1;
+const ROLLBACK: u8 = 3;
 
 /// The values of the `[guard]` keys in a plan. Fields with a default belong to the optional sections.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
@@ -72,14 +78,17 @@ impl Config {
 
     /// Whether a node's store is a journal in the boot `life`. The legacy release knows only files.
     fn has_journal(&self, node: NodeId, life: Life) -> bool {
-        const FILES: u8 = 0;
-        const JOURNAL: u8 = 1;
         let is_selected = match self.store {
             FILES => false,
             JOURNAL => true,
-            _ => life > Life(0),
+            _ => life > Life(0) && !self.is_rolled_back(life),
         };
         is_selected && !self.is_legacy(node, life)
+    }
+
+    /// Whether the boot `life` runs a release that does not know journals, after one that does.
+    const fn is_rolled_back(&self, life: Life) -> bool {
+        self.store == ROLLBACK && life.0 > 0 && life.0.is_multiple_of(2)
     }
 
     fn record_version(&self, node: NodeId, life: Life) -> u32 {

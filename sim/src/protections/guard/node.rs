@@ -34,6 +34,12 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
         // the invariants tolerate the delays that they cause.
         config.bugs = config.bugs.with(Bug::OneFlushAtATime);
     }
+    if settings.is_rolled_back(peer.life()) {
+        config.bugs = config.bugs.with(Bug::JournalUnknown);
+    }
+    if !peer.has_journal_fence() {
+        config.bugs = config.bugs.with(Bug::JournalUnfenced).with(Bug::JournalMarkerTrusted);
+    }
     // Ed25519 is the engine's default. Leaving it unset tests that default too.
     if peer.crypto() != Crypto::Ed25519 {
         config.crypto = peer.crypto();
@@ -62,6 +68,9 @@ pub(super) async fn run(peer: Peer) {
         return peer.exit_and_restart(reason);
     }
     let config = guard_config(&peer, &settings);
+    if settings.is_rolled_back(peer.life()) && !opening::may_roll_back(&peer, config).await {
+        return peer.exit_and_restart("rollback-refused");
+    }
     let guard = match opening::open(&peer, &settings, config).await {
         Ok(guard) => Arc::new(ObservedGuard::start(&peer, guard)),
         Err(error) => return peer.exit_and_restart(exit_reason(&error)),

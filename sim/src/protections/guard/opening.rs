@@ -1,14 +1,15 @@
-//! Opens a node's guard. This implements the keys `guard.open_retries` and `guard.reopens`.
+//! Opens a node's guard. This implements the keys `guard.open_retries` and `guard.reopens`, and rollbacks.
 
 use super::Config;
 use super::journal_copies::{self, Inspection};
+use super::two_stores::{self, Merge};
 use crate::program::Peer;
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
 use groundhog_engine::guard::{Guard, GuardConfig, OpenError};
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
-use groundhog_engine::store::name::{JOURNAL, JOURNAL_MARKER};
+use groundhog_engine::store::name::{JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER};
 use std::time::Duration;
 
 /// The wait after a failed open, and for the task of a dropped guard to close its store.
@@ -17,13 +18,43 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// A file of another program, which the store must tolerate in its directory.
 const FOREIGN_FILE: &str = "notes.txt";
 
-/// What a node has done with its store between two opens, as the invariants observe it.
+/// What a node has done with its store between two opens, or with one on another machine, as the invariants
+/// observe it.
 pub(super) enum StoreStep {
     Closed,
+    /// The node will not use the guard that it opens next.
+    Unchecked,
     Inspected(Box<Inspection>),
-    Compacted { from_epoch: u64, to_epoch: u64 },
+    Compacted {
+        from_epoch: u64,
+        to_epoch: u64,
+    },
+    Merged(Box<Merge>),
     ClearedWithoutJournal,
     OpenedJournalAsFiles,
+    FailureChangedVerdicts,
+}
+
+/// A release that knows only files has opened a directory that holds a journal.
+pub(super) struct RolledBackBesideJournal;
+
+/// Whether a release that knows only files can run the node. If an import has begun, this starts that release
+/// only to see it refuse. After damage to the marker it cannot, and would run without its records.
+pub(super) async fn may_roll_back(peer: &Peer, config: GuardConfig) -> bool {
+    let root = DiskPath::new(DATA_DIRECTORY);
+    let entries = match peer.host().list(&root).await {
+        Ok(entries) => entries,
+        Err(error) => return error.kind == DiskErrorKind::NotFound,
+    };
+    let has = |name| entries.iter().any(|entry| entry.name == name);
+    if ![JOURNAL, JOURNAL_MARKER, JOURNAL_FENCE].into_iter().any(has) {
+        return true;
+    }
+    peer.observe(&StoreStep::Unchecked);
+    if Guard::open(peer.host(), root, config).await.is_ok() && has(JOURNAL) {
+        peer.observe(&RolledBackBesideJournal);
+    }
+    false
 }
 
 /// Puts a foreign file into the store's directory. After a disk error, the node runs without it.
@@ -48,6 +79,7 @@ pub(super) async fn open(peer: &Peer, settings: &Config, config: GuardConfig) ->
         && let Ok(marker) = read(host, JOURNAL_MARKER).await
     {
         journal_copies::inspect(peer, &earlier, &successor, marker).await;
+        two_stores::merge(peer, successor, config).await;
     }
     if has_journal && Guard::open(host, DiskPath::new(DATA_DIRECTORY), config).await.is_ok() {
         peer.observe(&StoreStep::OpenedJournalAsFiles);

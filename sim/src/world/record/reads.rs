@@ -12,7 +12,7 @@ use crate::world::disk::{Disk, Request, without_large_content};
 use crate::world::lifecycle::Status;
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{FileName, JOURNAL, JOURNAL_MARKER, with_record_path};
+use groundhog_engine::store::name::{FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, with_record_path};
 
 /// One record in the latest listing of the store.
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ struct RecordRead {
 pub(in crate::world) struct Reads {
     /// The store as the current boot found it. `None` until the boot lists it.
     store: Option<SortedMap<RecordName, ListedRecord>>,
-    /// The journal that the current boot found, if any. Files of records do not count beside it.
+    /// The journal that the current boot found, if any. Files of records do not count beside its marker.
     journal: Option<JournalImage>,
     /// The damage that reads have encountered, by effect number, with the latest boot that encountered it.
     /// Only unavoidable damage is kept, such as a flipped bit.
@@ -58,17 +58,24 @@ impl Reads {
 
     /// The records and markers that the boot has listed. `None` if it has not listed its store.
     pub fn listed_names(&self) -> Option<Vec<RecordName>> {
-        Some(match &self.journal {
-            Some(journal) => journal.names().collect(),
-            None => self.store.as_ref()?.keys().copied().collect(),
-        })
+        let mut names: Vec<RecordName> = self.store.as_ref()?.keys().copied().collect();
+        if let Some(journal) = &self.journal {
+            names.extend(journal.names());
+            names.sort_unstable();
+            names.dedup();
+        }
+        Some(names)
     }
 
     /// A record as the current boot loaded it. `None` if the boot has not listed its store.
     pub fn loaded_record(&self, name: RecordName, disk: &Disk, root: &DiskPath) -> Option<LoadedRecord> {
-        if let Some(journal) = &self.journal {
-            return Some(self.journal_record(name, journal.entry(name)));
-        }
+        let file = self.loaded_file(name, disk, root)?;
+        let Some(journal) = &self.journal else { return Some(file) };
+        let in_file = if file.is_bad() { RecordImage::Torn } else { file.image };
+        Some(self.journal_record(name, journal.merged_entry(name, &in_file)))
+    }
+
+    fn loaded_file(&self, name: RecordName, disk: &Disk, root: &DiskPath) -> Option<LoadedRecord> {
         Some(match self.store.as_ref()?.get(&name) {
             // The listing showed neither the record nor its marker.
             None => LoadedRecord::read(name, &FileVersion::Absent, false, &[]),
@@ -102,7 +109,11 @@ impl Reads {
         let has_journal = entries.iter().any(|entry| matches!(entry.name.as_str(), JOURNAL | JOURNAL_MARKER));
         self.journal = has_journal.then(JournalImage::lost);
         let store = self.store.insert(SortedMap::new());
-        for entry in entries {
+        if entries.iter().any(|entry| entry.name == JOURNAL_MARKER) {
+            return;
+        }
+        let is_of_journal = |name: &str| name.starts_with(JOURNAL_MARKER) || name.starts_with(JOURNAL_FENCE);
+        for entry in entries.iter().filter(|entry| !is_of_journal(&entry.name)) {
             match FileName::parse(&entry.name) {
                 FileName::Record(name) => _ = store.entry(name).or_default(),
                 FileName::Marker(name) => store.entry(name).or_default().is_marked = true,

@@ -1,5 +1,5 @@
-//! Lists the guard's invariants, injected bugs and tolerated deviations. Only `reference`, `standing` and
-//! `commit_cost` read the engine's reports; the other checkers read observed events and the disk.
+//! Lists the guard's invariants, injected bugs and tolerated deviations. Only `reference`, `standing`,
+//! `journal` and `commit_cost` read the engine's reports; the other checkers read observed events and the disk.
 
 mod acted_once;
 mod blames_nobody;
@@ -7,6 +7,8 @@ mod commit_cost;
 mod coverage;
 mod durable_first;
 mod history;
+mod journal;
+mod journal_layout;
 #[cfg(test)]
 mod mechanism_tests;
 mod new_numbers;
@@ -26,6 +28,7 @@ use acted_once::ActedOnce;
 use blames_nobody::BlamesNobody;
 use commit_cost::CommitCost;
 use durable_first::DurableFirst;
+use journal::Journals;
 use new_numbers::NewNumbers;
 use reference::Verdicts;
 use shared_history::SharedHistory;
@@ -73,6 +76,9 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::JournalStaleFramesAccepted, ActedOnce::ID),
     (Bug::JournalNoDirectoryFlush, DurableFirst::ID),
     (Bug::JournalFlushRetried, DurableFirst::ID),
+    (Bug::JournalUnfenced, Journals::ID),
+    (Bug::JournalMarkerTrusted, Journals::ID),
+    (Bug::JournalUnknown, Verdicts::ID),
 ];
 
 /// The guard's invariants, most severe first.
@@ -87,6 +93,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(WaitEnds::new(history)),
         judged(Explained::default()),
         judged(Verdicts::default()),
+        judged(Journals::default()),
         judged(Standings::default()),
         judged(CommitCost::default()),
     ]

@@ -56,6 +56,7 @@ const CLEANUP_INTERVAL_MS: u64 = 60_000;
 pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
     if config.probe_floods == 1 {
         flood::fill_filters(&peer, &guard).await;
+        flood::fail_rotations(&peer);
         flood::fill_peer_table(&peer, &guard).await;
         flood::fill_reputations(&peer, &guard).await;
     }

@@ -1,8 +1,9 @@
-//! Checks what the engine finds in a damaged copy of a journal against the simulator's own decoder.
+//! Checks what the engine finds in an altered copy of a journal against the simulator's own decoder.
 
 use super::Mismatch;
 use crate::invariants::RecordImage;
 use crate::protections::guard::journal_copies::{Damage, Inspection};
+use crate::protections::guard::two_stores::Merge;
 use crate::sorted::SortedMap;
 use crate::words::plain;
 
@@ -36,4 +37,18 @@ pub(super) fn check(inspection: &Inspection) -> Result<(), Mismatch> {
         Some(name) => mismatch(&format!("found the removed record {}", name.short())),
         None => Ok(()),
     }
+}
+
+pub(super) fn check_merge(Merge { journal, files, merged }: &Merge) -> Result<(), Mismatch> {
+    let Some(merged) = merged else { return Err("failed to open files beside a journal".to_owned()) };
+    if merged.is_incomplete() != journal.is_incomplete() {
+        return Err("changed the quarantine of a journal when it merged files into it".to_owned());
+    }
+    for name in journal.names().chain(merged.names()).chain(files.keys().copied()) {
+        let file = files.get(&name).unwrap_or(&RecordImage::Absent);
+        if merged.entry(name) != journal.merged_entry(name, file) {
+            return Err(format!("wrongly merged record {} of a journal with its file", name.short()));
+        }
+    }
+    Ok(())
 }

@@ -116,6 +116,11 @@ impl Phase {
                 *self = Self::Starting(Startup::default());
                 Ok(())
             }
+            StoreStep::Unchecked => {
+                *self = Self::Unknown;
+                Ok(())
+            }
+            StoreStep::Merged(merge) => inspection::check_merge(merge),
             StoreStep::Inspected(inspection) => inspection::check(inspection),
             // Only the epoch distinguishes stale blocks of the replaced file from current ones.
             StoreStep::Compacted { from_epoch, to_epoch } if to_epoch <= from_epoch => {
@@ -124,6 +129,9 @@ impl Phase {
             StoreStep::Compacted { .. } => Ok(()),
             StoreStep::ClearedWithoutJournal => {
                 Err("cleared a record of a journal that does not exist".to_owned())
+            }
+            StoreStep::FailureChangedVerdicts => {
+                Err("judged messages differently after a failed batch had rotated a filter".to_owned())
             }
             StoreStep::OpenedJournalAsFiles => Err("opened its journal as a store of files".to_owned()),
         }

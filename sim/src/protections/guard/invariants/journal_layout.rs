@@ -1,0 +1,73 @@
+//! Checks the bytes of an undamaged journal against the format in `docs/reference/journal.md`.
+//!
+//! Recovery tolerates much that a writer must never produce, and some of it matters only after damage.
+
+use crate::ledger::effects::journal::{
+    BLANK_BLOCK, BLOCK_BYTES, Block, Entry, LEASE, PUT, REMOVAL, intact_blocks, name_of,
+};
+
+const DAMAGED: u8 = 3;
+const ENTRY_HEADER_BYTES: usize = 23;
+const MAX_ENTRY_BYTES: usize = 239;
+const MIN_FRAME_BLOCKS: usize = 2;
+const ROOM_PER_FIRST_FRAME: usize = 4;
+const MAX_ROOM_GROWTH: usize = 16;
+
+/// What is wrong with a journal, as a phrase that follows "a journal".
+type Defect = &'static str;
+
+fn require(holds: bool, defect: Defect) -> Result<(), Defect> {
+    if holds { Ok(()) } else { Err(defect) }
+}
+
+/// Checks a journal to which one frame has just been written, and returns its epoch. `earlier_epoch` is the
+/// epoch before that frame.
+pub(super) fn check(file: &[u8], spare_bytes: u32, earlier_epoch: Option<u64>) -> Result<u64, Defect> {
+    let blocks = intact_blocks(file);
+    let first = blocks.first().ok_or("without an intact block")?;
+    let mut unused = file[blocks.len() * BLOCK_BYTES..].chunks(BLOCK_BYTES);
+    require(unused.all(|block| block == BLANK_BLOCK), "that is not intact blocks followed by blank ones")?;
+    let is_of_file =
+        |block: &Block<'_>| block.epoch == first.epoch && block.file_blocks * BLOCK_BYTES == file.len();
+    require(blocks.iter().all(is_of_file), "in which a block has the wrong epoch or file length")?;
+
+    let frames: Vec<&[Block<'_>]> = blocks.chunk_by(|a, b| a.frame == b.frame).collect();
+    for frame in &frames {
+        let indices = frame[0].index..frame[0].index + frame.len();
+        require(frame[0].frame == indices, "in which a frame has the wrong bounds")?;
+        require(frame.len() >= MIN_FRAME_BLOCKS, "with a frame of one block")?;
+    }
+    let is_new_file = frames.len() == 1;
+    require(!is_new_file || Some(first.epoch) > earlier_epoch, "whose compaction has not raised the epoch")?;
+
+    let room = first.file_blocks - first.frame.end;
+    let spare_blocks = (spare_bytes as usize).div_ceil(BLOCK_BYTES);
+    let [least, most] = [1, MAX_ROOM_GROWTH]
+        .map(|growth| (spare_blocks * growth).max(first.frame.end * ROOM_PER_FIRST_FRAME));
+    require((least..=most).contains(&room), "with the wrong room for commits")?;
+
+    let lease = blocks.iter().rev().flat_map(Block::entries).find(|entry| entry.name == *LEASE);
+    let last_frame = frames[frames.len() - 1];
+    for block in last_frame {
+        require(block.is_incomplete == last_frame[0].is_incomplete, "whose blocks disagree on a quarantine")?;
+        require(lease.is_none() || block.entries().next() == lease, "in which a block lacks the lease")?;
+        check_entries(block)?;
+    }
+    Ok(first.epoch)
+}
+
+fn check_entries(block: &Block<'_>) -> Result<(), Defect> {
+    let mut used_bytes = 0;
+    for Entry { kind, name, key, value } in block.entries() {
+        let is_valid = match kind {
+            PUT => name_of(key) == name,
+            REMOVAL => key.is_empty() && value.is_empty(),
+            DAMAGED => (key.is_empty() || name_of(key) == name) && value.is_empty(),
+            _ => false,
+        };
+        let length = ENTRY_HEADER_BYTES + key.len() + value.len();
+        require(is_valid && length <= MAX_ENTRY_BYTES, "with a malformed entry")?;
+        used_bytes += length;
+    }
+    require(block.entries[used_bytes..].iter().all(|byte| *byte == 0), "with bytes after a block's entries")
+}

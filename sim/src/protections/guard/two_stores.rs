@@ -1,0 +1,85 @@
+//! Opens a directory in which an earlier release has continued with files beside a journal, as an interrupted
+//! import of 0.1.4 allowed. It is on another machine, so the node's own store is unaffected.
+
+use super::format::{self, LEASE_KEY};
+use super::inherited::{generate_value, write_files};
+use super::opening::StoreStep;
+use crate::invariants::RecordImage;
+use crate::ledger::effects::JournalImage;
+use crate::ledger::effects::journal::intact_blocks;
+use crate::plan::Dice;
+use crate::program::Peer;
+use crate::sorted::SortedMap;
+use crate::world::DATA_DIRECTORY;
+use bytes::Bytes;
+use groundhog_engine::guard::{Guard, GuardConfig, JournalOptions};
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::memory::MemoryMachine;
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::store::Record;
+use groundhog_engine::store::name::{JOURNAL, record_name, record_path};
+
+/// Two stores, and the journal that an open has made of them.
+pub(super) struct Merge {
+    pub journal: JournalImage,
+    pub files: SortedMap<RecordName, RecordImage>,
+    /// `None` if the open failed.
+    pub merged: Option<JournalImage>,
+}
+
+/// Generates other versions of some of the journal's records, and a lease.
+fn generate_files(journal: &[u8], dice: &mut Dice) -> Vec<Record> {
+    let lease = [dice.below(3), dice.below(3_000)];
+    let mut records = vec![Record { storage_key: LEASE_KEY.into(), value: format::encode(&lease) }];
+    for block in intact_blocks(journal) {
+        for key in block.entries().filter_map(|entry| str::from_utf8(entry.key).ok()) {
+            if !["", LEASE_KEY].contains(&key)
+                && let Some(value) = generate_value(dice.bits())
+            {
+                records.push(Record { storage_key: key.into(), value });
+            }
+        }
+    }
+    records
+}
+
+/// Puts generated files beside `journal`, which must have one frame, and opens them as files and as a journal.
+pub(super) async fn merge(peer: &Peer, journal: Bytes, config: GuardConfig) {
+    let mut dice = Dice::new(peer.random(0), "two stores", 0);
+    let machine = MemoryMachine::new();
+    let host = machine.host();
+    let root = DiskPath::new(DATA_DIRECTORY);
+    let records = generate_files(&journal, &mut dice);
+    if write_files(&host, records.clone()).await.is_err() {
+        return;
+    }
+    let mut files = SortedMap::new();
+    for Record { storage_key, value } in records {
+        let name = record_name(&storage_key);
+        let is_lost = dice.per_mille(150);
+        if is_lost {
+            machine.put(&record_path(&root, name), None);
+        }
+        files.insert(
+            name,
+            if is_lost { RecordImage::Torn } else { RecordImage::Whole { generation: 0, value } },
+        );
+    }
+    machine.put(&root.join(JOURNAL), Some(journal.clone()));
+
+    if Guard::open(&host, root.clone(), config).await.is_ok() {
+        peer.observe(&StoreStep::OpenedJournalAsFiles);
+    }
+    let mut options = JournalOptions::default();
+    options.spare_bytes = 0;
+    let is_open = Guard::open_journal(&host, root.clone(), config, options).await.is_ok();
+    let merged = if is_open { machine.content(&root.join(JOURNAL)) } else { None };
+    // This ends the guard's task, which refers to the machine.
+    machine.settle();
+    let merged = merged.as_deref().map(JournalImage::decode);
+    peer.observe(&StoreStep::Merged(Box::new(Merge {
+        journal: JournalImage::decode(&journal),
+        files,
+        merged,
+    })));
+}
