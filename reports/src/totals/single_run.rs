@@ -5,7 +5,7 @@ use crate::format::hex;
 use groundhog_sim::figures::{Figure, Shape};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::swarm::Level;
-use groundhog_sim::plan::{Adjustment, Plan};
+use groundhog_sim::plan::{Adjustment, Plan, traffic};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key in `Outcome::losses` for losses without a known cause.
@@ -93,7 +93,10 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
         let remedy = "the others found their node down, or met no trigger or disk operation";
         let requested = plan.faults.len() as i64;
         let applied = effective_faults.len() as i64;
-        adjustments.push(Adjustment::new("faults", requested, Some(applied), remedy));
+        let mut adjustment = Adjustment::new("faults", requested, Some(applied), remedy);
+        // Faults that coincide are part of the question. Under steady traffic, a metric records what they missed.
+        adjustment.harmless = applied > 0 || traffic::receiver(plan).is_some();
+        adjustments.push(adjustment);
     }
     adjustments
 }

@@ -231,7 +231,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         monitor.run_until(deadline, campaign_stop, &on_forced_exit, run_all)
     });
 
-    let met_requirements = results.check_requirements(&arguments.require);
+    let met_requirements = results.check_requirements(&arguments.require, &campaign.targets);
     if stop_reason.is_none() && arguments.should_shrink(&campaign.targets) {
         // The shrinker handles interrupts itself.
         let budget = Budget { max_polls: arguments.polls.max_polls, ..arguments.jobs.budget() };

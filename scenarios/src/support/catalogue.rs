@@ -131,7 +131,7 @@ const QUESTIONS: &[Entry] = catalogue! { "questions" ".toml"
     "registry-entries", "registry-rate", "lane-rate", "admission-rate", "guard-peers", "guard-stores", "receipts-rate",
     "handler-time", "honest-floor", "honest-pool", "newcomer-floor", "custody-entries", "custody-loss-rate", "lease-length", "sender-quota",
     "stream-footprint", "crash-downtime", "registry-burst", "guard-skew", "receipts-partition", "disk-stall", "recovery-time",
-    "receipts-waits", "custody-backlog",
+    "receipts-waits", "custody-backlog", "mail-absence",
 };
 
 #[cfg(test)]

@@ -49,6 +49,7 @@ mod size_fault_keys;
 mod size_faults;
 mod size_questions;
 mod size_search;
+mod size_steady_state;
 mod slow_machines;
 mod store;
 mod store_inspection;

@@ -260,8 +260,19 @@ fn every_send_during_a_partition_holds_a_wait() {
 
 #[test]
 fn every_mail_that_a_stalled_application_has_not_taken_holds_an_entry() {
-    let search = &run_size("custody-backlog --vary config.custody_entries=119,120 --seeds 1")[0];
-    assert_eq!(search["last_good"], 4 * 30);
+    let search = &run_size("custody-backlog --vary config.custody_entries=63,64 --seeds 1")[0];
+    // The inbox keeps only 64 of the 4 x 30 mails.
+    assert_eq!(search["last_good"], 64);
+    assert_eq!(trial_metrics(search, "losses"), [56.0; 2]);
+}
+
+#[test]
+fn a_carrier_needs_room_for_all_mail_of_a_long_absence() {
+    let search = &run_size("mail-absence --set mail.bytes=16 --vary mail.carrier_bytes=34559,34560")[0];
+    assert_eq!(search["last_good"], 48 * (16 + 704));
+    // The longer run changes nothing about the absence.
+    assert!(search["notes"][0].as_str().is_some_and(|note| note.contains("time.chaos_ms")), "{search}");
+    assert!(!search["warnings"].to_string().contains("adjusted"), "{search}");
 }
 
 #[test]

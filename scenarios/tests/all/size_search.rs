@@ -67,6 +67,7 @@ fn a_file_answers_its_own_question_and_the_repeat_command_repeats_it() {
     );
     assert!(words.contains("Full: held-ids (29 of 29). Most refusals: full."), "{text}");
     assert!(words.contains("with 2 seeds and traffic.duration_ms=12000"), "{text}");
+    assert!(words.contains("traffic.warmup_ms=3000 to cover the expiry of ids"), "{text}");
     assert!(!text.contains("warning"), "{text}");
     assert_eq!(stdout(&run_in_shell_at(folder.path(), repeat_command(&text))), text);
 }
@@ -172,11 +173,13 @@ fn a_stopped_search_reports_its_bracket_and_does_not_call_it_safe() {
 #[test]
 fn doubtful_answers_carry_a_warning() {
     for (options, kind) in [
-        ("--set registry.valid_for_s=1800 --vary traffic.rate_per_s=1..20", "not-steady"),
         ("--require refused==0 --require held-ids>=30%", "not-monotonic"),
         ("--require losses.partition==0", "never-counted"),
         ("--set registry.tries=1 --set registry.again_ms=7", "adjusted"),
-        ("--set traffic.arrivals=poisson --seeds 1 --confirm-seeds 0", "few-samples"),
+        (
+            "--set traffic.arrivals=poisson --set registry.certificate_messages=0 --seeds 1 --confirm-seeds 0",
+            "few-samples",
+        ),
     ] {
         assert_eq!(warning_kinds(&run_search(options, exit::SUCCESS)), [kind], "{options}");
     }

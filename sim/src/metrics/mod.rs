@@ -24,7 +24,7 @@ pub use crate::ledger::totals::CRYPTOGRAPHY;
 pub use crate::ledger::totals::{BYTES, DISK_OPERATIONS};
 pub(crate) use capacity::CapacityMeter;
 #[doc(hidden)]
-pub use capacity::{BACKLOG_TROUGHS, FAULT_SIZES, FaultSize, MET_TRAFFIC, QUARTERS};
+pub use capacity::{BACKLOG_TROUGHS, FAULT_SIZES, FaultSize, MET_TRAFFIC, QUARTERS, RISING_GAUGES};
 pub use capacity::{RECOVERY, UTILISATION};
 pub use gauge::Gauge;
 pub(crate) use messages::Settled;

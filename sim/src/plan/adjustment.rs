@@ -22,12 +22,16 @@ pub struct Adjustment {
     pub times: u64,
     /// How to have the requested value applied. It names the keys to change.
     pub remedy: String,
+    /// Whether the change cannot have lightened the load or the faults. Only then does a measurement still
+    /// answer the question that was asked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub harmless: bool,
 }
 
 impl Adjustment {
-    /// One changed value.
+    /// One changed value, which may have lightened the run.
     pub fn new(key: &str, requested: i64, applied: Option<i64>, remedy: &str) -> Self {
-        Self { key: key.to_owned(), requested, applied, times: 1, remedy: remedy.to_owned() }
+        Self { key: key.to_owned(), requested, applied, times: 1, remedy: remedy.to_owned(), harmless: false }
     }
 
     /// Adds this to `adjustments`, which has one entry for each remedy and key, sorted by them. An entry
@@ -40,6 +44,7 @@ impl Adjustment {
             Ok(index) => {
                 let existing = &mut adjustments[index];
                 existing.times = existing.times.saturating_add(self.times);
+                existing.harmless &= self.harmless;
                 if self.rank() > existing.rank() {
                     existing.requested = self.requested;
                     existing.applied = self.applied;

@@ -6,6 +6,8 @@
 mod adjustment;
 pub(crate) mod check;
 pub(crate) mod crash_model;
+#[doc(hidden)]
+pub mod cycles;
 mod describe;
 mod dice;
 pub(crate) mod disk_model;

@@ -67,6 +67,7 @@ pub mod prelude {
 }
 
 use crate::metrics::Instrument;
+use crate::plan::cycles::{Cycle, Load};
 use crate::plan::scenario::Scenario;
 use bytes::Bytes;
 use prelude::*;
@@ -127,6 +128,12 @@ pub trait Program: Send + Sync + 'static {
     /// Lists the program's keys that can have no effect in this scenario, each with a remedy such as
     /// `set guard.copies`. Reports show those that the scenario sets as `unused`.
     fn unused_keys(&self, _scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
+        Vec::new()
+    }
+
+    /// The slow processes that a run must cover to measure the steady state under this load.
+    #[doc(hidden)]
+    fn cycles(&self, _load: &Load<'_>) -> Vec<Cycle> {
         Vec::new()
     }
 

@@ -19,6 +19,7 @@ use crate::invariants::InvariantSelection;
 use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
 use crate::metrics::Instrument;
+use crate::plan::cycles::{Cycle, Load};
 use crate::plan::{Draft, Entry, Fault, FaultDescription, LinkPlan, Plan, PlanError, Scenario};
 use crate::units::{NodeId, SimTime};
 use crate::world::network::{Connection, Frame, Outgoing};
@@ -107,6 +108,11 @@ pub trait Protection: Send + Sync + 'static {
     /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
     fn conflict(&self, _scenario: &Scenario) -> Option<(&'static str, String)> {
         None
+    }
+
+    /// The slow processes that a run must cover to measure the steady state under this load.
+    fn cycles(&self, _load: &Load<'_>) -> Vec<Cycle> {
+        Vec::new()
     }
 
     /// Whether the protection reads and validates this action's `options` itself. If it does not, and the

@@ -4,7 +4,7 @@ use super::confirmation::has_traffic;
 use super::experiment::{exact_time, key_of, keyword_value, max_value};
 use super::trials::Trial;
 use groundhog_sim::metrics::FaultSize;
-use groundhog_sim::plan::keys::streams::HANDLERS;
+use groundhog_sim::plan::keys::streams::{ADVERSARIES, HANDLERS};
 use groundhog_sim::plan::keys::{CLOCKS, TRAFFIC};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
@@ -15,6 +15,9 @@ const NS_PER_MS: u128 = 1_000_000;
 /// The user must know this, because it makes the answer optimistic for an application with one handler.
 const STALLED_HANDLERS: &str =
     "Each connection has its own handler, and the message that enters a stalled one counts as on time.";
+
+/// A flood cannot take the streams that are open, so it leaves a lower floor enough than later senders need.
+const OPEN_STREAMS: &str = "The senders' streams are open before the flood; for later senders, start from the question honest-floor.";
 
 /// Sentences about the scenario of a trial. `None` if it has neither traffic nor faults.
 pub fn describe(trial: &Trial) -> Option<String> {
@@ -31,6 +34,12 @@ pub fn describe(trial: &Trial) -> Option<String> {
         sentences.push(describe_series(scenario, &series, &measured_time));
         if series.key().path == HANDLERS.stalls.path {
             sentences.push(STALLED_HANDLERS.to_owned());
+        }
+        // Only a scenario that delays its traffic has a flood before it.
+        if series.key().path == ADVERSARIES.flood_waves.path
+            && !scenario.draws.contains_key(TRAFFIC.start_ms.path)
+        {
+            sentences.push(OPEN_STREAMS.to_owned());
         }
     }
     sentences.extend(describe_clock_skew(scenario));

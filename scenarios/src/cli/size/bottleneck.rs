@@ -2,39 +2,37 @@
 //!
 //! This is the `binding limit` line of `size`.
 
-use super::relief::busy_resources;
+use super::other_limit::EVICTED;
+use super::relief::{LANE_WINDOW, busy_resources};
 use super::trials::Trial;
 use crate::support::sizing::column::Unit;
 use crate::support::sizing::metrics::{Metric, Metrics};
-use crate::support::sizing::requirement::Check;
+use crate::support::sizing::requirement::{Check, can_bind};
 use groundhog_reports::count;
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::metrics::UTILISATION;
 
 /// Goodput is mentioned if it is below this share of the offered rate.
 const MIN_GOODPUT_SHARE: f64 = 0.995;
-
-/// Gauges that fill up in healthy runs and refuse nothing when they do.
-const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
-
-/// Whether a gauge is a table or quota whose exhaustion can explain a failure. One that is full by design can
-/// do so only if a requirement names it.
-pub fn can_bind(gauge: &str, checks: &[Check]) -> bool {
-    !UTILISATION.contains(&gauge)
-        && (!FULL_BY_DESIGN.contains(&gauge) || checks.iter().any(|check| check.column.name == gauge))
-}
 
 /// Describes a failed `trial`, which is one of `trials` and has the value `value`.
 pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) -> String {
     let metrics = &trial.metrics;
     let mut text = format!("At {value}, {}.", symptoms(trial, checks).join(" and "));
     let full = full_limits(trial, checks, trials);
-    if full.is_empty() {
-        text += " No table or quota is exhausted.";
-    } else {
+    let refusal = most_frequent(metrics, "refused-messages.");
+    // Some limits have no gauge, or refuse a message that does not fit before they are quite full.
+    let has_other_limit =
+        trial.waits_for_lane || refusal.is_some() || metrics.get(&format!("losses.{EVICTED}")).is_some();
+    if !full.is_empty() {
         text += &format!(" Full: {}.", full.join(", "));
+    } else if !has_other_limit {
+        text += " No table or quota is exhausted.";
     }
-    if let Some(reason) = most_frequent(metrics, "refused-messages.") {
+    if trial.waits_for_lane {
+        text +=
+            &format!(" Bottleneck: {LANE_WINDOW}. Messages wait for their lane, and a larger window helps.");
+    }
+    if let Some(reason) = refusal {
         text += &format!(" Most refusals: {reason}.");
     }
     // Refusals are already covered above.
@@ -82,6 +80,8 @@ fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> {
 fn describe_resources(trial: &Trial) -> Option<String> {
     let busy = busy_resources(trial);
     let bottleneck = match busy[..] {
+        // A lane waits for commits, so the disk is busy too.
+        _ if trial.waits_for_lane => None,
         [only] => Some(only),
         _ => busy.iter().copied().find(|(resource, _)| trial.bottleneck == Some(resource.name())),
     };

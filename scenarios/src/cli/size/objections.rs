@@ -4,8 +4,10 @@
 use super::confirmation::has_traffic;
 use super::experiment::{Experiment, max_value};
 use super::trials::{SearchTrials, Trial};
-use crate::support::quantity::Unit;
+use crate::support::sizing::metrics::Metric;
+use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{Boundary, Finding};
+use crate::support::sizing::steady_state;
 use groundhog_reports::{adjustment_lines, counted};
 use groundhog_sim::plan::Adjustment;
 use groundhog_sim::plan::series::is_fault_key;
@@ -18,7 +20,12 @@ const MAX_SHIFT_PERCENT: u128 = 5;
 const MAX_RANDOM_SHIFT_PERCENT: u128 = 25;
 
 /// The first reason to withhold an answer although some values passed, as a clause.
-pub fn find(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Finding) -> Option<String> {
+pub fn find(
+    experiment: &Experiment<'_>,
+    checks: &[Check],
+    search: &SearchTrials,
+    finding: &Finding,
+) -> Option<String> {
     let verdicts = finding.decisive();
     let answer_values = match verdicts.boundary() {
         Some(boundary) => vec![boundary.good],
@@ -33,6 +40,7 @@ pub fn find(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Findin
         .find_map(|value| unapplied_settings(experiment, search, search.passing_trial(*value)))
         .or_else(|| rare_violation(experiment, search, finding))
         .or_else(|| missed_traffic(experiment, &trials))
+        .or_else(|| answer_values.iter().find_map(|value| too_short(experiment, checks, search, *value)))
         .or_else(|| unsteady(experiment, search, finding))
 }
 
@@ -74,45 +82,19 @@ fn weakens_question(
     trial: &Trial,
     adjustment: &Adjustment,
 ) -> bool {
-    let Adjustment { key, requested, applied, .. } = adjustment;
+    let Adjustment { key, requested, applied, harmless, .. } = adjustment;
     let varied = experiment.varied.path();
-    let has_traffic = has_traffic(&trial.scenario);
     let Some(applied) = *applied else {
         // An unused key matters if it is the varied one, or describes one of the question's faults.
         let is_varied_and_nonzero = key == varied && *requested != 0;
         return is_varied_and_nonzero || is_requested_fault(experiment, search, trial, key);
     };
-    match key.as_str() {
-        // This is not a scenario key: `applied` is the number of planned faults that took effect. One is
-        // enough. Under steady traffic, `missed_traffic` checks this instead.
-        "faults" => applied == 0 && !has_traffic,
-        // The run was lengthened to fit a longer fault. Without steady traffic, the same faults are then
-        // spread over more time, which matters if their duration is the varied key.
-        "time.chaos_ms" => !has_traffic && is_fault_key(varied) && matches!(Unit::of(varied), Unit::Time(_)),
-        // The generator shortens a period when it rounds a rate of faults up. That makes the trial harder.
-        _ if key.ends_with(".period_ms") => false,
-        // With Poisson arrivals, a few senders may have no message in a run, so 99 % are enough.
-        "traffic.senders" => applied * 100 < requested * 99,
-        _ => {
-            let was_lowered = applied.unsigned_abs() < requested.unsigned_abs();
-            was_lowered && lowering_weakens_question(experiment, key, has_traffic)
-        }
-    }
-}
-
-/// Whether it matters that the plan generator lowered the value of `key`.
-fn lowering_weakens_question(experiment: &Experiment<'_>, key: &str, has_traffic: bool) -> bool {
-    if experiment.sets_key(key) {
-        return true;
-    }
-    // Only the scenario file sets this key. If the search varies the number of nodes, such keys are expected
-    // to be lowered in the trials with few nodes.
-    if experiment.varied.path() == "nodes" {
-        return false;
-    }
-    let is_lowered_to_fit_network = key.starts_with("links.") || key == "load.streams";
-    // With steady traffic, the scenario's values describe the load and faults that the question is about.
-    has_traffic && !is_lowered_to_fit_network
+    // Some values are not part of the question. A scenario that hunts for bugs asks for more than always fits, and
+    // so does any scenario in the trials with few nodes.
+    let hunts_bugs = experiment.is_from_catalogue() && !has_traffic(&trial.scenario);
+    let is_cut_to_fit = (1..requested.unsigned_abs()).contains(&applied.unsigned_abs()) && hunts_bugs;
+    let is_incidental = (is_cut_to_fit || varied == "nodes") && !experiment.sets_key(key);
+    !harmless && !is_incidental
 }
 
 /// Whether `key` describes a fault that the question expects to occur in this trial.
@@ -155,6 +137,29 @@ fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<Stri
         "{value} passes, but no {} touched the measured traffic there: {remedy}",
         kind.replace('-', " ")
     ))
+}
+
+/// Objects if a passing value was not tested in its steady state.
+fn too_short(
+    experiment: &Experiment<'_>,
+    checks: &[Check],
+    search: &SearchTrials,
+    value: i64,
+) -> Option<String> {
+    let trial = search.passing_trial(value);
+    let grown_gauge = || {
+        let key = &trial.length_settings.first()?.key;
+        let mut gauges = trial.metrics.gauges().map(|(name, _)| name);
+        gauges.find_map(|name| {
+            let peak = |metric| if let Metric::Gauge(used) = metric { Some(used.most as f64) } else { None };
+            let growth = search.describe_growth(trial, name, peak)?;
+            steady_state::may_grow_unsafely(name, &trial.scenario, checks, &trial.metrics)
+                .then(|| format!("{growth}; raise {key}"))
+        })
+    };
+    let doubt = steady_state::doubt(&trial.scenario, checks, &trial.metrics).or_else(grown_gauge)?;
+    let value = experiment.varied.readable(value);
+    Some(format!("{value} passes, but its trials are too short to reach steady state: {doubt}"))
 }
 
 /// Objects if the longer confirmation moved the answer far. It would move again in a still longer run.

@@ -4,6 +4,7 @@ use super::experiment::key_of;
 use super::trials::{SearchTrials, Trial, Verdict};
 use crate::support::sizing::metrics::Metric;
 use crate::support::sizing::requirement::Check;
+use groundhog_sim::plan::keys::streams::MAIL;
 
 /// The reasons for a refusal that a limit causes, and the keys of that limit in any protection.
 const LIMIT_KEYS: [(&str, &[&str]); 14] = [
@@ -23,13 +24,14 @@ const LIMIT_KEYS: [(&str, &[&str]); 14] = [
     ("stream-capacity-exceeded", &["config.stream_capacity", "config.slot_floor", "config.slot_pool"]),
 ];
 
-/// The metrics that count refused messages.
-const LOSS_METRICS: [&str; 5] = ["refused", "refused-messages", "undelivered", "delivered", "losses"];
+/// The cause of loss of mail that a full inbox evicts.
+pub const EVICTED: &str = "pushed-out";
 
 /// A limit that refuses messages at every value of the varied key.
 pub struct OtherLimit {
     pub reason: &'static str,
-    pub keys: Vec<&'static str>,
+    /// The keys that set it, or its description if it is fixed.
+    pub names: Vec<&'static str>,
 }
 
 /// The limit that makes both ends of the tested values fail, unless it is the `varied` key's own.
@@ -39,6 +41,13 @@ pub fn find(varied: &str, checks: &[Check], search: &SearchTrials) -> Option<Oth
     let high = search.last_trial(values().max()?)?;
     if low.verdict() != Verdict::Fail || high.verdict() != Verdict::Fail {
         return None;
+    }
+    let evicts = |trial: &Trial| refused_share(trial, &format!("losses.{EVICTED}")) > 0.0;
+    let better = if refused_share(high, "losses") <= refused_share(low, "losses") { high } else { low };
+    let sets_amount = [MAIL.mails.path, MAIL.origins.path].contains(&varied);
+    if evicts(better) && fails_by_losses(better, checks) && !sets_amount {
+        let names = vec!["the fixed limit of 64 mails in an inbox"];
+        return Some(OtherLimit { reason: EVICTED, names });
     }
     let is_limit_with_room = search.peak_use(high).is_some_and(|peak| peak < high.value);
     let is_high_better = is_limit_with_room || refused_share(high, "refused") < refused_share(low, "refused");
@@ -52,7 +61,7 @@ pub fn find(varied: &str, checks: &[Check], search: &SearchTrials) -> Option<Oth
         return None;
     }
     let keys = Vec::from_iter(keys.iter().copied().filter(|key| key_of(&better.scenario, key).is_some()));
-    (!keys.is_empty()).then_some(OtherLimit { reason, keys })
+    (!keys.is_empty()).then_some(OtherLimit { reason, names: keys })
 }
 
 /// A count as a fraction of the offered messages.
@@ -67,7 +76,7 @@ fn refused_share(trial: &Trial, metric: &str) -> f64 {
 fn fails_by_losses(trial: &Trial, checks: &[Check]) -> bool {
     checks.iter().filter(|check| !check.holds(&trial.metrics)).any(|check| {
         let is_infinitely_late = check.column.value(&trial.metrics).is_some_and(f64::is_infinite);
-        is_infinitely_late || LOSS_METRICS.contains(&check.column.name.as_str())
+        is_infinitely_late || check.limits_losses()
     })
 }
 

@@ -2,14 +2,15 @@
 //!
 //! Utilisation cannot decide this. Under group commit, a disk that is always busy can still take larger batches.
 
-use super::experiment::{Experiment, VariedKey, max_value};
+use super::experiment::{Experiment, VariedKey, key_of, max_value};
 use super::runs::Runner;
-use super::trials::{Measurements, SearchTrials, Trial};
+use super::trials::{Measurements, Trial};
+use crate::support::sizing::confidence::Assessment;
 use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::{Check, Side};
-use crate::support::sizing::search::Boundary;
+use crate::support::sizing::search::{Boundary, Finding};
 use crate::support::target::{Source, Target};
-use groundhog_sim::metrics::UTILISATION;
+use groundhog_sim::metrics::{PEAK_BACKLOG, UTILISATION};
 use groundhog_sim::plan::{Draw, Scenario};
 
 /// At this utilisation, a message waits for a resource about as long as it then uses it.
@@ -20,6 +21,12 @@ const BUSY_CORE_PERCENT: u64 = 90;
 
 /// Any relief helps a value that only just fails. So the test uses a value that is harder by this fraction.
 const HARDER_DIVISOR: i64 = 4;
+
+/// The limit of streams on the transfers in flight in one lane. It refuses nothing, so messages wait at it.
+pub const LANE_WINDOW: &str = "config.lane_window";
+
+/// A relief that multiplies the goodput by more than this has found a limit.
+const CLEAR_GAIN: f64 = 1.25;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Resource {
@@ -80,36 +87,77 @@ pub fn busy_resources(trial: &Trial) -> Vec<(Resource, u64)> {
     utilisations(&trial.metrics).filter(is_busy).collect()
 }
 
-/// Sets `Trial::bottleneck` at the failing value next to each answer, if several resources are busy there. That
-/// takes one run for each of them.
+/// Looks for the bottleneck of the failing value next to each answer, or of the lowest value if none passes. That
+/// takes one run for each candidate.
 pub fn find_bottlenecks(runner: &Runner<'_>, experiment: &Experiment<'_>, measurements: &mut Measurements) {
+    let checks = &measurements.checks;
     for search in &mut measurements.searches {
-        let Some(boundary) = search.finding.as_ref().and_then(|finding| finding.decisive().boundary()) else {
-            continue;
-        };
-        let bottleneck = most_helpful_relief(runner, experiment, &measurements.checks, search, boundary);
-        for trial in search.trials.iter_mut().filter(|trial| trial.value == boundary.bad) {
+        let Some(verdicts) = search.finding.as_ref().map(Finding::decisive) else { continue };
+        let boundary = verdicts.boundary();
+        let lowest_failure =
+            verdicts.passed_by_value.iter().find(|(_, passed)| !**passed).map(|(value, _)| *value);
+        let Some(bad) = boundary.map(|boundary| boundary.bad).or(lowest_failure) else { continue };
+        let value = boundary.map_or(bad, |boundary| harder_value(experiment.varied, boundary));
+        let failing = search.failing_trial(bad);
+        let mut settings = search.by_settings.clone();
+        settings.push(experiment.varied.setting(value));
+        settings.extend_from_slice(&failing.lengthening.settings);
+        let Ok(harder) = experiment.target(&settings) else { continue };
+        let waits_for_lane = larger_lane_helps(runner, checks, failing, harder.clone(), value == bad);
+        let mut bottleneck = None;
+        if boundary.is_some() && !waits_for_lane {
+            bottleneck = most_helpful_relief(runner, checks, failing, &harder);
+        }
+        for trial in search.trials.iter_mut().filter(|trial| trial.value == bad) {
+            trial.waits_for_lane = waits_for_lane;
             trial.bottleneck = bottleneck.map(Resource::name);
         }
     }
 }
 
+/// Whether `target` passes with twice the lane window. If it has the value of `failing`, a clearly higher goodput
+/// is enough.
+fn larger_lane_helps(
+    runner: &Runner<'_>,
+    checks: &[Check],
+    failing: &Trial,
+    mut target: Target,
+    has_same_value: bool,
+) -> bool {
+    let Source::Scenario(scenario) = &mut target.source else { return false };
+    let Some(key) = key_of(scenario, LANE_WINDOW) else { return false };
+    let window = max_value(&failing.scenario, LANE_WINDOW);
+    let is_late = |(check, verdict): (&Check, &Assessment)| !verdict.holds && !check.limits_losses();
+    let has_waits = failing.is_overloaded || checks.iter().zip(&failing.assessments).any(is_late);
+    let exceeds_window = |(name, metric): (&str, Metric)| {
+        name.starts_with(PEAK_BACKLOG) && matches!(metric, Metric::Level(peak) if peak > window as f64)
+    };
+    if window == *key.range.end() || !has_waits || !failing.metrics.iter().any(exceeds_window) {
+        return false;
+    }
+    scenario.draws.insert(key.path, Draw::Fixed((2 * window).min(*key.range.end())));
+    let totals = runner.run(vec![(target, 0)]).remove(0).totals;
+    if totals.seeds != 1 || !totals.cuts.is_empty() {
+        return false;
+    }
+    let relieved = Metrics::of(&totals);
+    let goodput =
+        |metrics: &Metrics| if let Some(Metric::Rate(rate)) = metrics.get("goodput") { rate } else { 0.0 };
+    let passes = !relieved.is_overloaded && checks.iter().all(|check| check.holds(&relieved));
+    passes || (has_same_value && goodput(&relieved) > CLEAR_GAIN * goodput(&failing.metrics))
+}
+
 /// Returns `None` if fewer than two resources are busy, or if no relief helps more than the others.
 fn most_helpful_relief(
     runner: &Runner<'_>,
-    experiment: &Experiment<'_>,
     checks: &[Check],
-    search: &SearchTrials,
-    boundary: Boundary,
+    failing: &Trial,
+    harder: &Target,
 ) -> Option<Resource> {
-    let failing = search.failing_trial(boundary.bad);
     let busy = busy_resources(failing);
     if busy.len() < 2 {
         return None;
     }
-    let mut settings = search.by_settings.clone();
-    settings.push(experiment.varied.setting(harder_value(experiment.varied, boundary)));
-    let harder = experiment.target(&settings).ok()?;
     let first_seed_with_relief = |(resource, _): &(Resource, u64)| -> (Target, u64) {
         let mut target = harder.clone();
         if let Source::Scenario(scenario) = &mut target.source {

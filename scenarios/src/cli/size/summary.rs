@@ -46,6 +46,7 @@ fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) ->
         })),
         "assumes": answer.assumptions,
         "binding_limit": answer.binding_limit,
+        "notes": answer.notes,
         "warnings": answer.warnings,
         "trials": Vec::from_iter(search.trials.iter().map(|trial| trial_json(results, trial))),
     })

@@ -2,29 +2,32 @@
 //! of the report.
 
 use super::Results;
+use crate::support::print::text;
 use crate::support::sizing::metrics::Metrics;
-use crate::support::sizing::requirement::Requirement;
+use crate::support::sizing::requirement::{Check, Requirement};
+use crate::support::sizing::steady_state;
+use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure, Part, exit};
 
 impl Results<'_> {
     /// Adds a failure for each requirement that a scenario misses, and returns a description of each one that
-    /// is met.
-    pub fn check_requirements(&self, requirements: &[Requirement]) -> Vec<String> {
+    /// is met. Warns if the runs were too short to show that it stays met.
+    pub fn check_requirements(&self, requirements: &[Requirement], targets: &[Target]) -> Vec<String> {
         if requirements.is_empty() {
             return Vec::new();
         }
         // A scenario whose runs were stopped early has its own failure, and no metrics to judge.
-        let mut measured: Vec<(String, Metrics)> = Vec::new();
-        for target_results in &self.tally().by_target {
+        let mut measured: Vec<(String, Metrics, &Target)> = Vec::new();
+        for (target_results, target) in self.tally().by_target.iter().zip(targets) {
             let totals = &target_results.totals;
             if totals.seeds > 0 && totals.cuts.is_empty() {
-                measured.push((totals.scenario.clone(), Metrics::of(totals)));
+                measured.push((totals.scenario.clone(), Metrics::of(totals), target));
             }
         }
         if measured.is_empty() {
             return Vec::new();
         }
-        let samples: Vec<&Metrics> = measured.iter().map(|(_, metrics)| metrics).collect();
+        let samples: Vec<&Metrics> = measured.iter().map(|(_, metrics, _)| metrics).collect();
         let mut met = Vec::new();
         let mut failures = Vec::new();
         for requirement in requirements {
@@ -35,7 +38,7 @@ impl Results<'_> {
                     continue;
                 }
             };
-            for (scenario, metrics) in &measured {
+            for (scenario, metrics, target) in &measured {
                 let mut observed = format!("{} in {scenario}", check.describe_observed(metrics));
                 if check.column.is_sparse(metrics) {
                     observed += " (fewer than ten samples are above it)";
@@ -44,6 +47,7 @@ impl Results<'_> {
                 }
                 if check.holds(metrics) {
                     met.push(format!("{}: {observed}", requirement.text));
+                    warn_if_unsteady(target, &check, metrics);
                 } else {
                     let failure = Failure::new(Exit::Slow, &requirement.text, observed);
                     failures.push(failure.repeat(&self.repeat_all_command));
@@ -56,5 +60,16 @@ impl Results<'_> {
             failures,
         );
         met
+    }
+}
+
+fn warn_if_unsteady(target: &Target, check: &Check, metrics: &Metrics) {
+    let Some(scenario) = target.as_scenario() else { return };
+    if let Some(doubt) = steady_state::doubt(scenario, std::slice::from_ref(check), metrics) {
+        let warning = format!(
+            "warning: {} may not hold in the steady state of {}: {doubt}",
+            check.requirement.text, scenario.name
+        );
+        text::err(text::wrapped(&warning, text::width(), 0) + "\n");
     }
 }

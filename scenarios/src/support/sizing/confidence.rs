@@ -13,7 +13,7 @@ use super::evidence::{CountNoise, Evidence, Looks, variance};
 use super::metrics::{Metric, Metrics};
 use super::requirement::{Check, Side};
 use super::search::Reading;
-use super::sequential::{MAJORITY_SEEDS, Variation};
+use super::sequential::{MAJORITY_SEEDS, Standing, Variation};
 
 /// A count that is this many times its threshold fails even in a single seed, if it has [`MANY_EVENTS`].
 const GROSS_MISS: f64 = 10.0;
@@ -266,6 +266,20 @@ impl Assessment {
             cluster,
             seeds_for_share: seeds_for_share.ceil() as u64,
             ..self
+        }
+    }
+}
+
+impl Standing {
+    /// Combines the verdicts on all requirements after this number of seeds.
+    pub fn of(assessments: &[Assessment], seeds: u64) -> Self {
+        Self {
+            seeds,
+            passes: assessments.iter().all(|assessment| assessment.holds),
+            is_settled: assessments.iter().all(|assessment| assessment.is_settled),
+            fails_clearly: assessments.iter().any(|assessment| assessment.fails_clearly),
+            may_pass: assessments.iter().all(|assessment| assessment.may_hold),
+            may_fail: assessments.iter().any(|assessment| assessment.may_fail),
         }
     }
 }

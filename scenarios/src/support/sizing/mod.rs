@@ -10,3 +10,4 @@ pub mod metrics;
 pub mod requirement;
 pub mod search;
 pub mod sequential;
+pub mod steady_state;

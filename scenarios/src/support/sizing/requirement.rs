@@ -6,6 +6,7 @@
 use super::column::{Aggregate, Column, Selector, Unit};
 use super::metrics::Metrics;
 use crate::support::quantity::{self, Number};
+use groundhog_sim::metrics::UTILISATION;
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
 /// Each operator with the orderings that satisfy it. `=` is another spelling of `==`. Longer operators come
@@ -34,6 +35,16 @@ fn threshold_unit(metric: &str, suffix: &str) -> Option<(Unit, i128)> {
         _ if let Ok(ns) = quantity::Unit::Time(1).suffix_size(suffix) => Some((Unit::Nanoseconds, ns)),
         _ => Some((Unit::Number, multiplier(suffix)?)),
     }
+}
+
+/// Gauges that fill up in healthy runs and refuse nothing when they do.
+const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
+
+/// Whether a gauge is a table or quota whose exhaustion can explain a failure. One that is full by design can
+/// do so only if a requirement names it.
+pub fn can_bind(gauge: &str, checks: &[Check]) -> bool {
+    !UTILISATION.contains(&gauge)
+        && (!FULL_BY_DESIGN.contains(&gauge) || checks.iter().any(|check| check.column.name == gauge))
 }
 
 /// The side from which a requirement bounds its metric.
@@ -141,6 +152,20 @@ impl Check {
             (_, Some(Side::Upper)) => threshold <= 0.0,
             (_, Some(Side::Lower)) => self.column.unit == Unit::Percent && threshold >= 100.0,
         }
+    }
+
+    /// Whether it limits a count of messages that did not arrive.
+    pub fn limits_losses(&self) -> bool {
+        const LOSS_METRICS: [&str; 5] = ["refused", "refused-messages", "undelivered", "delivered", "losses"];
+        LOSS_METRICS.contains(&self.column.name.split('.').next().unwrap_or_default())
+    }
+
+    /// Whether the loss of less than one message in 100 can violate it.
+    pub fn limits_rare_losses(&self) -> bool {
+        let threshold = self.requirement.threshold;
+        let allowed =
+            if self.requirement.side() == Some(Side::Lower) { 100.0 - threshold } else { threshold };
+        self.limits_losses() && (self.is_worst_case() || (self.column.unit == Unit::Percent && allowed < 1.0))
     }
 
     /// Whether a longer run would change what the requirement means. A total grows with the run, so only a

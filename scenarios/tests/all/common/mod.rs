@@ -8,7 +8,7 @@ use std::process::{Child, Command, Output};
 
 /// A quick capacity search with two keys and some infinite latencies.
 pub const SMALL_SEARCH: &str = "size steady-registry --vary traffic.rate_per_s=1..60 --require p99<100ms \
-    --by registry.max_entries=15,50 --set traffic.duration_ms=4000 --set traffic.warmup_ms=0 \
+    --by registry.max_entries=15,50 --set traffic.duration_ms=4000 --set traffic.warmup_ms=4000 \
     --set registry.valid_for_s=2 --set crypto=keyed-hash";
 
 /// Builds the command without running it.

@@ -9,12 +9,14 @@ mod exposure;
 mod fault_exposure;
 mod fault_size;
 mod restarts;
+mod rising;
 mod size_meter;
 mod troughs;
 mod utilisation;
 
 pub use fault_size::{FAULT_SIZES, FaultSize};
 
+use super::slices::Slices;
 use crate::ledger::event::Event;
 use crate::outcome::Outcome;
 use crate::plan::Plan;
@@ -47,6 +49,10 @@ pub const BACKLOG_TROUGHS: &str = "groundhog-backlog-troughs";
 #[doc(hidden)]
 pub const QUARTERS: [&str; 4] = ["first", "second", "third", "fourth"];
 
+/// For each gauge, the number of runs in which it rose throughout the measured time.
+#[doc(hidden)]
+pub const RISING_GAUGES: &str = "groundhog-rising-gauges";
+
 /// Reads the events of a run. It records none, so it does not affect the fingerprint.
 pub(crate) struct CapacityMeter {
     restarts: Restarts,
@@ -55,6 +61,7 @@ pub(crate) struct CapacityMeter {
 }
 
 struct SteadyMeters {
+    window: Range<SimTime>,
     /// Counts the faults and bursts that affected the traffic.
     exposure: Exposure,
     sizes: SizeMeter,
@@ -67,6 +74,7 @@ impl CapacityMeter {
     /// `window` is the measured time, if the plan has steady traffic.
     pub fn new(plan: &Plan, window: Option<Range<SimTime>>) -> Self {
         let steady = window.map(|window| SteadyMeters {
+            window: window.clone(),
             exposure: Exposure::new(plan, window.clone()),
             sizes: SizeMeter::new(plan, window.clone()),
             troughs: Troughs::new(window.clone()),
@@ -131,6 +139,8 @@ impl CapacityMeter {
             new_figures.push((RECOVERY, figure));
         }
         if let Some(steady) = self.steady.take() {
+            let rising = rising::figure(&outcome.figures, Slices::for_plan(plan), &steady.window);
+            new_figures.extend(rising.map(|figure| (RISING_GAUGES, figure)));
             new_figures.extend(steady.utilisation.figures(plan));
             new_figures.push((BACKLOG_TROUGHS, steady.troughs.figure()));
             new_figures.push((MET_TRAFFIC, steady.exposure.figure(idle_faults)));

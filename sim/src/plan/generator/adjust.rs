@@ -22,6 +22,22 @@ pub(crate) const DELAY_ENDS_WITH_PERIOD: &str = "a delay ends with its period; r
 /// The remedy for anything that needs more nodes than the scenario has.
 pub(crate) const MORE_NODES: &str = "raise nodes";
 
+/// What a change does to the load and the faults of a run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Effect {
+    /// It may lighten them, for example by cutting, thinning, splitting or stretching. Every method that takes
+    /// no `Effect` assumes this.
+    Lighter,
+    /// It keeps them as they are, or makes them harder.
+    Harmless,
+}
+
+impl Effect {
+    pub(crate) const fn lighter_if(may_lighten: bool) -> Self {
+        if may_lighten { Self::Lighter } else { Self::Harmless }
+    }
+}
+
 /// The value of a distribution that is furthest from zero.
 fn largest_magnitude(distribution: &Draw) -> i64 {
     let (min, max) = distribution.bounds();
@@ -47,9 +63,25 @@ impl Draft {
         applied: T,
         remedy: &str,
     ) {
+        self.report_effect(subject, requested, applied, remedy, Effect::Lighter);
+    }
+
+    /// Like [`Draft::report_change`], for a change that may be harmless.
+    pub(crate) fn report_effect<T: TryInto<i64>>(
+        &self,
+        subject: &str,
+        requested: T,
+        applied: T,
+        remedy: &str,
+        effect: Effect,
+    ) {
         let [requested, applied] = [requested, applied].map(|value| value.try_into().unwrap_or(i64::MAX));
         if requested != applied {
-            self.record(Adjustment::new(subject, requested, Some(applied), remedy));
+            let harmless = effect == Effect::Harmless;
+            self.record(Adjustment {
+                harmless,
+                ..Adjustment::new(subject, requested, Some(applied), remedy)
+            });
         }
     }
 
@@ -73,12 +105,10 @@ impl Draft {
     /// Reports if that changes the count.
     pub(crate) fn scale_to_nodes(&self, key: &Key, count: u64) -> u64 {
         let scaled = self.scenario.for_nodes(count);
-        self.report_adjustment(
-            key,
-            count,
-            scaled,
-            "counts scale with --set nodes; set nodes in the scenario file instead",
-        );
+        if self.scenario.draws.contains_key(key.path) {
+            let remedy = "counts scale with --set nodes; set nodes in the scenario file instead";
+            self.report_effect(key.path, count, scaled, remedy, Effect::lighter_if(scaled < count));
+        }
         scaled
     }
 

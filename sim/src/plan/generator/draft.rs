@@ -10,11 +10,14 @@
 //! In a scenario with steady traffic, each fault and burst is *aimed*: its time and target are chosen in
 //! advance, so that it affects the measured traffic, and are stored in its stream as `dice.aim`.
 
+use super::adjust::Effect;
 use super::work_limit::WorkLimit;
 use crate::plan::crash_model::Trigger;
 use crate::plan::keys::TIME;
+use crate::plan::series::Series;
 use crate::plan::series::Steady;
 use crate::plan::swarm::{Intensity, Levels};
+use crate::plan::traffic;
 use crate::plan::{Action, Adjustment, Dice, Entry, Fault, FaultKind, Key, LinkPlan, Scenario, When};
 use crate::units::{FaultId, NodeId};
 use std::sync::Mutex;
@@ -232,12 +235,14 @@ impl Draft {
     pub(crate) fn extend_chaos(&mut self, until_us: u64) {
         let added_us = until_us.saturating_sub(self.chaos_us);
         let remedy = "it must cover the traffic and the mail loss; shorten those";
-        self.report_adjustment(
-            &TIME.chaos_ms,
-            self.chaos_us / 1_000,
-            (self.chaos_us + added_us) / 1_000,
-            remedy,
-        );
+        if self.scenario.draws.contains_key(TIME.chaos_ms.path) {
+            // Faults that are counted per run, and not aimed at steady traffic, spread over the added time.
+            let is_aimed = |series: &Series<'_>| series.is_placed() && traffic::is_used(&self.scenario);
+            let spreads = |series: &Series<'_>| series.period_ms().is_none() && !is_aimed(series);
+            let effect = Effect::lighter_if(Series::all(&self.scenario).iter().any(spreads));
+            let applied_ms = (self.chaos_us + added_us) / 1_000;
+            self.report_effect(TIME.chaos_ms.path, self.chaos_us / 1_000, applied_ms, remedy, effect);
+        }
         self.chaos_us += added_us;
         self.end_us += added_us;
     }

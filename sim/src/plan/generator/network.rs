@@ -1,6 +1,6 @@
 //! Generates the temporary faults of links: the `[network]` section of a scenario.
 
-use super::adjust::DELAY_ENDS_WITH_PERIOD;
+use super::adjust::{DELAY_ENDS_WITH_PERIOD, Effect};
 use super::{Draft, Span};
 use crate::plan::keys::NETWORK;
 use crate::plan::series::delay;
@@ -84,7 +84,7 @@ fn sample_period(draft: &Draft, count_key: &Key, dice: &mut Dice) -> Span {
     if count_key.path == NETWORK.delays.path {
         lasts_ms += delay::added_period_ms(&draft.scenario);
         let explanation = "periods of delay were lengthened, so that frames get the whole delay";
-        draft.report_change(NETWORK.lasts_ms.path, requested_ms, lasts_ms, explanation);
+        draft.report_effect(NETWORK.lasts_ms.path, requested_ms, lasts_ms, explanation, Effect::Harmless);
     }
     draft.report_if_shortened(&NETWORK.lasts_ms, lasts_ms, draft.span(dice, lasts_ms))
 }

@@ -4,7 +4,9 @@
 
 use super::Series;
 use super::fit::MAX_FITTED_US;
+use crate::plan::generator::adjust::Effect;
 use crate::plan::keys::properties::DurationPart;
+use crate::plan::keys::streams::MAIL;
 use crate::plan::keys::{CRASHES, NETWORK, TIME};
 use crate::plan::{Draft, Draw, Scenario, traffic};
 
@@ -16,6 +18,19 @@ impl Series<'_> {
             DurationPart::Messages(..) => None,
         })
     }
+
+    fn is_absence(&self) -> bool {
+        self.count_key.path == MAIL.absences.path
+    }
+
+    /// The fault period that its absences need. They divide it into equal parts, with one to spare, and each
+    /// starts in the first eighth of its part.
+    fn absences_us(&self) -> u64 {
+        /// The passes that the hub may need to fetch its mail, if faults disturb that.
+        const DRAIN_PASSES: u64 = 8;
+        let absence_ms = self.max_value(&MAIL.away_ms) + DRAIN_PASSES * self.max_value(&MAIL.drain_every_ms);
+        (absence_ms * 1_000 * 8 / 7).saturating_mul(self.max_count() + 1)
+    }
 }
 
 /// Makes `time.fit_faults` default to 1 if the user has given the duration of a fault, but not the length of
@@ -23,7 +38,9 @@ impl Series<'_> {
 /// key.
 pub fn fit_given_durations(scenario: &mut Scenario, is_given: impl Fn(&str) -> bool) {
     let has_duration = Series::all(scenario).iter().any(|series| {
-        series.duration_keys().any(&is_given) || (series.is_delay() && is_given(NETWORK.delay_us.path))
+        series.duration_keys().any(&is_given)
+            || (series.is_delay() && is_given(NETWORK.delay_us.path))
+            || (series.is_absence() && is_given(MAIL.away_ms.path))
     });
     let supports_fitting = super::find_key(scenario, TIME.fit_faults.path).is_some();
     if has_duration && supports_fitting && !is_given(TIME.chaos_ms.path) && !traffic::is_used(scenario) {
@@ -58,9 +75,13 @@ impl Draft {
         if !is_enabled {
             return;
         }
+        let has_absences = !traffic::is_used(&self.scenario) && self.fit_absences();
         let mut faults = Series::all(&self.scenario);
         faults.retain(|series| series.duration_keys().next().is_some());
         let longest_us = faults.iter().map(Series::length_us).max().unwrap_or(0);
+        if longest_us == 0 && has_absences {
+            return;
+        }
         if longest_us == 0 || traffic::is_used(&self.scenario) {
             self.report_unused(
                 &[TIME.fit_faults.path],
@@ -84,10 +105,27 @@ impl Draft {
         self.restart_margin_us = Some(downtime.longest_us);
     }
 
+    /// Lengthens the fault period for the absences of `[mail]`. Returns whether there are any.
+    fn fit_absences(&mut self) -> bool {
+        let absences = Series::all(&self.scenario).into_iter().find(Series::is_absence);
+        let Some(needed_us) = absences.map(|absences| absences.absences_us()) else { return false };
+        self.lengthen_fault_period(needed_us.min(MAX_FITTED_US).saturating_sub(self.chaos_us));
+        true
+    }
+
     fn lengthen_fault_period(&mut self, added_us: u64) {
         let lengthened_us = self.chaos_us + added_us;
         let explanation = "the run was lengthened to fit its faults";
-        self.report_change(TIME.chaos_ms.path, self.chaos_us / 1_000, lengthened_us / 1_000, explanation);
+        // The same number of faults and bursts is spread over more time, unless there is only one.
+        let occurrences: u64 = Series::all(&self.scenario).iter().map(Series::max_count).sum();
+        let effect = Effect::lighter_if(occurrences > 1);
+        self.report_effect(
+            TIME.chaos_ms.path,
+            self.chaos_us / 1_000,
+            lengthened_us / 1_000,
+            explanation,
+            effect,
+        );
         self.chaos_us = lengthened_us;
         self.end_us += added_us;
     }

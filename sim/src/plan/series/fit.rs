@@ -77,6 +77,16 @@ pub fn fitted_duration_us(scenario: &Scenario, duration_us: u64) -> u64 {
     needed_duration_us(scenario, duration_us).min(MAX_FITTED_US)
 }
 
+/// Whether a measured time that was lengthened for one series puts the occurrences of another further apart.
+pub(crate) fn fitting_spreads_counts(scenario: &Scenario) -> bool {
+    let min_senders = scenario.distribution(&TRAFFIC.senders).bounds().0.unsigned_abs();
+    let needed_us = |series: Series<'_>| series.needed_us(min_senders).max(series.interval_us().unwrap_or(0));
+    let longest_us = placed_series(scenario).map(needed_us).max().unwrap_or(0);
+    placed_series(scenario).any(|series| {
+        series.period_ms().is_none() && series.max_count() > 1 && needed_us(series) < longest_us
+    })
+}
+
 /// The longest that one fault or burst lasts.
 pub(crate) fn longest_us(scenario: &Scenario) -> u64 {
     placed_series(scenario).map(|series| series.length_us()).max().unwrap_or(0).min(MAX_FITTED_US)

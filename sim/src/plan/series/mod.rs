@@ -20,7 +20,7 @@ mod unused_keys;
 pub(crate) use aim::{Aim, Steady};
 pub use fault_period::fit_given_durations;
 pub use fit::fitted_duration_us;
-pub(crate) use fit::longest_us;
+pub(crate) use fit::{fitting_spreads_counts, longest_us};
 pub(crate) use limits::conflict;
 
 use super::keys::properties::{DurationPart, Subject};

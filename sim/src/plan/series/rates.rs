@@ -4,6 +4,7 @@
 
 use super::Series;
 use super::keys::SeriesKeys;
+use crate::plan::generator::adjust::Effect;
 use crate::plan::{Draft, Key};
 use std::ops::Range;
 
@@ -41,13 +42,8 @@ impl Draft {
         let is_noticeably_shorter = applied_period_ms * 100 < requested_period_ms * 99;
         if is_noticeably_shorter {
             let remedy = "the rate was rounded up; raise traffic.duration_ms";
-            // Warn that the plan uses another value than the scenario requested.
-            self.report_adjustment(
-                series.section_keys.period_ms,
-                requested_period_ms,
-                applied_period_ms,
-                remedy,
-            );
+            let key = series.section_keys.period_ms.path;
+            self.report_effect(key, requested_period_ms, applied_period_ms, remedy, Effect::Harmless);
         }
         total
     }

@@ -5,6 +5,7 @@
 
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, TRAFFIC};
+use crate::plan::generator::adjust::Effect;
 use crate::plan::series::{self, Steady};
 use crate::plan::{Draft, Entry, Key, Notation, Scenario};
 use crate::sorted::SortedMap;
@@ -81,7 +82,8 @@ impl Traffic {
         let requested_ms = sample_key(&TRAFFIC.duration_ms);
         let duration_us = series::fitted_duration_us(&draft.scenario, requested_ms * 1_000);
         let explanation = "the measured time was lengthened to fit its faults and bursts";
-        draft.report_change(TRAFFIC.duration_ms.path, requested_ms, duration_us / 1_000, explanation);
+        let effect = Effect::lighter_if(series::fitting_spreads_counts(&draft.scenario));
+        draft.report_effect(TRAFFIC.duration_ms.path, requested_ms, duration_us / 1_000, explanation, effect);
         let schedule = Schedule {
             arrivals,
             interval_ns: sender_interval_ns(senders, total_rate),
@@ -90,6 +92,7 @@ impl Traffic {
             warmup_us: sample_key(&TRAFFIC.warmup_ms) * 1_000,
             duration_us,
             salt: 0,
+            lease_position: None,
         };
         let start_us = sample_key(&TRAFFIC.start_ms) * 1_000;
         // Extend the fault period, so that the longest fault or burst can start at the very end of the
@@ -103,13 +106,24 @@ impl Traffic {
         let receiver = draft.hubs.first().map_or(NodeId(0), |hub| hub.node);
         let mut dice = draft.dice(TRAFFIC.bytes.path, 0);
         let mut senders = Vec::new();
+        let mut measured_messages = 0;
         for index in 0..self.senders {
-            let schedule = self.sender_schedule(index);
-            let count = if schedule.arrivals == Arrivals::ClosedLoop {
-                self.sender_in_flight(index)
+            let mut schedule = self.sender_schedule(index);
+            let (count, lease_position) = if schedule.arrivals == Arrivals::ClosedLoop {
+                (self.sender_in_flight(index), draft.dice("lease position", index).bits() as i32)
             } else {
-                count_messages(schedule, draft.seed)
+                // Lay the measured messages of all senders end to end, starting with a renewal. Exactly one in
+                // each lease length then renews a lease, as in a long run, but rounded up.
+                let warmup_count = count_messages(schedule, draft.seed, schedule.warmup_us);
+                let count = count_messages(schedule, draft.seed, schedule.length_us());
+                let position = measured_messages - warmup_count.cast_signed();
+                measured_messages += (count - warmup_count).cast_signed();
+                (count, position)
             };
+            // Without a warm-up, every sender's first lease is measured, which also rounds their number up.
+            if schedule.warmup_us > 0 {
+                schedule.lease_position = Some(lease_position);
+            }
             if count == 0 {
                 continue;
             }
@@ -130,8 +144,12 @@ impl Traffic {
         } else {
             "raise the rate or traffic.duration_ms"
         };
-        // Report it if some senders were left out.
-        draft.report_adjustment(&TRAFFIC.senders, self.senders, senders.len() as u64, remedy);
+        // With Poisson arrivals, a few senders may have no message in a run, so 99 % are enough.
+        let active_senders = senders.len() as u64;
+        let effect = Effect::lighter_if(active_senders * 100 < self.senders * 99);
+        if draft.scenario.draws.contains_key(TRAFFIC.senders.path) {
+            draft.report_effect(TRAFFIC.senders.path, self.senders, active_senders, remedy, effect);
+        }
         if !senders.is_empty() {
             draft.steady = Some(self.steady(receiver, &senders));
         }
@@ -184,10 +202,10 @@ fn sender_interval_ns(senders: u64, total_rate: u64) -> u64 {
     u64::try_from(interval_ns).unwrap_or(u64::MAX)
 }
 
-/// The number of messages that a constant or Poisson schedule sends before it ends.
-fn count_messages(schedule: Schedule, seed: u64) -> u32 {
+/// The number of messages that a constant or Poisson schedule sends before `until_us`.
+fn count_messages(schedule: Schedule, seed: u64, until_us: u64) -> u32 {
     let times_ns = schedule.send_times(seed).take(u32::MAX as usize);
-    times_ns.take_while(|time_ns| time_ns / 1_000 < schedule.length_us()).count() as u32
+    times_ns.take_while(|time_ns| time_ns / 1_000 < until_us).count() as u32
 }
 
 /// Whether a scenario specifies an amount of steady traffic.

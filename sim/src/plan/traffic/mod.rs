@@ -31,6 +31,21 @@ pub const AMOUNT_KEYS: [&str; 3] =
 /// The maximum number of messages that a rate may produce in one run. Invariants keep state for each of them.
 const MAX_MESSAGES: u64 = 10_000_000;
 
+/// The receiver of `node`'s steady traffic, and how many sequences of a lease the node has used before that
+/// traffic starts. `None` if it has used none.
+#[cfg(any(feature = "streams", feature = "guard"))]
+pub(crate) fn used_lease(
+    plan: &Plan,
+    node: NodeId,
+    lease_length: std::num::NonZeroU64,
+) -> Option<(NodeId, std::num::NonZeroU64)> {
+    let mut own_actions = plan.actions.iter().filter(|action| action.node == node);
+    let (send, position) =
+        own_actions.find_map(|action| Some((action, schedule_of(action)?.lease_position?)))?;
+    let used = i128::from(position).rem_euclid(lease_length.get().into()) as u64;
+    Some((NodeId(send.act.number("to") as u16), used.try_into().ok()?))
+}
+
 /// The node that receives a plan's steady traffic, if there is any and its send actions have the field `to`.
 #[doc(hidden)]
 pub fn receiver(plan: &Plan) -> Option<NodeId> {

@@ -35,6 +35,10 @@ pub(crate) struct Schedule {
     /// Gives each sender its own random numbers. Unlike node and action ids, it is not renumbered by the
     /// shrinker.
     pub salt: u64,
+    /// The position of the first message in the cycle of the sender's lease, modulo the lease's length.
+    /// Position 0 renews the lease. `None` starts the sender without a lease.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lease_position: Option<i32>,
 }
 
 impl Schedule {

@@ -23,6 +23,7 @@ use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::{Readers, mask::EventMask};
 use crate::metrics::Instrument;
 use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
+use crate::plan::cycles::{Cycle, Load};
 use crate::plan::fault::check_fault_kind;
 use crate::plan::keys::program::MAX_DRILL_MS;
 use crate::plan::scenario::{Scenario, merge_sections};
@@ -227,6 +228,10 @@ impl<P: Program> Protection for ProgramProtection<P> {
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         self.program.conflict(scenario)
+    }
+
+    fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {
+        self.program.cycles(load)
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

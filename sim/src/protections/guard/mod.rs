@@ -6,6 +6,7 @@
 //! protection.
 
 mod calls;
+mod cycles;
 mod format;
 mod inherited;
 mod invariants;
@@ -26,6 +27,7 @@ pub use crate::compat::keys::guard::*;
 
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
+use crate::plan::cycles::{Cycle, Load};
 use crate::plan::keys::guard as keys;
 use crate::program::has_replays;
 use crate::program::prelude::*;
@@ -180,6 +182,10 @@ impl Program for Guard {
             unused.push((keys::GUARD.tampered_every.path, "set load.replays"));
         }
         unused
+    }
+
+    fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {
+        cycles::all(load)
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

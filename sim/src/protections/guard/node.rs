@@ -7,6 +7,7 @@ use super::format::LEGACY_VERSION;
 use super::tampering::Tampering;
 use super::{Config, Observed, inherited, opening, probes};
 use crate::ledger::alias::AliasKind;
+use crate::plan::traffic;
 use crate::program::{Message, Packet, Peer, Work};
 use crate::units::Life;
 use bytes::Bytes;
@@ -79,12 +80,24 @@ pub(super) async fn run(peer: Peer) {
         peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
     }
     let legacy_counter = settings.is_legacy(peer.id(), peer.life()).then(AtomicU64::default);
+    if is_first_boot && legacy_counter.is_none() {
+        use_part_of_lease(&peer, &settings, &guard).await;
+    }
     let node = Arc::new(Node { settings, keys: peer.key_pair(), guard, legacy_counter, peer });
     loop {
         match node.peer.next().await {
             Work::Send(message) => node.peer.start("sender", Arc::clone(&node).send(message)),
             Work::Packet(packet) => node.peer.start("receiver", Arc::clone(&node).receive(packet)),
         }
+    }
+}
+
+/// Puts a sender of steady traffic at its planned position in a lease.
+async fn use_part_of_lease(peer: &Peer, settings: &Config, guard: &ObservedGuard) {
+    let plan = peer.node.shared().with(|world| Arc::clone(&world.plan));
+    if let Some((_, used)) = traffic::used_lease(&plan, peer.id(), settings.limits.lease_length) {
+        // If a fault prevents this, the first message takes a new lease.
+        _ = guard.issue(used).await;
     }
 }
 

@@ -6,6 +6,7 @@
 //! with edge cases.
 
 mod calls;
+mod cycles;
 mod faults;
 mod invariants;
 pub(crate) mod keys;
@@ -19,6 +20,7 @@ mod wire;
 pub use crate::compat::keys::receipts::*;
 
 use crate::metrics::Instrument;
+use crate::plan::cycles::{Cycle, Load};
 use crate::plan::{Key, Scenario};
 use crate::program::WITHHELD;
 use crate::program::prelude::*;
@@ -139,6 +141,10 @@ impl Program for Receipts {
             return Vec::new();
         }
         vec![(keys::RECEIPTS.hanging_per_mille.path, "set receipts.handlers to 0")]
+    }
+
+    fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {
+        cycles::all(load)
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

@@ -6,6 +6,7 @@
 //! protection.
 
 mod calls;
+mod cycles;
 mod invariants;
 pub(crate) mod keys;
 mod metrics;
@@ -19,6 +20,7 @@ pub use crate::compat::keys::registry::*;
 
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
+use crate::plan::cycles::{Cycle, Load};
 use crate::program::prelude::*;
 use crate::protections::probes::PROBER;
 use calls::ProbedRegistry;
@@ -134,6 +136,10 @@ impl Program for Registry {
             unused.push((keys::REGISTRY.panics_per_mille.path, "set registry.rejected_per_mille"));
         }
         unused
+    }
+
+    fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {
+        cycles::all(load)
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

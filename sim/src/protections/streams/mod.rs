@@ -9,6 +9,7 @@ pub mod checkers;
 mod config;
 mod conformance;
 pub mod coverage;
+mod cycles;
 pub mod event;
 pub mod invariants;
 pub mod metrics;

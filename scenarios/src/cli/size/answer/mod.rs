@@ -75,6 +75,8 @@ pub struct Answer {
     pub binding_limit: Option<String>,
     /// How the answer was confirmed.
     confirmation: Option<String>,
+    /// Changes to the trials that cast no doubt on the answer.
+    pub notes: Vec<String>,
     pub warnings: Vec<Warning>,
 }
 
@@ -92,7 +94,8 @@ impl Answer {
         let safe_so_far = so_far.and_then(SoFar::safe_boundary);
         let assumptions = analysis.assumptions(boundary.or(safe_so_far));
         if matches!(status, Status::Bracketed | Status::AllPass)
-            && let Some(objection) = finding.and_then(|finding| objections::find(experiment, search, finding))
+            && let Some(objection) =
+                finding.and_then(|finding| objections::find(experiment, checks, search, finding))
         {
             status = Status::Inconclusive;
             boundary = None;
@@ -117,11 +120,13 @@ impl Answer {
             assumptions,
             binding_limit: analysis.binding_limit(status, boundary),
             confirmation: None,
+            notes: Vec::new(),
             warnings: Vec::new(),
         };
         if let Some((boundary, partial)) = safe_so_far.zip(search.partial_finding.as_ref()) {
             answer.interval = Some(analysis.partial_interval(boundary, partial));
             answer.confirmation = analysis.confirmation(Some(boundary));
+            answer.notes = analysis.notes(partial);
             answer.warnings = analysis.warnings(partial);
         }
         // An answer that is withheld has nothing to confirm or to warn about.
@@ -129,6 +134,7 @@ impl Answer {
             && status != Status::Inconclusive
         {
             answer.confirmation = analysis.confirmation(boundary);
+            answer.notes = analysis.notes(finding);
             answer.warnings = analysis.warnings(finding);
         }
         answer
@@ -143,7 +149,11 @@ impl Answer {
             ("confirmed", &self.confirmation),
         ];
         let texts = texts.into_iter().filter_map(|(label, text)| Some((label, text.as_deref()?)));
-        texts.chain(self.warnings.iter().map(|warning| ("warning", warning.message.as_str()))).collect()
+        let notes = self.notes.iter().map(|note| ("note", note.as_str()));
+        texts
+            .chain(notes)
+            .chain(self.warnings.iter().map(|warning| ("warning", warning.message.as_str())))
+            .collect()
     }
 }
 
@@ -201,7 +211,7 @@ impl Analysis<'_> {
         if let Some(limit) = other_limit::find(self.experiment.varied.path(), self.checks, self.search) {
             return format!(
                 "meets {required}: another limit binds, {} ({})",
-                limit.keys.join(" or "),
+                limit.names.join(" or "),
                 limit.reason
             );
         }

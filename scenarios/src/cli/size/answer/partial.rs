@@ -25,7 +25,7 @@ impl Analysis<'_> {
     pub(super) fn so_far(&self) -> Option<SoFar> {
         let finding = self.search.partial_finding.as_ref()?;
         if let Some(bracket) = finding.confirmed.boundary() {
-            let is_sound = objections::find(self.experiment, self.search, finding).is_none();
+            let is_sound = objections::find(self.experiment, self.checks, self.search, finding).is_none();
             return Some(SoFar { safe: is_sound.then_some(bracket.good), bracket });
         }
         // A confirmation that has failed replaces the pass of the search.
@@ -49,7 +49,9 @@ impl Analysis<'_> {
         }
         let confirmed =
             self.search.partial_finding.as_ref().filter(|finding| finding.confirmed.boundary().is_some());
-        match confirmed.and_then(|finding| objections::find(self.experiment, self.search, finding)) {
+        match confirmed
+            .and_then(|finding| objections::find(self.experiment, self.checks, self.search, finding))
+        {
             Some(objection) => format!("the search was stopped early, and there is no answer: {objection}."),
             None => format!(
                 "the search was stopped before it had a safe answer. For {key}, {good} met {required} but is not \

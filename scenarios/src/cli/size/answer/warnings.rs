@@ -1,21 +1,19 @@
 //! Finds the reasons to distrust an answer of `size` that are not serious enough to withhold it.
 
 use super::{Analysis, Warning};
-use crate::cli::size::bottleneck;
+use crate::cli::size::experiment::assignments;
 use crate::cli::size::trials::Trial;
-use crate::support::sizing::column::Unit;
 use crate::support::sizing::metrics::Metric;
 use crate::support::sizing::search::{Boundary, Finding, Phase};
+use crate::support::sizing::steady_state::Lengthening;
 use groundhog_reports::adjustment_lines;
-
-/// A peak that grows by less than this amount, in its own unit, in a longer run is noise.
-const MIN_GROWTH: f64 = 10.0;
+use groundhog_sim::plan::Adjustment;
 
 impl Analysis<'_> {
     /// Every warning that applies to the search.
     pub(super) fn warnings(&self, finding: &Finding) -> Vec<Warning> {
         let warnings = [
-            ("adjusted", self.adjustment_warning(finding)),
+            ("adjusted", self.describe_adjustments(finding, /* harmless */ false)),
             ("missed-traffic", self.missed_traffic_warning()),
             ("not-monotonic", self.monotonicity_warning(finding)),
             ("not-steady", self.growth_warning()),
@@ -25,17 +23,38 @@ impl Analysis<'_> {
         warnings.into_iter().filter_map(|(kind, message)| Some(Warning { kind, message: message? })).collect()
     }
 
-    /// Warns of settings that the plan generator adjusted without invalidating the answer, for example by
-    /// lengthening the run. Uses the trial at the answer or, if there is no answer, the last adjusted trial.
-    fn adjustment_warning(&self, finding: &Finding) -> Option<String> {
-        let trial = match finding.decisive().boundary() {
-            Some(boundary) => self.trials.iter().find(|trial| trial.value == boundary.good)?,
-            None => self.trials.iter().rfind(|trial| !trial.adjustments.is_empty())?,
-        };
-        let lines = adjustment_lines(&trial.adjustments);
+    /// What was changed for the trials without casting doubt on the answer.
+    pub(super) fn notes(&self, finding: &Finding) -> Vec<String> {
+        let mut notes = Vec::from_iter(self.describe_adjustments(finding, /* harmless */ true));
+        if let Some(trial) = self.representative(finding, |trial| !trial.lengthening.cycles.is_empty()) {
+            let Lengthening { settings, cycles } = &trial.lengthening;
+            let value = self.readable(trial.value);
+            notes.push(format!(
+                "At {value}, the search used {} to cover {}.",
+                assignments(settings),
+                cycles.join(" and ")
+            ));
+        }
+        notes
+    }
+
+    /// The last trial with a property, at the answer if there is one.
+    fn representative(&self, finding: &Finding, has_property: impl Fn(&Trial) -> bool) -> Option<&Trial> {
+        let boundary = finding.decisive().boundary();
+        let is_at_answer = |trial: &Trial| boundary.is_none_or(|boundary| trial.value == boundary.good);
+        self.trials.iter().rfind(|trial| is_at_answer(trial) && has_property(trial))
+    }
+
+    /// Describes either the harmless adjustments, or the others that did not invalidate the answer.
+    fn describe_adjustments(&self, finding: &Finding, harmless: bool) -> Option<String> {
+        let is_selected = |adjustment: &Adjustment| adjustment.harmless == harmless;
+        let trial = self.representative(finding, |trial| trial.adjustments.iter().any(is_selected))?;
+        let mut adjustments = trial.adjustments.clone();
+        adjustments.retain(is_selected);
         let value = self.readable(trial.value);
-        (!lines.is_empty())
-            .then(|| format!("At {value}, settings were not applied as requested: {}.", lines.join("; ")))
+        let change =
+            if harmless { "adjusted without lightening the load" } else { "not applied as requested" };
+        Some(format!("At {value}, settings were {change}: {}.", adjustment_lines(&adjustments).join("; ")))
     }
 
     /// Warns of a kind of fault that never affected the measured traffic. This applies only without
@@ -59,8 +78,16 @@ impl Analysis<'_> {
         let fixed_seeds = self.experiment.sampling.fixed_seeds(self.experiment.decisive_phase());
         let rests_on_one_seed = !self.checks.is_empty() && fixed_seeds == Some(1) && self.search.is_random();
         rests_on_one_seed.then(|| {
-            "The trials are random, and one seed does not show their spread. Leave out --seeds.".to_owned()
+            format!(
+                "The trials are random, and one seed does not show their spread. Raise {}.",
+                self.seeds_option()
+            )
         })
+    }
+
+    /// The option for the number of seeds that the answer rests on.
+    fn seeds_option(&self) -> &'static str {
+        if self.experiment.is_decisive(Phase::Confirm) { "--confirm-seeds" } else { "--seeds" }
     }
 
     /// Warns if the verdict changes more than once over the range.
@@ -89,46 +116,17 @@ impl Analysis<'_> {
         ))
     }
 
-    /// Warns if a peak grew in the longer confirmation of a value that had passed. In steady state, a longer
-    /// run uses no more of a limit.
+    /// Warns if the backlog grew in the longer confirmation of a value, but too slowly to fail it.
     fn growth_warning(&self) -> Option<String> {
-        self.trials.iter().rev().find_map(|long| self.describe_growth(long))
-    }
-
-    /// Compares a lengthened trial with the shorter one of the same value, and describes the first peak that
-    /// grew.
-    fn describe_growth(&self, long: &Trial) -> Option<String> {
-        let length_setting = long.length_settings.first()?;
-        let is_short_counterpart =
-            |trial: &&Trial| trial.phase == Phase::Search && trial.value == long.value && trial.passed();
-        let short = self.trials.iter().find(is_short_counterpart)?;
-        let relative_load_increase = long.metrics.messages / short.metrics.messages - 1.0;
-        // Skip metrics whose growth predicts no failure.
-        for (name, metric) in short.metrics.iter().filter(|(name, _)| bottleneck::can_bind(name, self.checks))
-        {
-            // The only level to compare is the backlog, which can grow too slowly to fail the longer trial.
-            let (before, after) = match (metric, long.metrics.get(name)) {
-                (Metric::Gauge(before), Some(Metric::Gauge(after))) => {
-                    (before.most as f64, after.most as f64)
-                }
-                (Metric::Level(before), Some(Metric::Level(after))) if name == "backlog" && long.passed() => {
-                    (before, after)
-                }
-                _ => continue,
-            };
-            // A peak counts as growing if it rises at least half as fast as the number of messages.
-            let proportional_growth = before * relative_load_increase;
-            if after - before >= MIN_GROWTH.max(proportional_growth / 2.0) {
-                let [before, after] = [before, after].map(|peak| Unit::Number.format(Some(peak)));
-                return Some(format!(
-                    "The trials are too short to reach steady state: at {}, {name} grows from {before} to {after} in \
-                     the longer run. Raise {}.",
-                    self.readable(long.value),
-                    length_setting.key
-                ));
-            }
-        }
-        None
+        self.trials.iter().rev().filter(|long| long.passed()).find_map(|long| {
+            let key = &long.length_settings.first()?.key;
+            let level = |metric| if let Metric::Level(level) = metric { Some(level) } else { None };
+            let growth = self.search.describe_growth(long, "backlog", level)?;
+            let value = self.readable(long.value);
+            Some(format!(
+                "The trials are too short to reach steady state: at {value}, {growth}. Raise {key}."
+            ))
+        })
     }
 
     /// Warns if the trial at the answer had no messages, or too few for a required percentile.
@@ -143,7 +141,8 @@ impl Analysis<'_> {
         }
         let name = &self.checks.iter().find(|check| check.column.is_sparse(metrics))?.column.name;
         Some(format!(
-            "At {value}, fewer than ten samples are above {name}. Lengthen the load or raise --seeds."
+            "At {value}, fewer than ten samples are above {name}. Lengthen the load or raise {}.",
+            self.seeds_option()
         ))
     }
 

@@ -12,6 +12,7 @@ use super::Arguments;
 use super::sampling::Sampling;
 use crate::runner::options::{PlanOptions, check_seed_range};
 use crate::support::Result;
+use crate::support::catalogue::CATALOGUE;
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::axis::Axis;
 use crate::support::sizing::requirement::Requirement;
@@ -122,6 +123,16 @@ impl<'a> Experiment<'a> {
         key == self.varied.path()
             || self.by.iter().any(|by| by.key == key)
             || self.plan_options.set.iter().any(|setting| setting.key == key)
+    }
+
+    /// Whether the scenario is a general one from the catalogue, whose values the user has not chosen.
+    pub fn is_from_catalogue(&self) -> bool {
+        CATALOGUE.iter().any(|entry| entry.name == self.name)
+    }
+
+    /// Whether the user has chosen the value of a key, on the command line or in a question's file.
+    pub fn fixes_key(&self, scenario: &Scenario, key: &str) -> bool {
+        self.sets_key(key) || (!self.is_from_catalogue() && scenario.draws.contains_key(key))
     }
 
     /// The phase whose verdicts the answer rests on.

@@ -12,15 +12,19 @@ use crate::support::Result;
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::column::{Column, Selector};
 use crate::support::sizing::confidence::Assessment;
-use crate::support::sizing::metrics::Metrics;
+use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{Finding, Phase, Reading};
-use groundhog_reports::Failure;
+use crate::support::sizing::steady_state::Lengthening;
+use groundhog_reports::{Failure, measurement};
 use groundhog_sim::plan::{Adjustment, Scenario};
 use serde::Serialize;
 
 /// The metrics that are reported unless the question names others.
 const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
+
+/// A level that grows by less than this amount, in its own unit, in a longer run is noise.
+const MIN_GROWTH: f64 = 10.0;
 
 /// What a trial showed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -41,9 +45,12 @@ pub struct Trial {
     pub phase: Phase,
     /// The number of seeds run so far.
     pub seeds: u64,
+    /// The scenario as it was run.
     pub scenario: Scenario,
     /// What differs between the seeds of the scenario.
     pub randomness: Randomness,
+    /// What made the runs long enough for the protection's cycles.
+    pub lengthening: Lengthening,
     /// The settings that made a confirmation longer.
     pub length_settings: Vec<Setting>,
     /// The metrics of all its seeds together.
@@ -60,6 +67,8 @@ pub struct Trial {
     pub is_overloaded: bool,
     /// The name of the resource whose relief helps most, if that was tested.
     pub bottleneck: Option<&'static str>,
+    /// Whether a larger lane window relieves it, if that was tested.
+    pub waits_for_lane: bool,
     /// The `run` command that repeats the trial.
     pub repeat: String,
 }
@@ -85,6 +94,14 @@ impl Trial {
         } else {
             Verdict::Unsure
         }
+    }
+
+    /// Whether it misses a requirement so widely that a longer run cannot meet it.
+    fn fails_grossly(&self) -> bool {
+        // A reading is a logarithm, so this is a factor of about 3. An infinite factor has no reading.
+        let is_gross =
+            |assessment: &Assessment| assessment.reading.is_none_or(|reading| reading.excess > 1.0);
+        self.assessments.iter().any(|assessment| assessment.fails_clearly && is_gross(assessment))
     }
 
     /// The reading of the tightest requirement. `None` if the trial fails for a reason that has no reading.
@@ -136,6 +153,26 @@ impl SearchTrials {
         let limit_follows_key = |name: &str| self.trials.iter().all(|trial| limit_equals_value(trial, name));
         let gauges = trial.metrics.gauges().filter(|(name, _)| limit_follows_key(name));
         gauges.map(|(_, used)| used.most.cast_signed()).max()
+    }
+
+    /// Compares the lengthened trial `long` with the shorter one of its value, and describes the growth of the
+    /// metric `name`, if it grew. In steady state, a longer run reaches no higher level.
+    pub fn describe_growth(
+        &self,
+        long: &Trial,
+        name: &str,
+        level: fn(Metric) -> Option<f64>,
+    ) -> Option<String> {
+        let is_short_counterpart =
+            |trial: &&Trial| trial.phase == Phase::Search && trial.value == long.value && trial.passed();
+        let short = self.trials.iter().find(is_short_counterpart)?;
+        let before = level(short.metrics.get(name)?)?;
+        let after = level(long.metrics.get(name)?)?;
+        // A level counts as growing if it rises at least half as fast as the number of messages.
+        let proportional_growth = before * (long.metrics.messages / short.metrics.messages - 1.0);
+        (after - before >= MIN_GROWTH.max(proportional_growth / 2.0)).then(|| {
+            format!("{name} grows from {} to {} in the longer run", measurement(before), measurement(after))
+        })
     }
 
     fn last_trial_with_verdict(&self, value: i64, passed: bool) -> &Trial {

@@ -15,12 +15,22 @@ use crate::support::sizing::evidence::Looks;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
-use crate::support::sizing::sequential::{Goal, MAJORITY_SEEDS, SeedRange, Standing, Workload};
+use crate::support::sizing::sequential::{
+    Goal, LARGE_RUN_MESSAGES, MAJORITY_SEEDS, SeedRange, Standing, Workload,
+};
+use crate::support::sizing::steady_state;
 use crate::support::target::Target;
+use groundhog_sim::plan::cycles::Load;
+use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_sim::plan::keys::streams::MAIL;
+use groundhog_sim::plan::series::Series;
 
 /// The metrics that are meaningful for an overloaded system. An overloaded trial can pass only if every
 /// requirement is on one of these.
 const OVERLOAD_METRICS: [&str; 3] = ["offered", "goodput", "backlog"];
+
+/// A large run is first tried up to this fraction of its measured time.
+const FIRST_PART_DIVISOR: f64 = 8.0;
 
 pub struct OpenTrial {
     pub trial: Trial,
@@ -44,20 +54,29 @@ impl OpenTrial {
         let mut settings = by_settings.to_vec();
         settings.push(experiment.varied.setting(value));
         let mut target = experiment.target(&settings)?;
-        let scenario = scenario_of(&target).clone();
+        let given = scenario_of(&target);
+        let lengthening = steady_state::lengthen(given, checks, |key| experiment.fixes_key(given, key));
+        let mut overrides = lengthening.settings.clone();
         let mut length_settings = Vec::new();
+        if !overrides.is_empty() {
+            target = experiment.target(&[&settings[..], &overrides].concat())?;
+        }
         if phase == Phase::Confirm {
             // A confirmation overrides the keys that set the length of the run.
-            length_settings = confirmation::length_settings(&scenario, &settings, checks);
-            settings.extend_from_slice(&length_settings);
-            target = experiment.target(&settings)?;
+            length_settings = confirmation::length_settings(scenario_of(&target), &settings, checks);
+            overrides.retain(|earlier| length_settings.iter().all(|later| later.key != earlier.key));
+            overrides.extend_from_slice(&length_settings);
+            target = experiment.target(&[&settings[..], &overrides].concat())?;
         }
+        settings.extend(overrides);
+        let scenario = scenario_of(&target).clone();
         let trial = Trial {
             value,
             phase,
             seeds: 0,
             randomness: Randomness::of(&scenario, target.swarm),
             scenario,
+            lengthening,
             length_settings,
             metrics: Metrics::default(),
             assessments: Vec::new(),
@@ -66,10 +85,43 @@ impl OpenTrial {
             violating_seeds: 0,
             is_overloaded: false,
             bottleneck: None,
+            waits_for_lane: false,
             repeat: String::new(),
         };
         let samples = vec![Vec::new(); experiment.requirements.len()];
         Ok(Self { trial, settings, target, pooled: None, samples })
+    }
+
+    /// Makes the runs of a new trial end early in the measured time. `None` if that saves little, or changes the
+    /// question.
+    pub fn first_part(mut self, experiment: &Experiment<'_>, checks: &[Check]) -> Option<Self> {
+        let duration = &TRAFFIC.duration_ms;
+        let load = Load::of(&self.trial.scenario);
+        let warmup_ms = load.value(&TRAFFIC.warmup_ms);
+        let whole_ms = warmup_ms + load.value(duration);
+        let part_ms = (load.value(duration) / FIRST_PART_DIVISOR).ceil();
+        let is_worthwhile =
+            load.rate_per_s * whole_ms / 1e3 > LARGE_RUN_MESSAGES && 4.0 * (warmup_ms + part_ms) <= whole_ms;
+        let keeps_question = Series::all(&self.trial.scenario).is_empty()
+            && !checks.iter().any(|check| check.depends_on_duration() || check.column.is_whole_run_ratio());
+        if !is_worthwhile || !keeps_question || experiment.varied.path() == duration.path {
+            return None;
+        }
+        self.settings.retain(|setting| setting.key != duration.path);
+        self.settings.push(Setting { key: duration.path.to_owned(), value: duration.format(part_ms as i64) });
+        self.target = experiment.target(&self.settings).ok()?;
+        self.trial.scenario = scenario_of(&self.target).clone();
+        Some(self)
+    }
+
+    /// A number that is proportional to the simulated time of its runs.
+    pub fn length(&self) -> f64 {
+        let load = Load::of(&self.trial.scenario);
+        if confirmation::has_traffic(load.scenario()) {
+            load.value(&TRAFFIC.warmup_ms) + load.value(&TRAFFIC.duration_ms)
+        } else {
+            load.value(&MAIL.lost_for_days)
+        }
     }
 
     /// Takes over the seeds of an earlier trial with the same settings.
@@ -172,21 +224,19 @@ impl OpenTrial {
 
     pub fn standing(&self) -> Standing {
         let trial = &self.trial;
-        let assessments = || trial.assessments.iter();
+        let by_requirements = Standing::of(&trial.assessments, trial.seeds);
         let is_broken = trial.violated.is_some() || trial.is_overloaded;
-        let misses_clearly = assessments().any(|assessment| assessment.fails_clearly);
         // One random seed cannot tell a limit from a rare bug, or overload from a passing surge.
         let is_exception = is_broken
             && trial.randomness.is_random()
             && trial.seeds < MAJORITY_SEEDS
-            && (trial.violated.is_some() || !misses_clearly);
+            && (trial.violated.is_some() || !by_requirements.fails_clearly);
         Standing {
-            seeds: trial.seeds,
             passes: trial.passed(),
-            is_settled: assessments().all(|assessment| assessment.is_settled),
             fails_clearly: trial.fails_clearly() && !is_exception,
-            may_pass: is_exception || assessments().all(|assessment| assessment.may_hold),
-            may_fail: is_exception || assessments().any(|assessment| assessment.may_fail),
+            may_pass: is_exception || by_requirements.may_pass,
+            may_fail: is_exception || by_requirements.may_fail,
+            ..by_requirements
         }
     }
 }

@@ -1,37 +1,40 @@
 //! Estimates how much longer a search of `size` will take. It affects only the progress display.
 
-use crate::support::sizing::search::{Outlook, Phase};
 use std::time::Duration;
 
-/// A run of the confirmation is this many times longer than one of the search.
-const CONFIRMATION_LENGTH: u32 = 2;
+/// Runs of one length that are still to come.
+pub struct Work {
+    /// The number of trials. They run one after another.
+    pub trials: u64,
+    /// The seeds of each trial, which run in parallel.
+    pub seeds: u64,
+    /// The simulated length of one run, in any unit that all calls share.
+    pub length: f64,
+}
 
-/// The short runs that it typically takes to find the other end of the interval.
-const CLOSING_ROUNDS: u64 = 3;
-
-/// The real time of a *round*, in which each job runs one seed.
+/// The speed of the latest runs.
 pub struct Pace {
     jobs: u64,
-    /// The latest time of a round of the search.
-    round: Option<Duration>,
+    /// The real time in which each job simulates one unit of length.
+    per_length: Option<Duration>,
 }
 
 impl Pace {
     pub const fn new(jobs: usize) -> Self {
-        Self { jobs: jobs as u64, round: None }
+        Self { jobs: jobs as u64, per_length: None }
     }
 
-    pub fn record(&mut self, runs: usize, phase: Phase, elapsed: Duration) {
-        let round = elapsed.div_f64((runs as u64).div_ceil(self.jobs) as f64);
-        self.round = Some(if phase == Phase::Confirm { round / CONFIRMATION_LENGTH } else { round });
+    fn length_per_job(&self, work: &Work) -> f64 {
+        (work.trials * work.seeds.div_ceil(self.jobs)) as f64 * work.length
     }
 
-    /// The time left, if a proof still needs `proof_seeds` in runs of `proof_phase`. `None` before the first run.
-    pub fn time_left(&self, outlook: Outlook, proof_seeds: u64, proof_phase: Phase) -> Option<Duration> {
-        let length = if proof_phase == Phase::Confirm { CONFIRMATION_LENGTH } else { 1 };
-        let proof_rounds = proof_seeds.div_ceil(self.jobs) * u64::from(length);
-        let rounds = u64::from(outlook.search_trials_left) + proof_rounds + CLOSING_ROUNDS;
-        Some(self.round?.mul_f64(rounds as f64))
+    pub fn record(&mut self, done: &Work, elapsed: Duration) {
+        self.per_length = Some(elapsed.div_f64(self.length_per_job(done)));
+    }
+
+    /// `None` before the first run.
+    pub fn time_for(&self, work: &[Work]) -> Option<Duration> {
+        Some(self.per_length?.mul_f64(work.iter().map(|work| self.length_per_job(work)).sum()))
     }
 }
 
@@ -40,15 +43,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_estimate_counts_rounds_of_parallel_runs() {
-        let outlook = Outlook { search_trials_left: 2, ..Outlook::default() };
+    fn the_estimate_counts_rounds_of_parallel_runs_and_their_lengths() {
+        let left = [Work { trials: 2, seeds: 3, length: 1.0 }, Work { trials: 1, seeds: 8, length: 10.0 }];
         let mut pace = Pace::new(2);
-        assert_eq!(pace.time_left(outlook, 8, Phase::Confirm), None);
-        pace.record(3, Phase::Search, Duration::from_secs(2));
-        // Eight seeds of twice the length take eight rounds of one second on two cores.
-        assert_eq!(
-            pace.time_left(outlook, 8, Phase::Confirm),
-            Some(Duration::from_secs(2 + 8 + CLOSING_ROUNDS))
-        );
+        assert_eq!(pace.time_for(&left), None);
+        // Three seeds take two rounds on two cores, so a round takes one second.
+        pace.record(&Work { trials: 1, seeds: 3, length: 1.0 }, Duration::from_secs(2));
+        assert_eq!(pace.time_for(&left), Some(Duration::from_secs(2 * 2 + 4 * 10)));
     }
 }

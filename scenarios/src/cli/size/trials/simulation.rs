@@ -6,7 +6,7 @@
 //! Only a run reveals which metrics a protection has, so there are no checks until the first results arrive.
 
 use super::open_trial::OpenTrial;
-use super::pace::Pace;
+use super::pace::{Pace, Work};
 use super::{Measurements, SearchTrials, Trial};
 use crate::cli::size::experiment::{Experiment, Values};
 use crate::cli::size::other_limit;
@@ -119,15 +119,37 @@ impl Simulation<'_> {
         let mut open = OpenTrial::new(self.experiment, &self.search.by_settings, checks, value, phase)?;
         let fixed_seeds = self.experiment.sampling.fixed_seeds(phase);
         let has_same_runs = |earlier: &OpenTrial| {
-            earlier.trial.value == value
-                && earlier.trial.length_settings.is_empty() == open.trial.length_settings.is_empty()
-                && fixed_seeds.is_none_or(|seeds| earlier.trial.seeds <= seeds)
+            earlier.settings == open.settings && fixed_seeds.is_none_or(|seeds| earlier.trial.seeds <= seeds)
         };
         if let Some(index) = self.resumable.iter().rposition(has_same_runs) {
             open.continue_from(self.resumable.remove(index));
             open.assess(self.experiment, checks, goal, &self.search.trials);
         }
         Ok(open)
+    }
+
+    fn open_trials(&mut self, values: &[i64], phase: Phase, goal: Goal) -> Result<Vec<OpenTrial>, Stop> {
+        values.iter().map(|value| self.open_trial(*value, phase, goal).map_err(Stop::Invalid)).collect()
+    }
+
+    /// Tries the first part of a large run that may be far beyond the answer. If that already fails grossly, it
+    /// becomes the trial of `value`.
+    fn fails_early(&mut self, value: i64) -> Result<bool, Stop> {
+        let is_narrow = |Boundary { good, bad }| good.abs_diff(bad) <= good.min(bad).unsigned_abs();
+        let checks = &self.measurements.checks;
+        if checks.is_empty() || self.outlook.bracket.is_some_and(is_narrow) {
+            return Ok(false);
+        }
+        let whole = OpenTrial::new(self.experiment, &self.search.by_settings, checks, value, Phase::Search);
+        let Some(mut part) = whole.map_err(Stop::Invalid)?.first_part(self.experiment, checks) else {
+            return Ok(false);
+        };
+        self.run_next_seeds(std::slice::from_mut(&mut part), Phase::Search, Goal::Guide)?;
+        let fails = part.trial.fails_grossly();
+        if fails {
+            self.close_trial(part);
+        }
+        Ok(fails)
     }
 
     /// Adds a finished trial to the search. It replaces its own earlier state, unless that had the opposite
@@ -186,7 +208,8 @@ impl Simulation<'_> {
         let started = Instant::now();
         let (results_by_run, batches_by_run): (Vec<_>, Vec<_>) =
             self.runner.run_in_batches(runs).into_iter().unzip();
-        self.pace.record(trial_of_run.len(), phase, started.elapsed());
+        let done = Work { trials: 1, seeds: trial_of_run.len() as u64, length: open_trials[0].length() };
+        self.pace.record(&done, started.elapsed());
         let is_complete = results_by_run.iter().all(ran_to_end);
         let metrics_by_run: Vec<Metrics> =
             results_by_run.iter().map(|target_results| Metrics::of(&target_results.totals)).collect();
@@ -237,12 +260,7 @@ impl Simulation<'_> {
                 varied.readable(good.max(bad))
             ));
         }
-        let proof_phase = self.experiment.decisive_phase();
-        if let Some(time) = self.pace.time_left(
-            self.outlook,
-            self.proof_seeds_left(open_trials, proof_phase, goal),
-            proof_phase,
-        ) {
+        if let Some(time) = self.pace.time_for(&self.work_left(&open_trials[0], goal)) {
             parts.push(format!("about {} s left", time.as_secs() + 1));
         }
         let values = Vec::from_iter(open_trials.iter().map(|open| varied.readable(open.trial.value)));
@@ -251,31 +269,53 @@ impl Simulation<'_> {
         self.runner.progress.describe(parts.join(", "));
     }
 
-    /// An estimate of the seeds that the search still needs for proofs.
-    fn proof_seeds_left(&self, open_trials: &[OpenTrial], proof_phase: Phase, goal: Goal) -> u64 {
-        let seeds_for_proof = |open: &OpenTrial| {
-            // A trial without a seed does not know its size yet.
-            let sized = if open.trial.seeds > 0 { open } else { self.resumable.last().unwrap_or(open) };
-            let range =
-                sized.seed_range(self.experiment, &self.measurements.checks, proof_phase, Goal::Prove);
-            range.planned()
-        };
-        match goal {
-            Goal::Guide => open_trials.first().map_or(0, seeds_for_proof),
-            Goal::Prove => {
-                open_trials.iter().map(|open| seeds_for_proof(open).saturating_sub(open.trial.seeds)).sum()
-            }
+    /// An estimate of the runs that the search still needs, from the size of the trial that is `running`.
+    fn work_left(&self, running: &OpenTrial, goal: Goal) -> [Work; 3] {
+        // A trial without a seed does not know its size yet.
+        let sized = if running.trial.seeds > 0 { running } else { self.resumable.last().unwrap_or(running) };
+        let range = |phase, goal| sized.seed_range(self.experiment, &self.measurements.checks, phase, goal);
+        let proof_phase = self.experiment.decisive_phase();
+        let proof = range(proof_phase, Goal::Prove);
+        // A proof that fails is followed by another, so expect more seeds than are planned.
+        let proof_seeds = match goal {
+            Goal::Guide => proof.planned().midpoint(proof.max),
+            Goal::Prove => proof.max.saturating_sub(running.trial.seeds),
             Goal::Recheck | Goal::Refute => 0,
-        }
+        };
+        let length = running.length() / phase_factor(running.trial.phase);
+        let search_seeds = range(Phase::Search, Goal::Guide).to_pass;
+        [
+            Work { trials: self.outlook.search_trials_left.into(), seeds: search_seeds, length },
+            Work { trials: 1, seeds: proof_seeds, length: length * phase_factor(proof_phase) },
+            Work { trials: 1, seeds: range(Phase::Search, Goal::Refute).max.div_ceil(2), length },
+        ]
     }
+}
+
+/// How many times longer the runs of a phase are than those of the search.
+fn phase_factor(phase: Phase) -> f64 {
+    if phase == Phase::Confirm { 2.0 } else { 1.0 }
 }
 
 impl Oracle for Simulation<'_> {
     type Error = Stop;
 
     fn test(&mut self, values: &[i64], phase: Phase, goal: Goal) -> Result<Vec<bool>, Stop> {
-        let open_trials = values.iter().map(|value| self.open_trial(*value, phase, goal));
-        let mut open_trials: Vec<OpenTrial> = open_trials.collect::<Result<_>>().map_err(Stop::Invalid)?;
+        if let [value] = *values
+            && goal == Goal::Guide
+            && self.fails_early(value)?
+        {
+            return Ok(vec![false]);
+        }
+        let mut open_trials = self.open_trials(values, phase, goal)?;
+        if self.measurements.columns.is_empty() {
+            // The length of a trial depends on the checks, and those on the first results. Any trial that keeps
+            // its length continues from them.
+            self.run_next_seeds(&mut open_trials, phase, goal)?;
+            self.resumable.append(&mut open_trials);
+            open_trials = self.open_trials(values, phase, goal)?;
+            self.resumable.clear();
+        }
         while self.run_next_seeds(&mut open_trials, phase, goal)? {}
         let verdicts = open_trials.iter().map(|open_trial| open_trial.trial.passed()).collect();
         for open_trial in open_trials {

@@ -9,8 +9,8 @@ use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, LimitUse, Shape, add_row};
 use groundhog_sim::latency::Latency;
 use groundhog_sim::metrics::{
-    BACKLOG, BACKLOG_TROUGHS, MET_TRAFFIC, QUARTERS, RECOVERY, REFUSED_MESSAGES, SETTING, STEADY_LATENCY,
-    THROUGHPUT,
+    BACKLOG, BACKLOG_TROUGHS, MET_TRAFFIC, QUARTERS, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES, SETTING,
+    STEADY_LATENCY, THROUGHPUT,
 };
 use std::collections::BTreeMap;
 
@@ -96,6 +96,10 @@ impl Metrics {
         // Note whether each kind of fault or burst affected the measured traffic.
         if let Some(Shape::Counts(counts)) = shape_of(totals, MET_TRAFFIC) {
             metrics.met_traffic = counts.iter().map(|(kind, times)| (*kind, *times > 0)).collect();
+        }
+        if let Some(Shape::Counts(counts)) = shape_of(totals, RISING_GAUGES) {
+            let in_every_run = counts.iter().filter(|(_, runs)| **runs == totals.seeds);
+            metrics.rising = in_every_run.map(|(gauge, _)| *gauge).collect();
         }
         metrics.add_figures(totals, traffic.period, whole_run);
         let deviations = totals.deviations.iter().map(|(id, used)| (*id, used.times)).collect();

@@ -42,6 +42,8 @@ pub struct Metrics {
     pub measured_s: f64,
     /// Whether the backlog kept growing throughout the measured time.
     pub is_overloaded: bool,
+    /// The gauges that rose throughout the measured time in every run.
+    pub rising: Vec<&'static str>,
     /// The kinds of fault and burst that the runs had, and whether each touched the measured traffic.
     pub met_traffic: BTreeMap<&'static str, bool>,
     /// How large the faults and bursts really were.

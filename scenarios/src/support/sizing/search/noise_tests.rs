@@ -1,9 +1,13 @@
 //! Tests the confidence bounds, the sequential trials and the search together, on synthetic refusals whose true
 //! mean is known.
 
-use super::super::evidence::{CountNoise, Evidence, Looks, variance};
+use super::super::confidence::{Assessment, Method, Sample};
+use super::super::evidence::Looks;
+use super::super::metrics::Metrics;
+use super::super::requirement::{Check, Requirement};
 use super::super::sequential::{Goal, SeedRange, Standing, Variation, Workload};
 use super::{Boundary, Options, Oracle, Phase, Reading, WorstCase, search};
+use groundhog_reports::Totals;
 use std::collections::BTreeMap;
 
 /// The highest value whose mean is within the threshold.
@@ -47,68 +51,88 @@ impl Refusals {
     }
 }
 
+/// The metrics of runs that have these total `refusals`.
+fn metrics(seeds: u64, messages: f64, refusals: u64) -> Metrics {
+    let intended = seeds * messages as u64;
+    let dispatched = intended.saturating_sub(refusals);
+    Metrics::of(&Totals { seeds, intended, dispatched, ..Totals::new("synthetic") })
+}
+
+/// A finished trial.
+struct Trial {
+    seeds: u64,
+    assessment: Assessment,
+}
+
+/// Judges its trials with the same [`Assessment`] as `size`.
 struct SyntheticOracle {
     refusals: Refusals,
+    check: Check,
     first_seed: u64,
-    trials: BTreeMap<i64, Evidence>,
+    trials: BTreeMap<i64, Trial>,
+    /// The sample of a seed for each number of refusals, because deriving metrics is slow.
+    samples: BTreeMap<u64, Sample>,
 }
 
 impl SyntheticOracle {
-    fn nearby_cluster(&self, value: i64) -> f64 {
-        let is_similar = |trial: &Evidence| trial.cluster() > 0.0 && trial.mean < 3.0 * trial.threshold;
-        let others = self.trials.iter().filter(|(other, trial)| **other != value && is_similar(trial));
-        others.max_by_key(|(_, trial)| trial.seeds).map_or(0.0, |(_, trial)| trial.cluster())
+    fn new(refusals: Refusals) -> Self {
+        let requirement = Requirement::parse(&format!("undelivered<={}", refusals.threshold())).unwrap();
+        let check = requirement.resolve(&[&metrics(1, refusals.messages, 0)]).unwrap();
+        Self { refusals, check, first_seed: 0, trials: BTreeMap::new(), samples: BTreeMap::new() }
     }
 
-    fn range(&self, goal: Goal, value: i64) -> SeedRange {
+    fn restart(&mut self, repetition: u64) -> &mut Self {
+        self.first_seed = repetition * 1_000;
+        self.trials.clear();
+        self
+    }
+
+    fn range(&self, goal: Goal, seeds_for_share: u64) -> SeedRange {
         let workload = Workload {
             variation: Variation::Messages,
             messages: self.refusals.messages,
             has_worst_case: false,
             has_mean: true,
-            seeds_for_share: (12.0 * self.nearby_cluster(value) / self.refusals.threshold()) as u64,
+            seeds_for_share,
         };
         SeedRange::new(goal, workload)
     }
 
-    fn evidence(&self, value: i64, seeds: u64) -> Evidence {
-        let counts =
-            Vec::from_iter((0..seeds).map(|seed| self.refusals.sample(self.first_seed + seed, value)));
-        let nearby_cluster = self.nearby_cluster(value);
-        Evidence {
-            mean: counts.iter().sum::<f64>() / seeds as f64,
-            threshold: self.refusals.threshold(),
-            seeds,
-            variance: variance(&counts),
-            batches: 1,
-            count: Some(CountNoise { independent_cluster: 1.0, nearby_cluster, has_faults: false }),
+    fn assess(&mut self, value: i64, seeds: u64, goal: Goal, seeds_for_share: u64) -> Assessment {
+        let messages = self.refusals.messages;
+        let mut total = 0;
+        let mut samples = Vec::new();
+        for seed in self.first_seed..self.first_seed + seeds {
+            let count = self.refusals.sample(seed, value).min(messages) as u64;
+            let sample = || Sample::of(&self.check, &metrics(1, messages, count), None).unwrap();
+            samples.push(self.samples.entry(count).or_insert_with(sample).clone());
+            total += count;
         }
+        let method = Method {
+            variation: Variation::Messages,
+            has_faults: false,
+            is_stationary: false,
+            looks: (goal != Goal::Guide).then_some(Looks::Repeated),
+            max_seeds: self.range(goal, seeds_for_share).max,
+            planned_seeds: self.range(Goal::Prove, seeds_for_share).planned(),
+        };
+        let nearby =
+            self.trials.iter().filter(|(other, trial)| **other != value && trial.assessment.cluster > 0.0);
+        let cluster =
+            nearby.max_by_key(|(_, trial)| trial.seeds).map_or(0.0, |(_, trial)| trial.assessment.cluster);
+        Assessment::new(&self.check, &metrics(seeds, messages, total), &samples, method, cluster)
     }
 
     fn run_trial(&mut self, value: i64, goal: Goal) -> bool {
-        let range = self.range(goal, value);
         let seeds_before = self.trials.get(&value).map_or(0, |trial| trial.seeds);
-        let mut seeds = range.first.max(seeds_before);
+        let mut seeds = self.range(goal, 0).first.max(seeds_before);
+        let seeds_for_share = self.assess(value, 1, goal, 0).seeds_for_share;
         loop {
-            let evidence = self.evidence(value, seeds);
-            let is_guide = goal == Goal::Guide;
-            let passes =
-                if is_guide { evidence.mean <= evidence.threshold } else { evidence.holds(Looks::Repeated) };
-            let standing = Standing {
-                seeds,
-                passes,
-                is_settled: true,
-                fails_clearly: seeds > 1 && evidence.fails(),
-                may_pass: if is_guide {
-                    evidence.mean < 3.0 * evidence.threshold
-                } else {
-                    evidence.may_hold_after(range.max)
-                },
-                may_fail: evidence.may_fail_after(range.max),
-            };
-            let Some(next) = range.next_look(goal, standing) else {
-                self.trials.insert(value, evidence);
-                return passes;
+            let assessment = self.assess(value, seeds, goal, seeds_for_share);
+            let standing = Standing::of(&[assessment], seeds);
+            let Some(next) = self.range(goal, seeds_for_share).next_look(goal, standing) else {
+                self.trials.insert(value, Trial { seeds, assessment });
+                return standing.passes;
             };
             seeds = next;
         }
@@ -123,12 +147,7 @@ impl Oracle for SyntheticOracle {
     }
 
     fn reading(&self, value: i64) -> Option<Reading> {
-        let trial = self.trials.get(&value).filter(|trial| trial.mean > 0.0)?;
-        let noise = (trial.threshold / trial.provable_mean(self.range(Goal::Prove, value).planned())).ln();
-        Some(Reading {
-            excess: (trial.mean / trial.threshold).ln(),
-            noise: if noise.is_finite() { noise } else { 0.0 },
-        })
+        self.trials.get(&value)?.assessment.reading
     }
 
     fn peak_use(&self, _: i64) -> Option<i64> {
@@ -136,7 +155,7 @@ impl Oracle for SyntheticOracle {
     }
 
     fn fails_clearly(&self, value: i64) -> bool {
-        self.trials.get(&value).is_some_and(|trial| trial.seeds > 1 && trial.fails())
+        self.trials.get(&value).is_some_and(|trial| trial.assessment.fails_clearly)
     }
 
     fn worst_case(&self, _: Boundary) -> Option<WorstCase> {
@@ -151,15 +170,12 @@ const WORKLOADS: [Refusals; 4] = [
     Refusals { clusters: 5.0, mean_size: 50.0, messages: 30_000.0 },
 ];
 
-fn oracle(refusals: Refusals, repetition: u64) -> SyntheticOracle {
-    SyntheticOracle { refusals, first_seed: repetition * 1_000, trials: BTreeMap::new() }
-}
-
 #[test]
 fn a_value_just_beyond_the_limit_passes_at_most_one_trial_in_100() {
     const TRIALS: u64 = 1_000;
     let passed_trials = |refusals| {
-        let passes = |repetition: &u64| oracle(refusals, *repetition).run_trial(TRUE_LIMIT + 1, Goal::Prove);
+        let mut oracle = SyntheticOracle::new(refusals);
+        let passes = |repetition: &u64| oracle.restart(*repetition).run_trial(TRUE_LIMIT + 1, Goal::Prove);
         (0..TRIALS).filter(passes).count() as u64
     };
     let passed = WORKLOADS.map(passed_trials);
@@ -171,9 +187,10 @@ fn answers_are_safe_and_near_the_limit() {
     const SEARCHES: u64 = 100;
     let mut unsafe_answers = 0;
     for refusals in WORKLOADS {
+        let mut oracle = SyntheticOracle::new(refusals);
         let answer = |repetition| {
             let options = Options { precision_percent: 1, confirm: true };
-            let (finding, Ok(())) = search(&mut oracle(refusals, repetition), 400, 1_600, options);
+            let (finding, Ok(())) = search(oracle.restart(repetition), 400, 1_600, options);
             finding.decisive().boundary().map_or(0, |boundary| boundary.good)
         };
         let mut answers = Vec::from_iter((0..SEARCHES).map(answer));

@@ -138,8 +138,10 @@ declare! {
             topology: Hubs, sends: true;
         /// Number of origins that send mail during an absence.
         origins = 3, 1..=64, needs: &[absences, stalls, resets], no_swarm: DETAIL;
-        /// Mails per origin during an absence.
+        /// Mails per origin during an absence. An inbox holds 64 mails of all origins, and further ones evict the oldest.
         mails = 8, 1..=64, needs: &[absences, stalls, resets], no_swarm: DETAIL;
+        /// Bytes of data in each mail of an origin. Signatures and headers add to them at a carrier.
+        bytes = 64, 0..=60_000, needs: &[absences, stalls, resets], no_swarm: DETAIL;
         /// Duration of an absence, in milliseconds.
         away_ms = 400, 1..=604_800_000, needs: &[absences, stalls, resets], no_swarm: DETAIL;
         /// Share of absences followed by a crash after the mail is admitted and before it is taken, per 1,000.

@@ -6,6 +6,7 @@
 
 use super::adversaries::add_reconnect;
 use super::draft::prelude::*;
+use crate::plan::generator::adjust::Effect;
 use crate::plan::keys::streams::RELAYS;
 use crate::plan::traffic::{Sender, Traffic};
 
@@ -84,7 +85,8 @@ fn choose_relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> us
     let senders_per_relay = (limits.floor as usize).min(usize::from(limits.slots).saturating_sub(1));
     let relays = senders.div_ceil(senders_per_relay.max(1)).min(free_slots);
     // Report that relays were added although none were requested.
-    draft.report_change(RELAYS.relays.path, 0, relays, "raise config.slots to connect every sender directly");
+    let remedy = "raise config.slots to connect every sender directly";
+    draft.report_effect(RELAYS.relays.path, 0, relays, remedy, Effect::Harmless);
     relays
 }
 

@@ -9,6 +9,7 @@ use super::prelude::*;
 use super::set_up::set_up_run;
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
+use crate::plan::cycles::{Cycle, Load};
 use crate::plan::{
     Draft, Entry, Fault, FaultDescription, LinkPlan, Plan as GeneralPlan, PlanError, Scenario,
 };
@@ -17,7 +18,9 @@ use crate::protections::streams::metrics::instrument::StreamsInstrument;
 use crate::protections::streams::workload::fault::ParsedFault;
 use crate::protections::streams::workload::hostile::HostileBurst;
 use crate::protections::streams::workload::{draft, lost_mail, overtaking, settle_time};
-use crate::protections::streams::{Act, Own, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage};
+use crate::protections::streams::{
+    Act, Own, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage, cycles,
+};
 use crate::words::time;
 use crate::world::Node;
 use futures_util::future::BoxFuture;
@@ -94,6 +97,10 @@ impl Protection for Streams {
     /// Finds keys that are valid separately but not together.
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         lost_mail::conflict(scenario)
+    }
+
+    fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {
+        cycles::all(load)
     }
 
     /// Creates the collector of a run's throughput metrics.

@@ -7,7 +7,6 @@ use crate::plan::keys::streams::{CONFIG, MAIL};
 use crate::protections::streams::workload::draft::Draft;
 use crate::protections::streams::{MailAct, MailPlan};
 use crate::units::NodeId;
-use groundhog_engine::streams::inbox::RELAY_INBOX_MAX_ELEMENTS;
 
 /// The time allowed for one drain pass.
 const DRAIN_PASS_US: u64 = 20_000;
@@ -77,37 +76,13 @@ impl MailEpisode<'_, '_> {
         if absence.application_refuses {
             self.add_mail_act(start_us, STOP_TAKING);
         }
-        let start_us = self.send_in_rounds(&absence, start_us, &origins, total_absences);
+        self.send_while_offline(start_us, absence.away_us, &origins, |_| absence.mails_per_origin);
         if absence.one_carrier_loses_mail {
             // The loss comes after the last mail is sent, and before the hub returns.
             self.add_mail_act(start_us + absence.away_us * 7 / 8, MailAct::LoseOne {});
         }
         let first_drain_us = start_us + absence.away_us + OPEN_US + self.mail.drain_every_us;
         self.disturb_delivery(&absence, first_drain_us, origins[0]);
-    }
-
-    /// Sends the mail of an absence. Carriers would evict what exceeds one inbox before the hub fetches it, so
-    /// more mail is divided among several rounds of being offline. Returns the start of the last.
-    fn send_in_rounds(
-        &mut self,
-        absence: &Absence,
-        start_us: u64,
-        origins: &[NodeId],
-        total_absences: u64,
-    ) -> u64 {
-        let max_per_origin = (RELAY_INBOX_MAX_ELEMENTS / origins.len()).max(1) as u32;
-        let rounds = absence.mails_per_origin.div_ceil(max_per_origin);
-        let explanation = "an inbox holds 64 mails, so the hub fetches them in several absences";
-        let total_rounds = total_absences * u64::from(rounds);
-        self.draft.report_change(MAIL.absences.path, total_absences, total_rounds, explanation);
-        // Between two rounds, the hub has one drain interval to fetch the mail and another to take it.
-        let round_us = absence.away_us + OPEN_US + 2 * self.mail.drain_every_us;
-        let round_start_us = |round: u32| start_us + u64::from(round) * round_us;
-        for round in 0..rounds {
-            let mails = (absence.mails_per_origin + round) / rounds;
-            self.send_while_offline(round_start_us(round), absence.away_us, origins, |_| mails);
-        }
-        round_start_us(rounds - 1)
     }
 
     /// Each absence of a hub gets its own part of the fault period, and starts in the first eighth of that

@@ -135,7 +135,8 @@ impl MailEpisode<'_, '_> {
 
     /// Adds a burst of application messages to the hub.
     fn send(&mut self, at_us: u64, from: NodeId, count: u32, every_us: u64) {
-        let burst = Burst { count, every_us, ..Burst::one(self.hub, Class::Application) };
+        let bytes = self.draft.roll(&MAIL.bytes, &mut self.draft.dice(MAIL.bytes.path, self.index));
+        let burst = Burst { count, every_us, bytes, ..Burst::one(self.hub, Class::Application) };
         self.draft.add_action_in_fault_period(at_us, from, Act::Send(burst));
     }
 

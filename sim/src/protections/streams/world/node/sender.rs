@@ -7,7 +7,9 @@
 //! `nondeterminism` is set only in runs that test the determinism check.
 
 use super::Process;
+use crate::plan::traffic;
 use crate::protections::streams::event::transaction::Transaction;
+use crate::protections::streams::workload::steady;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::workload::{SendJob, SignedMessage};
 use groundhog_engine::commit::CommitError;
@@ -23,6 +25,9 @@ use std::task::{Context, ready};
 
 /// Sends the messages of one class until the node crashes.
 pub(super) async fn run(process: Arc<Process>, class: Class) {
+    if class == steady::CLASS && process.life == Life(0) {
+        use_part_of_lease(&process).await;
+    }
     let mut reservations = Reservations::default();
     loop {
         let (job, result) = poll_fn(|task| reservations.poll_next(&process, class, task)).await;
@@ -31,6 +36,15 @@ pub(super) async fn run(process: Arc<Process>, class: Class) {
             Err(error) => record_refusal(&process, &job, &error),
         }
     }
+}
+
+/// Puts a sender of steady traffic at its planned position in a lease.
+async fn use_part_of_lease(process: &Process) {
+    let Process { plan, node, .. } = process;
+    let Some((receiver, used)) = traffic::used_lease(plan, *node, plan.tuning.lease_length) else { return };
+    let (signer, destination) = process.with_world(|world| (world.signer(*node), world.account_of(receiver)));
+    // If a fault prevents this, the first message takes a new lease.
+    _ = process.engine.streams().reserve(&signer, destination, steady::CLASS, used).await;
 }
 
 /// The messages that wait for their sequence numbers to become durable, oldest first.

@@ -1,0 +1,226 @@
+//! Decides how long a run must be to measure the steady state, from the [`Cycle`]s that its protection states.
+//!
+//! The warm-up must cover the time that each cycle takes to fill, and the measured time one period of it. Only
+//! the cycles that a requirement depends on count.
+
+use super::column::{Aggregate, Unit};
+use super::metrics::{Metric, Metrics};
+use super::requirement::{Check, can_bind};
+use crate::support::scenario_file::Setting;
+use groundhog_reports::simulated;
+use groundhog_sim::plan::cycles::{Cycle, Load, Reach};
+use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_sim::plan::series::{Series, fitted_duration_us};
+use groundhog_sim::plan::{Key, Scenario};
+
+/// The most messages that a run is lengthened to. Only the user can ask for more.
+const MAX_MESSAGES: f64 = 400_000.0;
+
+/// The same for a cycle that can only make the answer too cautious.
+const MAX_MESSAGES_TO_SHARPEN: f64 = 20_000.0;
+
+/// The measured time may include the end of a cycle's filling if it is this many times longer than that.
+const DILUTION: u64 = 10;
+
+/// The lengths of steady traffic, in milliseconds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Lengths {
+    warmup_ms: u64,
+    duration_ms: u64,
+}
+
+impl Lengths {
+    fn of(load: &Load<'_>) -> Self {
+        let requested_us = load.value(&TRAFFIC.duration_ms) as u64 * 1_000;
+        let duration_ms = fitted_duration_us(load.scenario(), requested_us) / 1_000;
+        Self { warmup_ms: load.value(&TRAFFIC.warmup_ms) as u64, duration_ms }
+    }
+
+    /// These lengths, raised until they cover `cycle` for `check`.
+    fn covering(self, cycle: &Cycle, check: &Check, scenario: &Scenario) -> Self {
+        let fill_ms = whole_ms(cycle.fill_s);
+        let mut period_ms = whole_ms(cycle.period_s);
+        if check.column.aggregate == Aggregate::Peak && follows(&check.column.name, cycle) {
+            // A gauge is also read during the warm-up.
+            period_ms = period_ms.saturating_sub(self.warmup_ms);
+        }
+        let duration_ms = self.duration_ms.max(period_ms);
+        if check.column.is_whole_run_ratio() {
+            // The metric includes the warm-up, so only a longer run outweighs the fresh start.
+            let outweighing_ms = fill_ms.saturating_mul(DILUTION).saturating_sub(self.warmup_ms);
+            return Self { duration_ms: duration_ms.max(outweighing_ms), ..self };
+        }
+        // A worst case shows even if the steady state begins late, unless the faults may all strike before that.
+        // An attacker does most harm on a fresh node.
+        let is_fault = |series: &Series<'_>| !series.key().path.starts_with("adversaries.");
+        let is_peak =
+            (check.is_worst_case() || check.column.is_total) && !Series::all(scenario).iter().any(is_fault);
+        let tolerated_ms = if is_peak { self.duration_ms } else { self.duration_ms / DILUTION };
+        let is_warm = fill_ms.saturating_sub(self.warmup_ms) <= tolerated_ms;
+        Self { warmup_ms: if is_warm { self.warmup_ms } else { fill_ms }, duration_ms }
+    }
+
+    /// The settings that turn `before` into these lengths.
+    fn settings(self, before: Self) -> Vec<Setting> {
+        let changes = [
+            (&TRAFFIC.warmup_ms, before.warmup_ms, self.warmup_ms),
+            (&TRAFFIC.duration_ms, before.duration_ms, self.duration_ms),
+        ];
+        let changed = changes.into_iter().filter(|(_, before, after)| before != after);
+        changed.map(|(key, _, after)| setting(key, after.cast_signed())).collect()
+    }
+
+    fn is_affordable(self, load: &Load<'_>, max_messages: f64) -> bool {
+        let seconds = (self.warmup_ms as f64 + self.duration_ms as f64) / 1e3;
+        seconds * load.rate_per_s <= max_messages
+            && self.warmup_ms <= TRAFFIC.warmup_ms.range.end().unsigned_abs()
+            && self.duration_ms <= TRAFFIC.duration_ms.range.end().unsigned_abs()
+    }
+}
+
+/// Rounds up, but not for the last bits of a division.
+fn whole_ms(seconds: f64) -> u64 {
+    (seconds * 1e3 - 1e-6).ceil() as u64
+}
+
+fn setting(key: &Key, value: i64) -> Setting {
+    Setting { key: key.path.to_owned(), value: key.format(value) }
+}
+
+/// Whether `metric` is one of the cycle's own, or a column of one.
+fn follows(metric: &str, cycle: &Cycle) -> bool {
+    cycle.metrics.contains(&metric.split('.').next().unwrap_or(metric))
+}
+
+fn depends_on(check: &Check, cycle: &Cycle) -> bool {
+    let is_in_reach = match cycle.reach {
+        Reach::Everything => true,
+        Reach::Latency => check.column.unit == Unit::Nanoseconds,
+        Reach::RareLosses => check.limits_rare_losses(),
+        Reach::OwnMetrics => false,
+    };
+    is_in_reach || follows(&check.column.name, cycle)
+}
+
+/// Whether `check` can pass wrongly in a run that does not cover `cycle`.
+fn is_at_risk(check: &Check, cycle: &Cycle) -> bool {
+    depends_on(check, cycle) && (!cycle.is_pessimistic || follows(&check.column.name, cycle))
+}
+
+/// The setting that a cycle without steady traffic still needs.
+fn missing_own_length(cycle: &Cycle, load: &Load<'_>) -> Option<Setting> {
+    let (key, length) = cycle.own_length?;
+    (load.lowest(key) < length as f64).then(|| setting(key, length))
+}
+
+/// What makes a run long enough.
+#[derive(Clone, Default)]
+pub struct Lengthening {
+    pub settings: Vec<Setting>,
+    /// The names of the cycles that need the settings.
+    pub cycles: Vec<&'static str>,
+}
+
+/// Lengthens the runs of a scenario for each cycle that it can afford. `is_fixed` takes the path of a key, and
+/// returns whether the user has chosen its value.
+pub fn lengthen(scenario: &Scenario, checks: &[Check], is_fixed: impl Fn(&str) -> bool) -> Lengthening {
+    let load = Load::of(scenario);
+    // More time would spread out the faults that are counted per run, and change the meaning of a total.
+    let series = Series::all(scenario);
+    let keeps_warmup = is_fixed(TRAFFIC.warmup_ms.path) || series.iter().any(|series| !series.is_placed());
+    let keeps_duration = is_fixed(TRAFFIC.duration_ms.path)
+        || series.iter().any(|series| series.period_ms().is_none())
+        || checks.iter().any(Check::depends_on_duration);
+
+    let given = Lengths::of(&load);
+    let mut lengths = given;
+    let mut lengthening = Lengthening::default();
+    for cycle in scenario.protection.cycles(&load) {
+        for check in checks.iter().filter(|check| depends_on(check, &cycle)) {
+            let mut needed = lengths.covering(&cycle, check, scenario);
+            let is_at_risk = is_at_risk(check, &cycle);
+            if is_at_risk {
+                // A part of a period would weigh some phases more than others.
+                needed.duration_ms = needed.duration_ms.next_multiple_of(whole_ms(cycle.period_s).max(1));
+            }
+            if keeps_warmup {
+                needed.warmup_ms = given.warmup_ms;
+            }
+            if keeps_duration {
+                needed.duration_ms = given.duration_ms;
+            }
+            let max_messages = if is_at_risk { MAX_MESSAGES } else { MAX_MESSAGES_TO_SHARPEN };
+            if needed != lengths && needed.is_affordable(&load, max_messages) {
+                lengths = needed;
+                lengthening.cycles.push(cycle.name);
+            }
+        }
+        if let Some(setting) = missing_own_length(&cycle, &load).filter(|setting| !is_fixed(&setting.key)) {
+            lengthening.settings.push(setting);
+            lengthening.cycles.push(cycle.name);
+        }
+    }
+    lengthening.settings.extend(lengths.settings(given));
+    lengthening.cycles.dedup();
+    lengthening
+}
+
+/// The load of some runs. The rate of a closed loop is the one that they measured.
+fn measured_load<'a>(scenario: &'a Scenario, metrics: &Metrics) -> Load<'a> {
+    let mut load = Load::of(scenario);
+    if load.value(&TRAFFIC.in_flight) > 0.0
+        && let Some(Metric::Rate(offered)) = metrics.get("offered")
+    {
+        load.rate_per_s = offered;
+    }
+    load
+}
+
+/// Why runs that met the requirements may not show the steady state, as a clause with a remedy.
+pub fn doubt(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option<String> {
+    let load = measured_load(scenario, metrics);
+    uncovered_cycles(&load, checks).or_else(|| {
+        // A long fault also raises a gauge throughout the measured time.
+        if !Series::all(scenario).is_empty() {
+            return None;
+        }
+        let gauge =
+            metrics.rising.iter().find(|gauge| may_grow_unsafely(gauge, scenario, checks, metrics))?;
+        Some(format!("{gauge} is still rising at the end; raise {}", TRAFFIC.warmup_ms.path))
+    })
+}
+
+fn uncovered_cycles(load: &Load<'_>, checks: &[Check]) -> Option<String> {
+    let given = Lengths::of(load);
+    let mut needed = given;
+    let mut settings = Vec::new();
+    let mut descriptions = Vec::new();
+    for cycle in load.scenario().protection.cycles(load) {
+        for check in checks.iter().filter(|check| is_at_risk(check, &cycle)) {
+            let covering = given.covering(&cycle, check, load.scenario());
+            if covering != given {
+                needed.warmup_ms = needed.warmup_ms.max(covering.warmup_ms);
+                needed.duration_ms = needed.duration_ms.max(covering.duration_ms);
+                let time = simulated(whole_ms(cycle.fill_s.max(cycle.period_s)));
+                descriptions.push(format!("{} takes {time}", cycle.name));
+            }
+        }
+        if let Some(setting) = missing_own_length(&cycle, load) {
+            settings.push(setting);
+            descriptions.push(format!("{} takes longer", cycle.name));
+        }
+    }
+    descriptions.dedup();
+    settings.extend(needed.settings(given));
+    let settings = Vec::from_iter(settings.iter().map(|Setting { key, value }| format!("{key}={value}")));
+    (!settings.is_empty()).then(|| format!("{}; set {}", descriptions.join(", and "), settings.join(" and ")))
+}
+
+/// Whether the growth of a gauge can make a requirement fail later. If a stated cycle explains it, covering that
+/// cycle is enough.
+pub fn may_grow_unsafely(gauge: &str, scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> bool {
+    let has_limit = matches!(metrics.get(gauge), Some(Metric::Gauge(used)) if used.limit > 0);
+    let is_required = checks.iter().any(|check| check.column.name == gauge);
+    let cycles = scenario.protection.cycles(&measured_load(scenario, metrics));
+    (has_limit || is_required) && can_bind(gauge, checks) && !cycles.iter().any(|cycle| follows(gauge, cycle))
+}

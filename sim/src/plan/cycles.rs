@@ -1,0 +1,164 @@
+//! Describes the slow processes of a protection, such as expiry and compaction, which a short run from a fresh
+//! node would miss.
+//!
+//! Each protection lists its [`Cycle`]s for a scenario, and `groundhog size` derives the length of its trials
+//! from them. The times are estimates, and no run reads them.
+
+use super::keys::{LINKS, TRAFFIC};
+use super::{Key, Notation, Scenario, traffic};
+
+/// The requirements whose result a cycle can change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reach {
+    /// All of them, because it can refuse or queue many messages.
+    Everything,
+    /// Those on latency.
+    Latency,
+    /// Those that tolerate less than one lost message in 100.
+    RareLosses,
+    /// Only those on its own [metrics](Cycle::metrics).
+    OwnMetrics,
+}
+
+/// A process that takes time to reach its steady state, or that repeats in it.
+#[derive(Clone, Copy, Debug)]
+pub struct Cycle {
+    /// A noun phrase, such as `the expiry of ids`.
+    pub name: &'static str,
+    /// The time from the start of the traffic until the steady state.
+    pub fill_s: f64,
+    /// How long the steady state must be measured to include every phase.
+    pub period_s: f64,
+    /// The requirements that depend on it.
+    pub reach: Reach,
+    /// The ids of the metrics that follow it. Requirements on these always depend on it.
+    pub metrics: &'static [&'static str],
+    /// Whether a run that is too short can only make other metrics look worse.
+    pub is_pessimistic: bool,
+    /// If other keys than `[traffic]` drive it: the key for their length, and the lowest value that covers it.
+    pub own_length: Option<(&'static Key, i64)>,
+}
+
+impl Cycle {
+    /// A cycle that takes no time, and that every requirement depends on.
+    pub const fn new(name: &'static str, metrics: &'static [&'static str]) -> Self {
+        Self {
+            name,
+            fill_s: 0.0,
+            period_s: 0.0,
+            reach: Reach::Everything,
+            metrics,
+            is_pessimistic: false,
+            own_length: None,
+        }
+    }
+}
+
+/// The steady traffic of a scenario. A key that differs between seeds counts with its highest value.
+#[derive(Clone, Copy, Debug)]
+pub struct Load<'a> {
+    scenario: &'a Scenario,
+    /// The messages per second of all senders together. It is 0 without steady traffic, and in a closed loop
+    /// until that has been measured.
+    pub rate_per_s: f64,
+}
+
+impl<'a> Load<'a> {
+    /// The traffic that a scenario specifies.
+    pub fn of(scenario: &'a Scenario) -> Self {
+        let mut load = Self { scenario, rate_per_s: 0.0 };
+        if traffic::is_used(scenario) {
+            let of_senders = load.senders() * load.value(&TRAFFIC.sender_rate_per_s);
+            load.rate_per_s = (load.value(&TRAFFIC.rate_per_s) + of_senders) / Notation::ONE as f64;
+        }
+        load
+    }
+
+    /// The highest value of any key of the scenario.
+    pub fn value(&self, key: &Key) -> f64 {
+        self.scenario.distribution(key).bounds().1 as f64
+    }
+
+    /// The lowest value of any key of the scenario.
+    pub fn lowest(&self, key: &Key) -> f64 {
+        self.scenario.distribution(key).bounds().0 as f64
+    }
+
+    /// The scenario that this is the traffic of.
+    pub const fn scenario(&self) -> &'a Scenario {
+        self.scenario
+    }
+
+    /// The number of senders.
+    pub fn senders(&self) -> f64 {
+        self.value(&TRAFFIC.senders)
+    }
+
+    /// The mean time between two messages of one sender.
+    pub fn sender_interval_s(&self) -> f64 {
+        self.senders() / self.rate_per_s
+    }
+
+    /// Whether messages arrive independently.
+    pub fn is_poisson(&self) -> bool {
+        self.value(&TRAFFIC.arrivals) > 0.0
+    }
+
+    /// Whether a link can swap two messages of one sender.
+    pub fn may_reorder(&self) -> bool {
+        let jitter_s = (self.value(&LINKS.jitter_us) + self.value(&TRAFFIC.jitter_us)) / 1e6;
+        let may_be_close = self.is_poisson() || self.sender_interval_s() <= jitter_s;
+        may_be_close && self.lowest(&LINKS.ordered_per_mille) < 1_000.0
+    }
+
+    /// A table with one entry for each sender, which is removed after `idle_s` without a message. `may_fill`
+    /// specifies whether the senders can exhaust it.
+    pub fn sender_table(&self, metrics: &'static [&'static str], idle_s: f64, may_fill: bool) -> Cycle {
+        let interval_s = self.sender_interval_s();
+        // After ln(senders) + 4 intervals, every Poisson sender has sent with a probability of about 98 %.
+        let log_senders = f64::from((self.senders() as u64).max(1).ilog2()) * std::f64::consts::LN_2;
+        let all_sent_s = if self.is_poisson() { interval_s * (log_senders + 4.0) } else { interval_s };
+        if all_sent_s > idle_s {
+            let cycle = Cycle::new("the removal of idle senders", metrics);
+            return Cycle { fill_s: idle_s, period_s: all_sent_s, ..cycle };
+        }
+        // A sender's first message costs more than a later one, because it creates a record.
+        Cycle {
+            fill_s: if may_fill { all_sent_s } else { interval_s },
+            // A full table refuses only some senders, so each must have its turn.
+            period_s: all_sent_s,
+            is_pessimistic: !may_fill,
+            ..Cycle::new("the first message of every sender", metrics)
+        }
+    }
+
+    /// The renewal of the senders' leases of `length` sequences. Senders start in the middle of a lease, so that
+    /// the measured time has its share of renewals, rounded up.
+    pub fn lease_renewal(&self, length: &Key) -> Cycle {
+        Cycle {
+            period_s: self.value(length) / self.rate_per_s,
+            reach: Reach::Latency,
+            is_pessimistic: true,
+            ..Cycle::new("the renewal of leases", &[])
+        }
+    }
+
+    /// How long it takes until a token bucket, which starts full, has its steady level. The arguments count
+    /// messages.
+    pub fn bucket_fill_s(&self, rate_per_s: f64, refill_per_s: f64, burst: f64) -> f64 {
+        /// A Poisson load below the refill rate empties the bucket with a probability of about e to the minus
+        /// `exponent` below. This is one in a million.
+        const NEGLIGIBLE_EXPONENT: f64 = 14.0;
+        let drift_per_s = (rate_per_s - refill_per_s).abs();
+        if !self.is_poisson() {
+            // Two more messages make sure that one meets the empty bucket.
+            return if rate_per_s > refill_per_s { (burst + 2.0) / drift_per_s } else { 0.0 };
+        }
+        let exponent = 2.0 * burst * drift_per_s / (rate_per_s + refill_per_s);
+        if rate_per_s < refill_per_s && exponent > NEGLIGIBLE_EXPONENT {
+            return 0.0;
+        }
+        // Near the refill rate, the level is a random walk with a variance of one token per message.
+        (burst / drift_per_s).min(burst * burst / rate_per_s)
+    }
+}
