@@ -103,7 +103,9 @@ impl TestedTopics {
         }
         // `BlockingForgeries` tests that a forgery cannot make a node refuse genuine packets. The run can
         // still pass if something else excuses this refusal, but it must not claim to have tested the topic.
-        if self.may_be_blocked_by_forgery(event) {
+        // Nothing is excused if a sender retries its signed request until it has an effect.
+        let is_retried = self.is_signed && !self.tested.is_ruled_out(Topic::Loss);
+        if !is_retried && self.may_be_blocked_by_forgery(event) {
             self.tested.rule_out(Topic::BlockingForgeries);
         }
     }

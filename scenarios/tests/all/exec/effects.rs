@@ -87,7 +87,8 @@ fn a_forgery_must_have_no_effect_and_block_nothing() {
     let signature = "signature = { hmac = 'sha256', key = 'key', of = '{id}', encoding = 'hex' }";
     let project = project(&format!("request = 'POST /{{signature}}/{{id}}'\n{signature}\n{BY_FILE}"));
     let options = "--set attacks.forgeries=6 --no-shrink";
-    project.assert_run(&exec(&format!("{options} --seed 0"), ""), exit::SUCCESS, "PASSED");
+    let text = project.assert_run(&exec(&format!("{options} --seed 0"), ""), exit::SUCCESS, "PASSED");
+    assert!(!text.contains("forge"), "{text}");
     project.assert_run(&exec(options, "trusts"), exit::FAILED, "FAILED program/authentic");
     project.assert_run(&exec(options, "trusts-early"), exit::FAILED, "FAILED exec/not-lost");
 }
