@@ -81,6 +81,7 @@ fn a_service_that_cannot_be_judged_gets_no_verdict() {
     let text = project.assert_run(&format!("{RUN} {SERVICE}"), exit::INCOMPLETE, "NOTHING CHECKED");
     assert!(text.contains("status-200 thanks") && text.contains("charged"), "{text}");
     assert!(text.matches("NOTHING CHECKED").count() == 1 && !text.contains("FAILED"), "{text}");
+    let project = project.with_file("webhook.toml", BY_LOG);
     for (command, cause) in [
         (format!("{SERVICE} garbage"), "hello"),
         (

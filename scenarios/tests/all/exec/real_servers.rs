@@ -77,7 +77,7 @@ fn a_redis_race_is_shrunk_shown_and_kept_as_a_regression_case() {
         project.assert_run(&format!("exec --jobs 1 {racing}"), exit::FAILED, "2 actions, 0 faults, 3 nodes");
     assert!(!text.contains("of 20 seeds"), "{text}");
     // The sequence diagram shows both reads before either write.
-    let calls: Vec<&str> = text.split(' ').filter(|word| ["GET", "SET"].contains(word)).collect();
+    let calls: Vec<&str> = text.split([' ', '-']).filter(|word| ["GET", "SET"].contains(word)).collect();
     assert_eq!(calls, ["GET", "GET", "SET", "SET"], "{text}");
 
     // As a regression case, it fails for the racing replica and passes for the correct one.
