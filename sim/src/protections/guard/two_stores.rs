@@ -6,10 +6,10 @@ use super::inherited::{generate_value, write_files};
 use super::opening::StoreStep;
 use crate::invariants::RecordImage;
 use crate::ledger::effects::JournalImage;
-use crate::ledger::effects::journal::intact_blocks;
+use crate::ledger::effects::journal::{Block, intact_blocks};
 use crate::plan::Dice;
 use crate::program::Peer;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
 use groundhog_engine::guard::{Guard, GuardConfig, JournalOptions};
@@ -25,19 +25,24 @@ pub(super) struct Merge {
     pub files: SortedMap<RecordName, RecordImage>,
     /// `None` if the open failed.
     pub merged: Option<JournalImage>,
+    /// Whether the result has every storage key of `journal`. Even a damaged record needs it to name its peer.
+    pub keeps_keys: bool,
+}
+
+fn storage_keys(journal: &[u8]) -> SortedSet<&[u8]> {
+    let blocks = intact_blocks(journal);
+    blocks.iter().flat_map(Block::entries).map(|entry| entry.key).filter(|key| !key.is_empty()).collect()
 }
 
 /// Generates other versions of some of the journal's records, and a lease.
 fn generate_files(journal: &[u8], dice: &mut Dice) -> Vec<Record> {
     let lease = [dice.below(3), dice.below(3_000)];
     let mut records = vec![Record { storage_key: LEASE_KEY.into(), value: format::encode(&lease) }];
-    for block in intact_blocks(journal) {
-        for key in block.entries().filter_map(|entry| str::from_utf8(entry.key).ok()) {
-            if !["", LEASE_KEY].contains(&key)
-                && let Some(value) = generate_value(dice.bits())
-            {
-                records.push(Record { storage_key: key.into(), value });
-            }
+    for key in storage_keys(journal).iter().filter_map(|key| str::from_utf8(key).ok()) {
+        if key != LEASE_KEY
+            && let Some(value) = generate_value(dice.bits())
+        {
+            records.push(Record { storage_key: key.into(), value });
         }
     }
     records
@@ -76,10 +81,13 @@ pub(super) async fn merge(peer: &Peer, journal: Bytes, config: GuardConfig) {
     let merged = if is_open { machine.content(&root.join(JOURNAL)) } else { None };
     // This ends the guard's task, which refers to the machine.
     machine.settle();
+    let merged_keys = storage_keys(merged.as_deref().unwrap_or_default());
+    let keeps_keys = storage_keys(&journal).iter().all(|key| merged_keys.contains(key));
     let merged = merged.as_deref().map(JournalImage::decode);
     peer.observe(&StoreStep::Merged(Box::new(Merge {
         journal: JournalImage::decode(&journal),
         files,
         merged,
+        keeps_keys,
     })));
 }

@@ -39,10 +39,13 @@ pub(super) fn check(inspection: &Inspection) -> Result<(), Mismatch> {
     }
 }
 
-pub(super) fn check_merge(Merge { journal, files, merged }: &Merge) -> Result<(), Mismatch> {
+pub(super) fn check_merge(Merge { journal, files, merged, keeps_keys }: &Merge) -> Result<(), Mismatch> {
     let Some(merged) = merged else { return Err("failed to open files beside a journal".to_owned()) };
     if merged.is_incomplete() != journal.is_incomplete() {
         return Err("changed the quarantine of a journal when it merged files into it".to_owned());
+    }
+    if !keeps_keys {
+        return Err("dropped a storage key when it merged files into a journal".to_owned());
     }
     for name in journal.names().chain(merged.names()).chain(files.keys().copied()) {
         let file = files.get(&name).unwrap_or(&RecordImage::Absent);
