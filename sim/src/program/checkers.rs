@@ -6,6 +6,7 @@
 use super::attacks::forgeries::{Forgery, ForgeryStage};
 use super::drills;
 use super::prelude::*;
+use super::service_events::{Fact, Finding};
 use super::tested_topics::{TestedTopics, TopicReport};
 use crate::invariants::View;
 use crate::invariants::checker::Checkers;
@@ -20,6 +21,9 @@ use crate::units::{ActionId, REPLAYED};
 use std::any::Any;
 use std::mem::take;
 use std::sync::Arc;
+
+/// No event has this cause, so it can share the number of a refusal.
+const NO_EFFECT: LossCause = LossCause::new(6, 8, "no-effect");
 
 pub(super) struct ProgramMonitor {
     plan: Arc<Plan>,
@@ -94,6 +98,14 @@ impl ProgramMonitor {
                 // A forgery belongs to no message, so it has an event type of its own.
                 if let Some(Forgery { stage: ForgeryStage::Refused(why), .. }) = event.seen() {
                     *self.refusals_by_reason.entry(why).or_default() += 1;
+                }
+                // The response of a service counted as a delivery only until the effects were known.
+                if let Some(Finding {
+                    message, fact: Fact::Lost { .. } | Fact::Refused | Fact::Excused, ..
+                }) = event.seen()
+                    && let Some(status @ DeliveryStatus::Dispatched) = self.statuses.get_mut(message)
+                {
+                    *status = DeliveryStatus::Lost(NO_EFFECT);
                 }
             }
         }

@@ -1,16 +1,17 @@
 """An HTTP service whose effects are the lines of the file `charges`. Usage: charges.py PORT [MODE]
 
 It charges the last word of the path, and logs that before its commit. GET lists the charges. The modes are:
-claims-first   Commits the id before the charge.
-orphans        The same, and answers 409 for an id that has no charge.
-charges-first  Commits the charge before the id.
-refuses        Answers 409 to a duplicate.
-recharges      Logs its last charge again when it starts.
-later          Charges five seconds after its response.
-slow           Takes 12 seconds, and keeps its ids in memory.
-slow-unchecked Takes 12 seconds, and charges every request.
-trusts-early   Claims an id before it checks the signature.
-trusts         Never checks the signature.
+claims-first     Commits the id before the charge.
+orphans          The same, and answers 409 for an id that has no charge.
+charges-first    Commits the charge before the id.
+refuses          Answers 409 to a duplicate.
+recharges        Logs its last charge again when it starts.
+later            Charges five seconds after its response.
+later-unchecked  The same, but it charges every request.
+slow             Takes 12 seconds, and keeps its ids in memory.
+slow-unchecked   Takes 12 seconds, and charges every request.
+trusts-early     Claims an id before it checks the signature.
+trusts           Never checks the signature.
 """
 
 import hmac
@@ -50,6 +51,9 @@ def decide(event: str, signature: str) -> int:
         return 401
     if mode.startswith("slow"):
         time.sleep(12)
+    if mode == "later-unchecked":
+        queue.append(event)
+        return 200
     if event in stored["claims" if claims_first or mode == "charges-first" else "charges"] + queue:
         is_orphan = mode == "orphans" and event not in stored["charges"]
         return 409 if is_orphan or mode == "refuses" else 200

@@ -84,7 +84,7 @@ fn try_count(
 ) -> Result<Option<SimTime>, String> {
     let now = world.now();
     let calm_since = deliveries.active_at.unwrap_or_default().max(SimTime::from_us(world.plan.quiesce_us));
-    let settled_at = calm_since.plus_ns(settle_ns(world));
+    let settled_at = calm_since.plus_ns(settle_ns(world).max(deliveries.slowest_effect_ns));
     if now < settled_at {
         return Ok(Some(settled_at));
     }
@@ -102,8 +102,14 @@ fn try_count(
     let awaited = awaited.filter(|delivery| must_have_effect(world, file, deliveries, delivery));
     let deadlines =
         awaited.filter_map(|delivery| Some(deliveries.deadline(&world.plan, delivery.promise?.at)));
-    if let Some(deadline) = deadlines.max().filter(|deadline| now < *deadline) {
-        return Ok(Some(deadline.min(calm_since.plus_ns((now.0 - calm_since.0) * PATIENCE_FACTOR))));
+    let waited_ns = now.0 - calm_since.0;
+    let deadline = deadlines.max();
+    if let Some(deadline) = deadline.filter(|deadline| now < *deadline) {
+        deliveries.is_awaiting_effect = true;
+        return Ok(Some(deadline.min(calm_since.plus_ns(waited_ns * PATIENCE_FACTOR))));
+    }
+    if std::mem::take(&mut deliveries.is_awaiting_effect) && deadline.is_none() {
+        deliveries.slowest_effect_ns = deliveries.slowest_effect_ns.max(waited_ns);
     }
     conclude(world, file, deliveries);
     deliveries.active_at = None;

@@ -92,6 +92,10 @@ pub struct Deliveries {
     /// The latest request, response or crash, unless the effects have been counted since.
     pub active_at: Option<SimTime>,
     pub is_count_scheduled: bool,
+    /// Whether the latest count missed an effect that may still come.
+    pub is_awaiting_effect: bool,
+    /// The longest wait for such an effect. A second effect may take as long, and nothing would await it.
+    pub slowest_effect_ns: u64,
     /// The counter of all senders, if requests differ only in `{number}`.
     pub shared_numbering: Numbering,
     /// The highest of those numbers that each node has got from a sender.
