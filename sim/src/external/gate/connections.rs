@@ -20,6 +20,8 @@ struct Client {
     is_broken: bool,
     /// The text of the latest call of the current request, until a reply arrives.
     unanswered: Option<String>,
+    /// Whether a call has had no reply, even if it belongs to no request, as the call of a worker does.
+    is_awaiting_reply: bool,
 }
 
 /// What a replica has done on its connections in one turn.
@@ -79,7 +81,10 @@ impl Connections {
                 }
                 let socket = stream.and_then(Socket::new).map_err(gate_error)?;
                 let connection = with_peer_gate(peer, |gate| open_to_server(gate, peer.id(), server_index));
-                self.clients.insert(connection, Client { socket, is_broken: false, unanswered: None });
+                self.clients.insert(
+                    connection,
+                    Client { socket, is_broken: false, unanswered: None, is_awaiting_reply: false },
+                );
             }
         }
         Ok(())
@@ -101,6 +106,7 @@ impl Connections {
                     activity.abandoned.push(connection);
                 }
                 if !bytes.is_empty() {
+                    client.is_awaiting_reply = true;
                     client.unanswered = Some(describe_call(connection.server_index, &bytes));
                 }
                 activity.calls.push(Call { connection, bytes, is_last, messages: messages.to_vec() });
@@ -119,6 +125,7 @@ impl Connections {
     pub(super) fn write_reply(&mut self, connection: ConnectionId, bytes: &[u8], is_last: bool) -> bool {
         let Some(client) = self.clients.get_mut(&connection) else { return false };
         client.unanswered = None;
+        client.is_awaiting_reply = false;
         client.socket.send(bytes, is_last);
         true
     }
@@ -148,7 +155,7 @@ impl Connections {
     pub(super) fn mark_broken(&mut self, connection: ConnectionId) -> bool {
         let Some(client) = self.clients.get_mut(&connection) else { return false };
         client.is_broken = true;
-        let is_awaiting_reply = client.unanswered.is_some();
+        let is_awaiting_reply = client.is_awaiting_reply;
         if is_awaiting_reply {
             self.clients.remove(&connection);
         }
