@@ -35,7 +35,7 @@ pub struct ProgramOptions {
     /// Run the server, or else the program, as the user with this name or number. Needs root
     #[arg(long, value_name = "USER")]
     user: Option<String>,
-    /// The program and its arguments. It answers JSON lines and keeps its state in its working directory
+    /// The program and its arguments. It answers JSON lines, or HTTP with --http, and keeps its state in its working directory
     #[arg(last = true, required = true, value_name = "COMMAND")]
     program: Vec<OsString>,
 }

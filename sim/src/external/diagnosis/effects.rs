@@ -2,7 +2,7 @@
 
 use super::evidence::Diagnosis;
 use super::repetition::{Decision, Incident};
-use super::story::{Crash, Ending, Request, Stories, Story};
+use super::story::{Crash, Ending, Request, Stories, Story, SuspectCall};
 use crate::plan::Death;
 use crate::program::service_events::Fact;
 use crate::units::{MessageId, NodeId, SimTime};
@@ -38,6 +38,9 @@ pub fn explain(
     let was_altered = story.requests.iter().any(|request| request.altered.is_some());
     let is_repeated = matches!(fact, Fact::Repeated(_));
     let cause = match (fact, interrupted) {
+        (Fact::Repeated(_), _) if !story.background.is_empty() => {
+            Some("work on the message went on outside its requests, so look for a job that runs twice")
+        }
         (Fact::Repeated(_), _) if rival.is_some() => {
             Some("two requests were in progress at once, so look for a race between the check and the write")
         }
@@ -70,6 +73,7 @@ pub fn explain(
         incident: Some(Incident { message, earlier, violating: decision_of(violating) }),
         story: stories.describe(story, server),
         interrupted: interrupted.cloned(),
+        calls: suspect_calls(story, interrupted),
         was_forged: story.was_forged,
         was_altered,
         ..Diagnosis::default()
@@ -95,7 +99,22 @@ pub fn explain_second_line(diagnosis: &mut Diagnosis, stories: &Stories, story: 
         diagnosis.repetition = None;
         diagnosis.story = stories.describe(story, None);
         diagnosis.interrupted = Some(request.clone());
+        diagnosis.calls = suspect_calls(story, Some(request));
     }
+}
+
+/// The calls for a message after which a fault may have mattered, the likeliest first.
+fn suspect_calls(story: &Story, interrupted: Option<&Request>) -> Vec<SuspectCall> {
+    let others = story.requests.iter().filter(|request| request.is_interrupted());
+    let in_requests = interrupted.into_iter().chain(others).flat_map(Request::notable_calls);
+    let mut calls: Vec<SuspectCall> = story
+        .background
+        .iter()
+        .map(|(at, _, call)| SuspectCall { call: call.clone(), outside_request_at: Some(*at) })
+        .collect();
+    calls.extend(in_requests.map(|call| SuspectCall { call: call.clone(), outside_request_at: None }));
+    calls.sort_by_key(|suspect| Reverse((suspect.call.names_message, suspect.call.is_reply_lost)));
+    calls
 }
 
 /// Whether this request ended with the status that acknowledged a lost message.

@@ -1,7 +1,7 @@
 //! What is known about one violation, as sentences for a report.
 
 use super::repetition::Incident;
-use super::story::Request;
+use super::story::{Request, SuspectCall};
 use crate::external::command::settings::Config;
 use crate::external::files::directory::Directory;
 use crate::external::process::stderr::mentions_certificate;
@@ -49,6 +49,7 @@ pub struct Diagnosis {
     pub(super) story: Vec<String>,
     /// The first request for the message that a fault interrupted.
     pub(super) interrupted: Option<Request>,
+    pub(super) calls: Vec<SuspectCall>,
     pub(super) was_forged: bool,
     pub(super) was_altered: bool,
 }

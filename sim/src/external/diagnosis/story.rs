@@ -11,8 +11,14 @@ use crate::program::service_events::{Fact, Finding, Response};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, REPLAYED};
 
-/// A sentence shows the last calls of a request, and the start of each call and reply.
+/// A sentence shows this many calls of a request at most: those that name its message, and its last ones.
 const MAX_CALLS: usize = 5;
+const LAST_CALLS: usize = 2;
+
+/// A story shows the first calls outside its requests.
+const MAX_BACKGROUND_CALLS: usize = 4;
+
+/// Only the start of a call or a reply is shown.
 const MAX_CHARACTERS: usize = 48;
 
 /// A story shows the first requests and the last one.
@@ -32,8 +38,17 @@ pub struct Call {
     pub server_index: usize,
     connection: u64,
     pub text: String,
+    pub names_message: bool,
     reply: Option<String>,
     pub is_reply_lost: bool,
+}
+
+/// A call whose reply a small case may lose.
+#[derive(Clone, Debug)]
+pub struct SuspectCall {
+    pub call: Call,
+    /// When a worker made it, which may run on any replica.
+    pub outside_request_at: Option<SimTime>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -68,17 +83,19 @@ impl Request {
         self.end.is_none_or(|(ended_at, _)| later.asked_at < ended_at)
     }
 
+    pub fn notable_calls(&self) -> impl Iterator<Item = &Call> {
+        let first_of_last = self.calls.len().saturating_sub(LAST_CALLS);
+        let calls = self.calls.iter().enumerate();
+        calls.filter(move |(index, call)| call.names_message || *index >= first_of_last).map(|(_, call)| call)
+    }
+
     fn describe(&self) -> String {
         let kind = match self.end {
             Some((_, Ending::Responded { copy: REPLAYED, .. })) => "replay",
             Some((_, Ending::Responded { copy: 1.., .. })) => "retry",
             _ => "request",
         };
-        let omitted = self.calls.len().saturating_sub(MAX_CALLS);
-        let mut steps: Vec<String> = self.calls[omitted..].iter().map(Call::describe).collect();
-        if omitted > 0 {
-            steps.insert(0, "...".to_owned());
-        }
+        let mut steps: Vec<String> = self.notable_calls().take(MAX_CALLS).map(Call::describe).collect();
         if let Some(index) = self.failed_server
             && !self.calls.iter().any(|call| call.is_reply_lost)
         {
@@ -126,8 +143,9 @@ impl Crash {
 
 #[derive(Clone, Debug, Default)]
 pub struct Story {
-    name: String,
     pub requests: Vec<Request>,
+    /// The calls that named it while their node had no request for it, such as those of a worker.
+    pub background: Vec<(SimTime, NodeId, Call)>,
     /// Whether a forgery with its id preceded it.
     pub was_forged: bool,
     /// The latest line of the log that reported an act while its node had no request for it.
@@ -138,6 +156,9 @@ pub struct Story {
 #[derive(Default)]
 pub struct Stories {
     by_message: SortedMap<MessageId, Story>,
+    by_name: SortedMap<String, MessageId>,
+    /// The message of each node's latest call, if that was outside a request and has had no reply.
+    awaiting_reply: SortedMap<NodeId, MessageId>,
     /// The requests in progress, oldest first: the node, the message and the index in its story.
     open: Vec<(NodeId, MessageId, usize)>,
     /// The connections on which a call has named a message.
@@ -153,7 +174,7 @@ impl Stories {
 
     pub fn follow(&mut self, line: &Line<'_>) {
         if let Some(alias) = line.alias() {
-            self.story(alias.message).name.clone_from(&alias.name);
+            self.by_name.insert(alias.name.clone(), alias.message);
         }
         match *line.event {
             Event::Died { node, death, fault, .. } => {
@@ -217,10 +238,15 @@ impl Stories {
                 self.open.push((node, message, index));
             }
             Step::Called { from, server_index, connection, text, .. } => {
-                self.record_call(
-                    from,
-                    &Call { server_index, connection, text, reply: None, is_reply_lost: false },
-                );
+                let call = Call {
+                    server_index,
+                    connection,
+                    text,
+                    names_message: false,
+                    reply: None,
+                    is_reply_lost: false,
+                };
+                self.record_call(from, call, at);
             }
             Step::File(_) => self.for_requests_at(node, |request, _| request.may_have_stored = true),
             Step::Replied { text, .. } => self.record_reply(node, &text, false),
@@ -237,30 +263,45 @@ impl Stories {
         }
     }
 
-    fn record_call(&mut self, node: NodeId, call: &Call) {
-        let Call { connection, ref text, .. } = *call;
-        let mut names_any = false;
-        self.for_requests_at(node, |_, name| names_any |= text.contains(name));
+    /// The message whose id is in this text.
+    fn named_in(&self, text: &str) -> Option<MessageId> {
+        let mut words = text.split(|character: char| !character.is_ascii_digit() && character != '-');
+        words.find_map(|word| self.by_name.get(word.trim_matches('-'))).copied()
+    }
+
+    fn record_call(&mut self, node: NodeId, mut call: Call, at: SimTime) {
+        let named = self.named_in(&call.text);
+        call.names_message = named.is_some();
         // What precedes the first such call on a connection is its handshake.
-        let ends_handshake = names_any && self.established.insert(connection);
-        self.for_requests_at(node, |request, name| {
+        let ends_handshake = call.names_message && self.established.insert(call.connection);
+        self.for_requests_at(node, |request, message| {
             if ends_handshake {
-                request.calls.retain(|call| call.connection != connection);
+                request.calls.retain(|earlier| earlier.connection != call.connection);
             }
-            if !names_any || text.contains(name) {
+            if named.is_none_or(|named| named == message) {
                 request.calls.push(call.clone());
-                request.may_have_stored |= names_any;
+                request.may_have_stored |= call.names_message;
             }
         });
+        self.awaiting_reply.remove(&node);
+        if let Some(message) = named.filter(|message| self.position(node, *message).is_none()) {
+            self.story(message).background.push((at, node, call));
+            self.awaiting_reply.insert(node, message);
+        }
     }
 
     fn record_reply(&mut self, node: NodeId, text: &str, is_lost: bool) {
-        self.for_requests_at(node, |request, _| {
-            if let Some(call) = request.calls.last_mut().filter(|call| call.reply.is_none()) {
+        let answer = |call: Option<&mut Call>| {
+            if let Some(call) = call.filter(|call| call.reply.is_none()) {
                 call.reply = Some(text.to_owned());
                 call.is_reply_lost = is_lost;
             }
-        });
+        };
+        if let Some(message) = self.awaiting_reply.remove(&node) {
+            let mut calls = self.story(message).background.iter_mut();
+            return answer(calls.rfind(|(_, caller, _)| *caller == node).map(|(.., call)| call));
+        }
+        self.for_requests_at(node, |request, _| answer(request.calls.last_mut()));
     }
 
     fn story(&mut self, message: MessageId) -> &mut Story {
@@ -272,11 +313,11 @@ impl Stories {
         self.open.iter().position(|open| (open.0, open.1) == (node, message))
     }
 
-    /// Calls `action` with each request in progress at `node`, and the name of its message.
-    fn for_requests_at(&mut self, node: NodeId, mut action: impl FnMut(&mut Request, &str)) {
+    /// Calls `action` with each request in progress at `node`, and its message.
+    fn for_requests_at(&mut self, node: NodeId, mut action: impl FnMut(&mut Request, MessageId)) {
         for (_, message, index) in self.open.iter().filter(|(open_at, ..)| *open_at == node) {
             let story = self.by_message.entry(*message).or_default();
-            action(&mut story.requests[*index], &story.name);
+            action(&mut story.requests[*index], *message);
         }
     }
 
@@ -291,6 +332,12 @@ impl Stories {
                 lines.push((request.asked_at, format!("[... {} more]", count - 1 - FIRST_REQUESTS)));
             }
         }
+        let background = story.background.iter().take(MAX_BACKGROUND_CALLS);
+        lines.extend(
+            background.map(|(at, node, call)| {
+                (*at, format!("t={at}, {node} outside a request: {}", call.describe()))
+            }),
+        );
         let span = story.requests[0].asked_at..story.requests[count - 1].asked_at;
         let crashes =
             self.crashes.iter().filter(|crash| Some(crash.node) == server && span.contains(&crash.at));

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt::Display;
 
 /// A fault between one server and the replica `node`, or all replicas if `node` is the server's node.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum GateFault {
     /// Breaks the connections, and refuses new ones.

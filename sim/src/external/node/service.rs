@@ -104,9 +104,7 @@ impl ProgramNode {
 
     fn record_response(&self, task: Task, status: &'static str, is_success: bool) {
         let file = file_with_effects();
-        if !matches!(file, Some(RequestFile { acted: Acted::Command(_), .. })) {
-            record_output(|| self.boot.with_session(Session::stderr));
-        }
+        record_output(|| self.boot.with_session(Session::stderr));
         match (task, file) {
             (Task::Decide(packet), Some(file)) if packet.is_authentic() => {
                 self.record_answer(file, packet, status, is_success, Presumption::Refused);

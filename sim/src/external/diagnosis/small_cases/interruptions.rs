@@ -5,13 +5,13 @@
 
 use super::{Arrivals, CaseBuilder, PAUSE_US, with_several_seeds, without_faults};
 use crate::external::command::settings::server_count;
-use crate::external::diagnosis::story::{Call, Ending, Request};
+use crate::external::diagnosis::story::{Ending, Request, SuspectCall};
 use crate::external::gate::faults::GateFault;
 use crate::plan::{Entry, Fault, FaultKind, Plan, When};
 use crate::units::{FaultId, NodeId};
 
-/// The number of the request's last calls whose replies are lost, each in a case of its own.
-const MAX_CALLS: usize = 4;
+/// The number of calls whose replies are lost, each in a case of its own.
+const MAX_CALLS: usize = 6;
 
 /// A call is recognised by this many words at its start.
 const MAX_WORDS: usize = 4;
@@ -20,10 +20,13 @@ impl CaseBuilder<'_> {
     /// Cases that interrupt the request as the observed fault did, the most similar first. They end with a replay
     /// to `copy_target`.
     pub(super) fn interruptions(&self, copy_target: Option<NodeId>) -> Vec<Plan> {
-        let Some(request) = &self.diagnosis.interrupted else { return Vec::new() };
-        let Some((ended_at, ending)) = request.end else { return Vec::new() };
-        let original_us = request.asked_at.as_us();
-        let until_us = ended_at.as_us() + self.request_us;
+        let request = self.diagnosis.interrupted.as_ref();
+        let original_us =
+            request.map_or(self.incident.violating.asked_at, |request| request.asked_at).as_us();
+        let end = request.and_then(|request| request.end);
+        let background = self.diagnosis.calls.iter().filter_map(|suspect| suspect.outside_request_at);
+        let Some(ended_at) = background.chain(end.map(|(at, _)| at)).max() else { return Vec::new() };
+        let until_us = ended_at.as_us().max(original_us) + self.request_us;
         let case = |fault: Fault| {
             let copy = copy_target.map(|target| (target, until_us + PAUSE_US));
             let mut case = without_faults(self.case(Arrivals { original_us, copy }, Vec::new()));
@@ -38,7 +41,7 @@ impl CaseBuilder<'_> {
             case(Fault { id: FaultId(0), at, until_us: Some(until_us), kind })
         };
         let mut cases: Vec<Plan> = self.gate_faults(request).into_iter().map(gate_case).collect();
-        if let Ending::Crashed(crash) = ending
+        if let Some((_, Ending::Crashed(crash))) = end
             && let Some(planned) = self.plan.faults.iter().find(|fault| Some(fault.id) == crash.fault)
             && let mut kind @ FaultKind::Crash { .. } = planned.kind.clone()
         {
@@ -53,21 +56,30 @@ impl CaseBuilder<'_> {
         cases
     }
 
-    fn gate_faults(&self, request: &Request) -> Vec<GateFault> {
-        let node = self.burst.to;
-        let mut servers: Vec<usize> = (0..server_count()).rev().collect();
-        servers.sort_by_key(|index| request.failed_server != Some(*index));
-        let outages = servers.into_iter().map(|server_index| GateFault::Outage { node, server_index });
-        let (lost, others): (Vec<_>, Vec<_>) =
-            request.calls.iter().rev().take(MAX_CALLS).partition(|call| call.is_reply_lost);
-        let lose_reply = |call: &&Call| {
+    fn gate_faults(&self, request: Option<&Request>) -> Vec<GateFault> {
+        let receiver = self.burst.to;
+        let any_replica = self.plan.protection.server(self.plan).unwrap_or(receiver);
+        let mut faults: Vec<GateFault> = Vec::new();
+        for SuspectCall { call, outside_request_at } in &self.diagnosis.calls {
             // The message has another id in the case.
             let start =
                 call.text.split(|character: char| character.is_ascii_digit()).next().unwrap_or_default();
-            let from_call =
-                Some(start.split(' ').take(MAX_WORDS).collect::<Vec<_>>().join(" ").trim().to_owned());
-            GateFault::LostReply { node, skip: 0, from_call, server_index: call.server_index }
-        };
-        lost.iter().map(lose_reply).chain(outages).chain(others.iter().map(lose_reply)).collect()
+            let words: Vec<&str> = start.split_whitespace().take(MAX_WORDS).collect();
+            let node = if outside_request_at.is_some() { any_replica } else { receiver };
+            let from_call = Some(words.join(" "));
+            let fault = GateFault::LostReply { node, skip: 0, from_call, server_index: call.server_index };
+            if faults.len() < MAX_CALLS && !faults.contains(&fault) {
+                faults.push(fault);
+            }
+        }
+        let Some(request) = request else { return faults };
+        let mut servers: Vec<usize> = (0..server_count()).rev().collect();
+        servers.sort_by_key(|index| request.failed_server != Some(*index));
+        // An outage is the more similar fault, unless the request itself lost a reply.
+        let position = usize::from(request.calls.iter().any(|call| call.is_reply_lost)).min(faults.len());
+        let outages =
+            servers.into_iter().map(|server_index| GateFault::Outage { node: receiver, server_index });
+        faults.splice(position..position, outages);
+        faults
     }
 }

@@ -126,7 +126,10 @@ fn read_effects(world: &mut World, deliveries: &Deliveries) -> Result<Effects, S
     let mut effects = Effects::new();
     for node in nodes {
         let output = listing::run(node)?;
-        unmatched::record_output(|| output.lines().map(str::to_owned).collect());
+        // Without any effect, the output of the service says more.
+        if !output.trim().is_empty() {
+            unmatched::record_output(|| output.lines().map(str::to_owned).collect());
+        }
         for line in output.lines() {
             match named_in(line, deliveries)? {
                 Some(Named::Genuine(message)) => {
