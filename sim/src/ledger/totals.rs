@@ -7,7 +7,7 @@ use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
 use crate::plan::{DiskOperation, Plan};
 use crate::units::SimTime;
-use groundhog_engine::identity::tally::Tally;
+use groundhog_engine::identity::tally::{TALLY, Tally};
 use std::collections::BTreeMap;
 
 /// The id of the metric that counts crashes by kind.
@@ -20,6 +20,15 @@ pub const BYTES: &str = "io-bytes";
 /// The id of the metric that counts the `signatures`, `verifications` and `digests` of all nodes.
 #[doc(hidden)]
 pub const CRYPTOGRAPHY: &str = "crypto-operations";
+
+/// Runs code of the world or of a checker, whose cryptography is no cost of the nodes.
+#[inline]
+pub(crate) fn uncounted<T>(operation: impl FnOnce() -> T) -> T {
+    let work_of_nodes = TALLY.get();
+    let result = operation();
+    TALLY.set(work_of_nodes);
+    result
+}
 
 /// The metric [`CRYPTOGRAPHY`] with its id. `None` for a program that does not use the engine's cryptography.
 pub(crate) fn cryptography_figure(tally: Tally) -> Option<(&'static str, Figure)> {

@@ -1,7 +1,7 @@
 //! The handle through which the driver and the nodes' code share one world.
 
 use super::{StateProvider, World};
-use groundhog_engine::identity::tally::TALLY;
+use crate::ledger::totals::uncounted;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A handle to the world, shared by the driver and all machines. A run has one thread, so the lock is never
@@ -21,12 +21,8 @@ impl Shared {
 
     /// Like [`Shared::with`], for code that a destructor can reach after the world has been released.
     pub(super) fn try_with<T>(&self, operation: impl FnOnce(&mut World) -> T) -> Option<T> {
-        // The cryptography of the world and its checkers is no cost of the nodes.
-        let work_of_nodes = TALLY.get();
         // Ignore poisoning so that destructors still run. The driver reports the panic as a simulator defect.
-        let result = self.0.lock().unwrap_or_else(PoisonError::into_inner).as_deref_mut().map(operation);
-        TALLY.set(work_of_nodes);
-        result
+        uncounted(|| self.0.lock().unwrap_or_else(PoisonError::into_inner).as_deref_mut().map(operation))
     }
 
     /// Frees the world, even if node code has leaked a handle to it or holds one in a reference cycle.

@@ -8,7 +8,7 @@
 //! | Inline delegation | 0, the sender's clock, two keys, start and end of validity, signature |
 //! | Reference | 1, digest |
 
-use groundhog_engine::identity::signing::sha256;
+use crate::protections::streams::conformance::verification::wire::sha256;
 use groundhog_engine::streams::references::DelegationDigest;
 use groundhog_engine::units::MonotonicNs;
 

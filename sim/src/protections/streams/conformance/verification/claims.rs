@@ -5,6 +5,7 @@
 //! SHA-256 and the Ed25519 arithmetic are the engine's.
 
 use super::wire::{WireEvidence, WireMail, WireTransaction, sha256};
+use crate::ledger::totals::uncounted;
 use groundhog_engine::identity::NetworkId;
 use groundhog_engine::identity::delegation::Delegation;
 use groundhog_engine::identity::signing::{Crypto, KeyPair, PublicKey, Purpose, Signature, Statement};
@@ -99,7 +100,7 @@ impl Domain {
                 let statement = self.statement(claim);
                 let message_parts = &key_and_message[1..];
                 statement.as_bytes() == message_parts.concat()
-                    && key.verifies(self.crypto, &statement, signature)
+                    && uncounted(|| key.verifies(self.crypto, &statement, signature))
             }
         }
     }

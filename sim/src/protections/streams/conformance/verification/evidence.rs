@@ -7,6 +7,7 @@
 use super::claims::Claim;
 use super::wire::WireEvidence;
 use super::{Auditor, Oracle, lifetime_defects};
+use crate::ledger::totals::uncounted;
 use bytes::Bytes;
 use groundhog_engine::streams::evidence::ForkEvidence;
 use groundhog_engine::streams::verify::Verified;
@@ -76,8 +77,9 @@ impl Oracle {
             (origin, incoming.sequence, evidence.accepted, evidence.incoming_digest())
         });
         let decoded = ForkEvidence::decode(&Bytes::from(evidence.encode())).ok();
-        let fork =
-            decoded.and_then(|decoded| decoded.verify(self.domain.network_id, self.domain.crypto).ok());
+        let fork = decoded.and_then(|decoded| {
+            uncounted(|| decoded.verify(self.domain.network_id, self.domain.crypto)).ok()
+        });
         let actual =
             fork.map(|fork| (Some(fork.stream.origin), fork.sequence.0, fork.accepted, fork.incoming));
         auditor.compare("the fork that a third party verifies", actual, expected);

@@ -7,6 +7,7 @@
 //! `nondeterminism` is set only in runs that test the determinism check.
 
 use super::Process;
+use crate::ledger::totals::uncounted;
 use crate::plan::traffic;
 use crate::protections::streams::event::transaction::Transaction;
 use crate::protections::streams::workload::steady;
@@ -143,7 +144,7 @@ async fn sign_and_send(process: &Process, job: &SendJob, sequence: Sequence) {
     let class = burst_of(&process.plan, message).class;
     // An auditor reports a mismatch as a violation. It is selected if the run checks its invariant.
     if process.verification_auditor.is_selected() {
-        check_signed(&draft, signed.transaction(), &process.verification_auditor);
+        uncounted(|| check_signed(&draft, signed.transaction(), &process.verification_auditor));
     }
     let transaction = Transaction {
         stream: StreamKey { network_id, origin, destination, class },

@@ -16,14 +16,13 @@
 
 mod fields;
 
+use crate::ledger::totals::uncounted;
 use bytes::Bytes;
 use fields::{Reader, write_bytes, write_number, write_seal};
 use groundhog_engine::identity::Did;
 use groundhog_engine::identity::signing::PublicKey;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::transaction::Seal;
-
-pub use groundhog_engine::identity::signing::sha256;
 
 pub const PAYLOAD_MARKER: &[u8] = b"GROUNDHOG-PAYLOAD";
 pub const MAIL_MARKER: &[u8] = b"GROUNDHOG-HELD-MAIL";
@@ -229,4 +228,9 @@ pub fn encode_chunk(position: u64, total: u64, data: &[u8]) -> Vec<u8> {
     write_number(total, &mut out);
     write_bytes(data, &mut out);
     out
+}
+
+/// The models run in the tasks of nodes, but their digests are no cost of those.
+pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
+    uncounted(|| groundhog_engine::identity::signing::sha256(parts))
 }
