@@ -6,8 +6,9 @@ use crate::samples::{
 };
 use groundhog_reports::{Exit, Failure, Part, Report, Totals, summary};
 use groundhog_sim::figures::{Figure, Shape};
-use groundhog_sim::outcome::{Cut, Outcome};
+use groundhog_sim::outcome::{Cut, FaultSpan, Outcome};
 use groundhog_sim::plan::swarm::Level;
+use groundhog_sim::units::{FaultId, SimTime};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -139,6 +140,13 @@ fn summaries() -> [String; 2] {
     let burst = serde_json::json!({"id": 0, "at_us": 0, "node": 0, "count": 5, "every_us": plan.end_us});
     plan.actions.push(serde_json::from_value(burst).expect("it is an action"));
     let mut outcome = failing_outcome(7);
+    // Only one of the planned faults strikes, which is a harmless adjustment.
+    let crash = |id| serde_json::json!({"id": id, "at": {"time_us": 1}, "kind": "crash", "node": 0, "death": "power", "down_us": 0});
+    plan.faults = [0, 1].map(|id| serde_json::from_value(crash(id)).expect("it is a fault")).into();
+    let at = SimTime(1_000);
+    let label = "a crash".to_owned();
+    outcome.fault_spans =
+        vec![FaultSpan { fault: FaultId(0), kind: "power-failure", label, from: at, until: at }];
     let no_replays = Shape::Counts([("replays", 0)].into());
     outcome.figures.insert("tried", Figure::new("Attacks and faults tried", "times", no_replays));
     let run = with_run_report(&plan, &outcome, &failures, summary);

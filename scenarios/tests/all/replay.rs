@@ -157,7 +157,7 @@ fn filtered_views_keep_the_reported_violation_and_a_time_window_omits_others() {
     // Asserts that the view has the violation and a column for each of these nodes, and returns its text.
     let assert_view = |options: &[&str], expected_columns: &[&str]| {
         let text = stdout(&plan.replay(options));
-        let verdict = "streams/at-most-once: node 14 dispatched n13->n14/control";
+        let verdict = "FAILED streams/at-most-once node 14 dispatched n13->n14/control";
         assert!(single_spaced(&failure_block(&text).concat()).contains(verdict), "{text}");
         assert!(text.contains("!!! streams/at-most-once"), "{text}");
         let columns = diagram_columns(&text);
