@@ -145,7 +145,12 @@ impl Investigation {
         };
         let earlier_crashes =
             self.stories.crashes.iter().filter(|other| other.node == crash.node && other.at < crash.at);
-        let of_crash = self.histories.get(&crash.node)?.describe_crash(earlier_crashes.count());
+        let mut of_crash = self.histories.get(&crash.node)?.describe_crash(earlier_crashes.count());
+        if let Fact::Lost { .. } = finding.fact {
+            let advice =
+                "a crash followed the request, so look for an acknowledgement before the effect is durable";
+            of_crash.crashes.insert(0, advice.to_owned());
+        }
         Some(Diagnosis {
             crashes: of_crash.crashes,
             lost: of_crash.lost,

@@ -279,7 +279,15 @@ impl<'a> CaseBuilder<'a> {
             case.end_us += LONG_GAP_US;
         }
         case.quiesce_us = case.end_us;
-        with_several_seeds(case).collect()
+        let mut cases = Vec::new();
+        if copy_target.is_none() {
+            // An idle service finishes its background work sooner than it did in the run.
+            let mut at_once = case.clone();
+            at_once.faults[0].at = When::Time { us: crash_us.min(first.at.as_us() + 1) };
+            cases.push(at_once);
+        }
+        cases.extend(with_several_seeds(case));
+        cases
     }
 
     /// The cases with the faults that the requests can have met: first without those of clocks, which seldom
