@@ -130,10 +130,9 @@ fn a_call_after_the_response_notices_that_its_connection_breaks() {
     let generated = project.run(&format!("plan few.toml --set links.jitter_us=0 {service}"));
     let mut plan: Value = serde_json::from_slice(&generated.stdout).unwrap();
     // The news of the outage arrives after the only request.
-    let arrival_us = 1_000 + plan["links"][0]["latency_us"].as_u64().unwrap();
-    plan["actions"] = json!([{"id": 0, "at_us": 1_000, "node": 0, "do": "send", "to": 1, "count": 1, "every_us": 0, "bytes": 1}]);
-    plan["faults"] =
-        json!([{"id": 0, "at": {"time_us": arrival_us - 1}, "kind": "outage", "node": 1, "until_us": 9_000}]);
+    let arrival_us = 20_000 + plan["links"][0]["latency_us"].as_u64().unwrap();
+    plan["actions"] = json!([{"id": 0, "at_us": 20_000, "node": 0, "do": "send", "to": 1, "count": 1, "every_us": 0, "bytes": 1}]);
+    plan["faults"] = json!([{"id": 0, "at": {"time_us": arrival_us - 1}, "kind": "outage", "node": 1, "until_us": 30_000}]);
     let project = project.with_file("plan.json", &plan.to_string());
     project.assert_run(&format!("run plan.json --no-shrink {service}"), exit::SUCCESS, "PASSED");
 }
