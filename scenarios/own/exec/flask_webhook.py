@@ -18,7 +18,10 @@ def charge(event: str) -> None:
     if "GET_THEN_SET" in os.environ:
         # Another copy of the service can run between the check and the transaction.
         if not client.get(event):
-            client.pipeline().set(event, 1).rpush("charges", event).execute()
+            transaction = client.pipeline()
+            transaction.set(event, 1)
+            transaction.rpush("charges", event)
+            transaction.execute()
     elif "CLAIM_FIRST" in os.environ:
         # After a failure between these two calls, the retry looks like a duplicate.
         if client.set(event, 1, nx=True):
