@@ -120,19 +120,32 @@ fn senders_share_one_counter_if_only_the_number_identifies_a_message() {
     project.assert_run(&run, exit::SUCCESS, "PASSED");
 }
 
+const WITH_SERVER: &str =
+    "--http hook.toml --server 'python3 -S id_server.py {port}' -- python3 answers_first.py {listen} {port}";
+
+fn project_with_server() -> Project {
+    project(&format!("{BY_LOG}\nacknowledged = [200]"))
+        .with_file("id_server.py", include_str!("id_server.py"))
+        .with_file("answers_first.py", include_str!("answers_first.py"))
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_retry_at_another_replica_does_not_end_a_stall() {
+    let run = format!("exec --scenario few.toml --seed 0 --set server.stall_ms=3m {WITH_SERVER} waits");
+    project_with_server().assert_run(&run, exit::SUCCESS, "still waiting when the stall reached its limit");
+}
+
 #[test]
 #[ignore = "needs strace and python3"]
 fn a_call_after_the_response_notices_that_its_connection_breaks() {
-    let project = project(&format!("{BY_LOG}\nacknowledged = [200]"))
-        .with_file("id_server.py", include_str!("id_server.py"))
-        .with_file("answers_first.py", include_str!("answers_first.py"));
-    let service = "--http hook.toml --server 'python3 -S id_server.py {port}' -- python3 answers_first.py {listen} {port}";
-    let generated = project.run(&format!("plan few.toml --set links.jitter_us=0 {service}"));
+    let project = project_with_server();
+    let generated = project.run(&format!("plan few.toml --set links.jitter_us=0 {WITH_SERVER}"));
     let mut plan: Value = serde_json::from_slice(&generated.stdout).unwrap();
     // The news of the outage arrives after the only request.
     let arrival_us = 20_000 + plan["links"][0]["latency_us"].as_u64().unwrap();
     plan["actions"] = json!([{"id": 0, "at_us": 20_000, "node": 0, "do": "send", "to": 1, "count": 1, "every_us": 0, "bytes": 1}]);
     plan["faults"] = json!([{"id": 0, "at": {"time_us": arrival_us - 1}, "kind": "outage", "node": 1, "until_us": 30_000}]);
     let project = project.with_file("plan.json", &plan.to_string());
-    project.assert_run(&format!("run plan.json --no-shrink {service}"), exit::SUCCESS, "PASSED");
+    project.assert_run(&format!("run plan.json --no-shrink {WITH_SERVER}"), exit::SUCCESS, "PASSED");
 }

@@ -5,7 +5,7 @@
 //! check their progress at growing intervals and act only while all nodes are idle.
 
 use super::inboxes::held_work;
-use super::{Transport, actions, replays};
+use super::{Transport, actions, inbox, replays};
 use crate::plan::{Action, Plan};
 use crate::program::attacks::Attack;
 use crate::program::event::NodeEvent;
@@ -241,7 +241,9 @@ impl Drill {
             }
             return false;
         };
-        let is_decided = world.backlog() == 0;
+        // A sender's retry at another replica can resolve the message while this one still waits.
+        let is_waiting = self.copy.is_none() && inbox(world, self.to).owes_response;
+        let is_decided = world.backlog() == 0 && !is_waiting;
         if !is_decided && world.now() < began.plus_ns(stall.limit_us * 1_000) {
             return false;
         }
