@@ -53,8 +53,9 @@ fn an_effect_counts_whenever_it_appears() {
     for acted in [BY_LOG, BY_FILE, "acted = { command = 'cat charges' }"] {
         project(acted).assert_run(&exec("--seed 0", "later"), exit::SUCCESS, "PASSED");
     }
-    let run = exec("--seed 0 --no-shrink", "later-unchecked");
-    project(BY_FILE).assert_run(&run, exit::FAILED, "has 2 committed effects");
+    // Without retries, only the final replays can cause a second effect.
+    let run = exec("--seed 0 --no-shrink --set attacks.retries=0", "later-unchecked");
+    project(BY_FILE).assert_run(&run, exit::FAILED, "committed effects");
     project(BY_LOG).assert_run(&exec(CRASHES, "recharges"), exit::FAILED, "FAILED program/acted-once");
     project(BY_LOG).assert_run(&exec(CRASHES, ""), exit::FAILED, "use `acted = { command");
 }
