@@ -11,9 +11,9 @@
 //! until all that were accepted earlier are stale, measured on this node's monotonic clock. A peer whose
 //! record has an unknown version stays blocked.
 //!
-//! A peer is idle, and is removed, once none of its messages has been accepted for `max_peer_age_ms`. If it
-//! has declared a durable counter, it becomes dormant instead: only its regime is kept, and it no longer
-//! counts against the limit on peers.
+//! A peer is idle, and is removed, `max_peer_age_ms` after its last accepted message or the end of its
+//! quarantine. If it has declared a durable counter, it becomes dormant instead: only its regime is kept, and
+//! it no longer counts against the limit on peers.
 
 use super::peers::Arriving;
 use super::record::Remembered;
@@ -171,11 +171,17 @@ impl Peer {
     /// Whether the peer can be removed because none of its accepted messages can still be fresh. A
     /// quarantined or unsupported peer is kept, because removing it would unblock it. A dormant one is
     /// evicted separately, by the limit on dormant peers.
+    ///
+    /// Time in quarantine does not count as idle. Otherwise a migrating peer could be forgotten before its
+    /// next message, which would then start another quarantine.
     pub(super) fn is_idle(&self, now: MonotonicNs, config: &GuardConfig) -> bool {
-        let is_old = now.since(self.accepted_at).as_millis() >= u128::from(config.limits.max_peer_age_ms);
+        let max_age_ms = u128::from(config.limits.max_peer_age_ms);
+        let is_old = now.since(self.accepted_at).as_millis() >= max_age_ms;
+        let kept_ms = u128::from(config.limits.wait_ms()) + max_age_ms;
+        let was_quarantined =
+            self.quarantined_since.is_some_and(|since| now.since(since).as_millis() < kept_ms);
         let stays_unsupported = self.is_unsupported && !config.bugs.has(Bug::ForgetsUnsupported);
-        let is_dormant_or_quarantined = self.is_dormant || self.quarantine_left_ms(now, config).is_some();
-        let is_exempt = is_dormant_or_quarantined && !config.bugs.has(Bug::ForgetsWaiting);
+        let is_exempt = (self.is_dormant || was_quarantined) && !config.bugs.has(Bug::ForgetsWaiting);
         is_old && !stays_unsupported && !is_exempt
     }
 

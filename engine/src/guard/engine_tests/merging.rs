@@ -68,7 +68,7 @@ async fn a_failed_removal_of_a_record_with_an_unknown_key_is_repeated() {
     node.machine.put(&path, b"damaged");
     node.restart().await;
     // Alice has now been idle for long enough that the cleanup tries to remove her record.
-    node.advance_ms(Limits::DEFAULT.max_peer_age_ms);
+    node.advance_ms(HORIZON_MS + 1 + Limits::DEFAULT.max_peer_age_ms);
     node.machine.fail("flush directory", STORE_DIRECTORY, DiskErrorKind::Io);
     assert!(node.guard.clean_up().await.is_err());
     // The next batch removes it.

@@ -131,6 +131,18 @@ async fn a_quarantined_peer_is_not_removed() {
 }
 
 #[tokio::test]
+async fn time_in_quarantine_does_not_count_as_idle() {
+    let mut node = Node { asks_for_counter: true, ..Node::start().await };
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
+    node.advance_ms(HORIZON_MS + MAX_PEER_AGE_MS);
+    node.guard.clean_up().await.unwrap();
+    assert_eq!(node.guard.counters().active_peers, 1);
+    node.advance_ms(1);
+    node.guard.clean_up().await.unwrap();
+    assert_eq!(node.guard.counters().active_peers, 0);
+}
+
+#[tokio::test]
 async fn open_rejects_a_peer_age_within_the_horizon() {
     let limits = Limits { max_peer_age_ms: HORIZON_MS, ..Limits::DEFAULT };
     let machine = TestMachine::new();

@@ -140,9 +140,9 @@ async fn reopen_with_small_table(node: &mut Node) {
     node.guard = Guard::open_with_dormant_limit(&host, store_root(), node.config, max_dormant).await.unwrap();
 }
 
-/// Makes all peers idle. The cleanup keeps those that declared a durable counter as dormant peers.
+/// Makes all peers idle, even quarantined ones. The cleanup keeps those that declared a durable counter as dormant peers.
 async fn clean_up_after_max_peer_age(node: &mut Node) {
-    node.advance_ms(MAX_PEER_AGE_MS);
+    node.advance_ms(HORIZON_MS + 1 + MAX_PEER_AGE_MS);
     node.guard.clean_up().await.unwrap();
     run_until_idle().await;
 }

@@ -99,8 +99,9 @@ impl PeerModel {
     /// Whether a cleanup removes the peer or makes it dormant.
     pub fn is_expired(&self, now_ns: u64, limits: &GuardLimits) -> bool {
         let status = &self.status;
-        let expires_ns = status.idle_since_ns + limits.max_peer_age_ms * 1_000_000;
-        now_ns >= expires_ns.max(status.quarantined_until_ns) && !status.is_unsupported && !status.is_dormant
+        let expires_ns =
+            status.idle_since_ns.max(status.quarantined_until_ns) + limits.max_peer_age_ms * 1_000_000;
+        now_ns >= expires_ns && !status.is_unsupported && !status.is_dormant
     }
 
     fn is_filter_full(&self) -> bool {
