@@ -9,6 +9,7 @@ use bytes::Bytes;
 use groundhog_engine::guard::{Guard, GuardConfig, OpenError};
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
+use groundhog_engine::store;
 use groundhog_engine::store::name::{JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER};
 use std::time::Duration;
 
@@ -33,10 +34,14 @@ pub(super) enum StoreStep {
     ClearedWithoutJournal,
     OpenedJournalAsFiles,
     FailureChangedVerdicts,
+    FailureLeftRecord,
 }
 
 /// A release that knows only files has opened a directory that holds a journal.
 pub(super) struct RolledBackBesideJournal;
+
+/// Such a release has refused a directory in which an import has begun.
+pub(super) struct RollbackRefused;
 
 /// Whether a release that knows only files can run the node. If an import has begun, this starts that release
 /// only to see it refuse. After damage to the marker it cannot, and would run without its records.
@@ -51,8 +56,11 @@ pub(super) async fn may_roll_back(peer: &Peer, config: GuardConfig) -> bool {
         return true;
     }
     peer.observe(&StoreStep::Unchecked);
-    if Guard::open(peer.host(), root, config).await.is_ok() && has(JOURNAL) {
-        peer.observe(&RolledBackBesideJournal);
+    match Guard::open(peer.host(), root, config).await {
+        Ok(_) if has(JOURNAL) => peer.observe(&RolledBackBesideJournal),
+        // To such a release, the fence and the marker are records with the last batch number.
+        Err(OpenError::Store(store::OpenError::BatchesExhausted { .. })) => peer.observe(&RollbackRefused),
+        _ => {}
     }
     false
 }

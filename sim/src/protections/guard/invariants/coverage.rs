@@ -8,7 +8,8 @@ const COPY_AFTER_RESTART: &str = "guard/copy-after-restart";
 const ACCEPTED_AFTER_FAILURE: &str = "guard/accepted-after-failure";
 const QUARANTINED: &str = "guard/made-to-wait";
 const ACCEPTED_AFTER_UPGRADE: &str = "guard/served-after-change";
-// The reference model of `guard/verdict` counts these two, so `count_coverage` does not.
+// `guard/verdict` and `guard/journal` count these, so `count_coverage` does not.
+pub(super) const ROLLBACK_REFUSED: &str = "guard/rollback-refused";
 pub(super) const DEFAULT_TABLE_FULL: &str = "guard/default-table-full";
 pub(super) const ROOM_BESIDE_DORMANT: &str = "guard/room-beside-dormant";
 
@@ -48,6 +49,12 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
         says: "A message was accepted while a guard knew more peers than its limit, because dormant ones do not count.",
         scenarios: &["guard-edges"],
         per_thousand_seeds: 20,
+    },
+    Point {
+        id: ROLLBACK_REFUSED,
+        says: "A release that knows only files refused a store in which the import of a journal had begun.",
+        scenarios: &["journal-rollback"],
+        per_thousand_seeds: 500,
     },
 ];
 

@@ -10,7 +10,7 @@ use crate::ledger::effects::JournalImage;
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
-use crate::protections::guard::opening::RolledBackBesideJournal;
+use crate::protections::guard::opening::{RollbackRefused, RolledBackBesideJournal};
 use crate::recovery::stored_state_subject;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::world::DATA_DIRECTORY;
@@ -237,6 +237,10 @@ impl Judge for Journals {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
+        if value.is::<RollbackRefused>() {
+            found.checked();
+            found.reached(super::coverage::ROLLBACK_REFUSED);
+        }
         // An earlier release also ignores a marker that it cannot read.
         if value.is::<RolledBackBesideJournal>()
             && found

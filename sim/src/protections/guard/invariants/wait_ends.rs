@@ -147,7 +147,7 @@ impl Judge for WaitEnds {
         let rows = std::mem::take(&mut self.rows);
         let note = "For each boot of a receiver: the senders that it accepted, the new messages that it refused \
                     first, and the longest such outage.";
-        let figure = Figure::new("After a start", "life", Shape::Table { columns: COLUMNS, rows });
+        let figure = Figure::new("After a start", "boot", Shape::Table { columns: COLUMNS, rows });
         vec![("starts", Figure { note, ..figure })]
     }
 }

@@ -2,18 +2,13 @@
 //! table. They run if `guard.probe_floods` is 1, and the invariants check every verdict.
 
 use crate::program::Peer;
-use crate::protections::guard::calls::{ObservedGuard, Provenance, Verdict};
+use crate::protections::guard::calls::{ObservedGuard, Provenance};
 use crate::protections::guard::node::NETWORK;
-use crate::protections::guard::opening::StoreStep;
 use crate::protections::probes::numbered_id;
-use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
-use futures_util::FutureExt;
-use futures_util::future::{join_all, maybe_done};
+use futures_util::future::join_all;
 use groundhog_engine::guard::envelope::Envelope;
-use groundhog_engine::guard::{Connection, Guard, GuardConfig, Message};
-use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
-use groundhog_engine::host::memory::MemoryMachine;
+use groundhog_engine::guard::{Connection, Message};
 use groundhog_engine::identity::Did;
 use groundhog_engine::units::Sequence;
 
@@ -40,7 +35,7 @@ const BOUNDARIES: [u64; 4] = [
 const MARGIN: u64 = 8;
 
 /// Messages that are delivered at once, and so share a batch.
-const MESSAGES_PER_BATCH: usize = 1_000;
+pub(super) const MESSAGES_PER_BATCH: usize = 1_000;
 
 /// Fills one sender's filters, and then tries the sequences around each boundary. Uses only even sequences at
 /// first, so that unused ones remain on both sides of the floor.
@@ -48,51 +43,12 @@ pub(super) async fn fill_filters(node: &Peer, guard: &ObservedGuard) {
     deliver(node, guard, filter_messages()).await;
 }
 
-fn filter_messages() -> Vec<(Did, u64)> {
+pub(super) fn filter_messages() -> Vec<(Did, u64)> {
     // This sender is not one of those that fill the peer table.
     let sender = Did(numbered_id(PEERS));
     let even = (1..=FILTER_MESSAGES).map(|half| 2 * half);
     let near_boundaries = BOUNDARIES.into_iter().flat_map(|sequence| sequence - MARGIN..=sequence + MARGIN);
     even.chain(near_boundaries).map(|sequence| (sender, sequence)).collect()
-}
-
-/// Checks that a failed batch undoes a rotation, which random disk faults almost never hit. Two guards on other
-/// machines get the messages of [`fill_filters`], and must decide alike although one has failed batches.
-pub(super) fn fail_rotations(node: &Peer) {
-    let config = GuardConfig::new(NETWORK, node.account_of(node.id()));
-    if filter_verdicts(config, true) != filter_verdicts(config, false) {
-        node.observe(&StoreStep::FailureChangedVerdicts);
-    }
-}
-
-/// With `has_failures`, the first message of each batch fails once. Every rotation is at such a message.
-fn filter_verdicts(config: GuardConfig, has_failures: bool) -> Option<Vec<Verdict>> {
-    let machine = MemoryMachine::new();
-    let host = machine.host();
-    let guard = Guard::open(&host, DiskPath::new(DATA_DIRECTORY), config).now_or_never()?.ok()?;
-    let judge_all = |messages: &[(Did, u64)]| {
-        let stamped = host.wall_now();
-        let judge = |&(from, sequence)| {
-            guard.judge(Message { from, sequence: Sequence(sequence), stamped, shown: None })
-        };
-        let mut calls: Vec<_> = messages.iter().map(|message| Box::pin(maybe_done(judge(message)))).collect();
-        calls.iter_mut().for_each(|call| _ = call.now_or_never());
-        machine.settle();
-        calls.iter_mut().for_each(|call| _ = call.now_or_never());
-        calls.iter_mut().map(|call| call.as_mut().take_output()).collect::<Option<Vec<_>>>()
-    };
-    let mut verdicts = Vec::new();
-    for batch in filter_messages().chunks(MESSAGES_PER_BATCH) {
-        if has_failures {
-            machine.fail("create", "", DiskErrorKind::Io);
-            judge_all(&batch[..1])?;
-        }
-        verdicts.extend(judge_all(batch)?);
-    }
-    // This ends the guard's task, which refers to the machine.
-    drop(guard);
-    machine.settle();
-    Some(verdicts)
 }
 
 /// Sends sequence 1 from each of [`PEERS`] senders.

@@ -7,6 +7,7 @@
 //! A *relay* is an imaginary peer whose connection carries the messages of other senders, and which is
 //! therefore penalised for the forgeries among them.
 
+mod failed_batches;
 mod flood;
 mod forgery;
 mod senders;
@@ -56,7 +57,7 @@ const CLEANUP_INTERVAL_MS: u64 = 60_000;
 pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
     if config.probe_floods == 1 {
         flood::fill_filters(&peer, &guard).await;
-        flood::fail_rotations(&peer);
+        failed_batches::run(&peer);
         flood::fill_peer_table(&peer, &guard).await;
         flood::fill_reputations(&peer, &guard).await;
     }

@@ -90,14 +90,13 @@ impl Commits {
             let is_written = length.is_some();
             self.in_flight_records.push(name);
             let has_changed = tables.dirty.binary_search(&name).is_ok();
-            if has_changed {
-                let must_exist = name == lease_record || tables.peers.contains_key(&name);
-                if is_written != must_exist {
-                    let did = if is_written { "kept the obsolete" } else { "removed the live" };
-                    return Err(format!("{did} record {}", name.short()));
-                }
-            } else if !self.uncertain_records.contains(&name) {
+            if !has_changed && !self.uncertain_records.contains(&name) {
                 return Err(format!("wrote record {}, which had not changed", name.short()));
+            }
+            let is_named_peer = tables.peers.get(&name).is_some_and(|peer| !peer.status.is_nameless);
+            if is_written != (name == lease_record || is_named_peer) {
+                let did = if is_written { "kept the obsolete" } else { "removed the live" };
+                return Err(format!("{did} record {}", name.short()));
             }
             if !is_written {
                 // A removed record has no version on disk, so the engine omits it from a reply's

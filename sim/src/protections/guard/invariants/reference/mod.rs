@@ -100,9 +100,13 @@ impl Phase {
                 return Err((None, "found its store still locked by an earlier open".to_owned()));
             }
             (Self::Starting(startup), _) => {
-                if let Some((_, &GuardEvent::Restored { record, floor, regime, hold, .. })) = event.reported()
+                if let Some((_, &GuardEvent::Restored { record, peer, floor, regime, hold })) =
+                    event.reported()
                 {
                     startup.reported.insert(record, RestoredPeer { floor: floor.0, regime, hold });
+                    if peer.is_none() {
+                        startup.nameless.insert(record);
+                    }
                 }
             }
             (Self::Unknown, _) => {}
@@ -132,6 +136,9 @@ impl Phase {
             }
             StoreStep::FailureChangedVerdicts => {
                 Err("judged messages differently after a failed batch had rotated a filter".to_owned())
+            }
+            StoreStep::FailureLeftRecord => {
+                Err("replaced a damaged record, although its peer's only message had failed".to_owned())
             }
             StoreStep::OpenedJournalAsFiles => Err("opened its journal as a store of files".to_owned()),
         }

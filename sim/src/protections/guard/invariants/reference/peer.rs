@@ -34,6 +34,8 @@ pub(super) struct PeerStatus {
     pub is_dormant: bool,
     /// Whether an intact record exists, or is being written, under the canonical name.
     pub has_record: bool,
+    /// Whether damage has made its key illegible, so that no record can be written for it yet.
+    pub is_nameless: bool,
     /// Records under other spellings, which the next write removes.
     pub aliases: Vec<RecordName>,
 }

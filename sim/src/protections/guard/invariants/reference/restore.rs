@@ -10,7 +10,7 @@ use super::{Mismatch, RecordNames, expect_equal};
 use crate::invariants::{LoadedRecord, RecordImage};
 use crate::protections::guard::format;
 use crate::protections::guard::limits::GuardLimits;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::guard::events::Hold;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
@@ -48,6 +48,8 @@ pub(super) struct Startup {
     records: SortedMap<RecordName, Option<Vec<u64>>>,
     /// The peers that the engine has reported as restored, by record.
     pub reported: SortedMap<RecordName, RestoredPeer>,
+    /// Those of them whose record does not reveal whose it is.
+    pub nameless: SortedSet<RecordName>,
 }
 
 /// Merges the records of one peer, each given as its integers or as `None` if it is damaged. `version` is the
@@ -137,6 +139,7 @@ impl Startup {
                 is_unsupported: expected.hold == Hold::Unsupported,
                 is_dormant: false,
                 has_record: self.records.get(&name).is_some_and(Option::is_some),
+                is_nameless: self.nameless.contains(&name),
                 aliases: peer_records,
             };
             peers.insert(name, PeerModel::new(status, expected.floor));

@@ -246,6 +246,7 @@ impl Tables {
         self.dirty.push(name);
         self.dirty.append(&mut status.aliases);
         status.has_record = true;
+        status.is_nameless = false;
         status
     }
 

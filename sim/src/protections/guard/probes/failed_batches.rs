@@ -1,0 +1,89 @@
+//! Checks that a failed batch undoes changes that are too rare for random disk faults to hit. Each check runs
+//! its own guards on other machines, and fails their batches at the right moment.
+
+use super::flood::{MESSAGES_PER_BATCH, filter_messages};
+use crate::program::Peer;
+use crate::protections::guard::calls::Verdict;
+use crate::protections::guard::format::canonical_key;
+use crate::protections::guard::node::NETWORK;
+use crate::protections::guard::opening::StoreStep;
+use crate::protections::probes::numbered_id;
+use crate::world::DATA_DIRECTORY;
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::maybe_done;
+use groundhog_engine::guard::{Guard, GuardConfig, Message};
+use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
+use groundhog_engine::host::memory::MemoryMachine;
+use groundhog_engine::identity::Did;
+use groundhog_engine::store::name::{record_name, record_path};
+use groundhog_engine::units::Sequence;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(super) fn run(node: &Peer) {
+    let config = GuardConfig::new(NETWORK, node.account_of(node.id()));
+    // Two guards must decide alike, although one has failed batches.
+    if filter_verdicts(config, true) != filter_verdicts(config, false) {
+        node.observe(&StoreStep::FailureChangedVerdicts);
+    }
+    if stores_refused_peer(config) != Some(false) {
+        node.observe(&StoreStep::FailureLeftRecord);
+    }
+}
+
+/// The verdicts on messages that rotate the filters. With `has_failures`, the first message of each batch
+/// fails once. Every rotation is at such a message.
+fn filter_verdicts(config: GuardConfig, has_failures: bool) -> Option<Vec<Verdict>> {
+    let machine = MemoryMachine::new();
+    let guard = open(&machine, config)?;
+    let mut verdicts = Vec::new();
+    for batch in filter_messages().chunks(MESSAGES_PER_BATCH) {
+        if has_failures {
+            machine.fail("create", "", DiskErrorKind::Io);
+            judge_all(&machine, &guard, &batch[..1])?;
+        }
+        verdicts.extend(judge_all(&machine, &guard, batch)?);
+    }
+    close(&machine, guard);
+    Some(verdicts)
+}
+
+/// Whether a guard replaces an illegible record, although its peer's only message was in a failed batch.
+fn stores_refused_peer(config: GuardConfig) -> Option<bool> {
+    let [refused, other] = [0, 1].map(|number| Did(numbered_id(number)));
+    let path = record_path(&DiskPath::new(DATA_DIRECTORY), record_name(&canonical_key(refused)));
+    let damaged = Bytes::from_static(b"damaged");
+    let machine = MemoryMachine::new();
+    machine.put(&path, Some(damaged.clone()));
+    let guard = open(&machine, config)?;
+    machine.pass(Duration::from_millis(config.limits.wait_ms()));
+    // After this failure the record is uncertain, so the next batch writes it again from memory.
+    machine.fail("flush directory", "", DiskErrorKind::Io);
+    judge_all(&machine, &guard, &[(refused, 1)])?;
+    judge_all(&machine, &guard, &[(other, 1)])?;
+    close(&machine, guard);
+    Some(machine.content(&path).is_some_and(|content| content != damaged))
+}
+
+fn open(machine: &Arc<MemoryMachine>, config: GuardConfig) -> Option<Guard> {
+    Guard::open(&machine.host(), DiskPath::new(DATA_DIRECTORY), config).now_or_never()?.ok()
+}
+
+/// Ends the guard's task, which refers to the machine.
+fn close(machine: &MemoryMachine, guard: Guard) {
+    drop(guard);
+    machine.settle();
+}
+
+/// Delivers messages, each a sender and a sequence, in one batch. Returns `None` if a call does not end.
+fn judge_all(machine: &Arc<MemoryMachine>, guard: &Guard, messages: &[(Did, u64)]) -> Option<Vec<Verdict>> {
+    let stamped = machine.host().wall_now();
+    let judge =
+        |&(from, sequence)| guard.judge(Message { from, sequence: Sequence(sequence), stamped, shown: None });
+    let mut calls: Vec<_> = messages.iter().map(|message| Box::pin(maybe_done(judge(message)))).collect();
+    calls.iter_mut().for_each(|call| _ = call.now_or_never());
+    machine.settle();
+    calls.iter_mut().for_each(|call| _ = call.now_or_never());
+    calls.iter_mut().map(|call| call.as_mut().take_output()).collect()
+}
