@@ -51,10 +51,11 @@ macro_rules! is_selected {
     }};
 }
 
-/// In a survey, prints `$id` the first time that `$differs` is true.
+/// In a survey, prints `$id` the first time that `$differs` is true. It counts no use, because the uses of all
+/// mutants together can exceed the limit without any endless loop.
 macro_rules! survey {
     ($id:expr, $differs:expr) => {
-        if is_selected!(crate::switch::SURVEY) && $differs {
+        if *crate::switch::SELECTED == Some(crate::switch::SURVEY) && $differs {
             static PRINTED: std::sync::Once = std::sync::Once::new();
             PRINTED.call_once(|| eprintln!("reached-mutant {:07x}", $id));
         }
