@@ -36,7 +36,7 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::EvictsOldest, Limit::ID),
     (Bug::ReservedBeforeAuthentication, TrueRefusal::ID),
     (Bug::ZeroIsUnlimited, Limit::ID),
-    (Bug::NegativeIsUsual, Limit::ID),
+    (Bug::NegativeIsUsual, MatchesModel::ID),
     (Bug::CertificateBeforeDuplicate, TrueRefusal::ID),
     (Bug::LifetimeUnchecked, Valid::ID),
     (Bug::LateEndFreesNewer, HandledOnce::ID),
