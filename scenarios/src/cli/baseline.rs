@@ -91,10 +91,10 @@ fn check(arguments: &Check) -> Result<Exit> {
     let all_target_indices = Vec::from_iter(0..targets.len());
     let (seeds_by_target, missing_baselines) =
         slowdowns::baseline_seeds(&targets, &all_target_indices, &baselines);
-    let Measurements { finished, mut failures } = measure(&targets, &seeds_by_target, arguments.jobs)?;
+    let Measurements { finished, mut failures, .. } = measure(&targets, &seeds_by_target, arguments.jobs)?;
     let approved = slowdowns::baselines_of(&finished, &targets, &baselines);
     print_changes(&approved, &finished, arguments.verbose);
-    let (_passed_count, threshold_failures) = slowdowns::judge(&approved, &finished, &targets);
+    let (_within_thresholds, threshold_failures) = slowdowns::judge(&approved, &finished, &targets);
     failures.extend(threshold_failures);
     failures.extend(missing_baselines);
     withhold_baseline_updates(&mut failures);

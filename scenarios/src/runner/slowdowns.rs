@@ -27,9 +27,12 @@ const MAX_LISTED: usize = 3;
 pub type FixedSeeds = (usize, Vec<u64>);
 
 /// The results of fixed seeds.
+#[derive(Default)]
 pub struct Measurements {
     /// The scenarios whose seeds all finished.
     pub finished: Vec<Measured>,
+    /// The names of the scenarios that violated an invariant.
+    pub violating: Vec<String>,
     /// Violations, and runs that could not finish.
     pub failures: Vec<Failure>,
 }
@@ -47,7 +50,7 @@ pub fn measure(
     let repeat = |target: usize, seed: u64| {
         with_program(command(["run", &targets[target].argument, "--seed", &seed.to_string()]))
     };
-    let mut measurements = Measurements { finished: Vec::new(), failures: Vec::new() };
+    let mut measurements = Measurements::default();
     for cause in causes::group_by_cause(&by_target, None) {
         measurements
             .failures
@@ -57,6 +60,9 @@ pub fn measure(
         let target_results = &by_target[*index];
         let repeat_seed = |seed: u64| repeat(*index, seed);
         measurements.failures.extend(failures::target_failures(target_results, true, &repeat_seed));
+        if !target_results.totals.broken.is_empty() {
+            measurements.violating.push(targets[*index].scenario_name().to_owned());
+        }
         let all_seeds_finished =
             target_results.totals.seeds == seeds.len() as u64 && target_results.totals.cuts.is_empty();
         if all_seeds_finished {
@@ -165,11 +171,15 @@ pub fn baselines_of(finished: &[Measured], targets: &[Target], baselines: &Basel
     targets.iter().filter(is_measured).filter_map(|target| baselines.for_target(target)).cloned().collect()
 }
 
-/// Returns the number of scenarios that are within their thresholds, and the failures. All slowdowns form one
+/// Returns the names of the scenarios that are within their thresholds, and the failures. All slowdowns form one
 /// failure, because one change usually slows many scenarios.
-pub fn judge(baselines: &[Measured], current: &[Measured], targets: &[Target]) -> (u64, Vec<Failure>) {
+pub fn judge(
+    baselines: &[Measured],
+    current: &[Measured],
+    targets: &[Target],
+) -> (Vec<String>, Vec<Failure>) {
     if current.is_empty() {
-        return (0, Vec::new());
+        return (Vec::new(), Vec::new());
     }
     let (comparison, all_failures) = compare(baselines, current);
     let (slowdowns, mut failures): (Vec<_>, Vec<_>) =
@@ -194,7 +204,9 @@ pub fn judge(baselines: &[Measured], current: &[Measured], targets: &[Target]) -
         failures
             .push(Failure { keep: Some(update_command(&slower)), ..failure.repeat(with_program(repeat)) });
     }
-    ((current.len() - slower.len()) as u64, failures)
+    let mut within: Vec<String> = current.iter().map(|measured| measured.scenario.clone()).collect();
+    within.retain(|name| slower.iter().all(|target| target.scenario_name() != name));
+    (within, failures)
 }
 
 /// The targets that a suggested command lists. If there are many and all are unmodified catalogue scenarios,

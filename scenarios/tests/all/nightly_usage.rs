@@ -71,6 +71,23 @@ fn a_slowdown_fails_until_the_printed_command_accepts_it() {
 }
 
 #[test]
+fn a_baseline_whose_seeds_violate_an_invariant_does_not_count_as_passed() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let scenario = "format = 1\nname = \"a\"\nprotection = \"registry\"\nnodes = 2\ncrypto = \"keyed-hash\"\n\
+                    [load]\nbursts = 4\nreplays = 20\n[crashes]\nat_time = 4\n";
+    fs::write(folder.join("a.toml"), scenario).unwrap();
+    let update = "baseline update --scenario a.toml --baselines kept --reason first";
+    assert_exit(&run_line(folder, update), exit::SUCCESS, "wrote 1 baseline");
+
+    // The runs stay the same, but what the restarts cause is no longer tolerated.
+    fs::write(folder.join("a.toml"), format!("{scenario}[deviations]\nhandled-again-after-restart = 0\n"))
+        .unwrap();
+    let nightly = run_line(folder, "nightly a.toml --seeds 1 --from 0 --baselines kept");
+    assert_exit(&nightly, exit::FAILED, "baselines               FAILED           0 of 1");
+}
+
+#[test]
 fn a_run_that_times_out_leaves_its_work_to_the_next_and_blames_no_commit() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

@@ -183,7 +183,9 @@ impl Worker<'_> {
         let measure = || slowdowns::measure(targets, &seeds_to_run, self.jobs(), &run_settings, self.monitor);
         let measurements = self.run_until(deadline, &run_settings.stop, measure);
         let baselines = slowdowns::baselines_of(&measurements.finished, targets, &self.baselines);
-        let (passed, mut failures) = slowdowns::judge(&baselines, &measurements.finished, targets);
+        let (within_thresholds, mut failures) = slowdowns::judge(&baselines, &measurements.finished, targets);
+        let passed =
+            within_thresholds.iter().filter(|name| !measurements.violating.contains(name)).count() as u64;
         failures.extend(measurements.failures);
         // If a missing baseline is a failure, its scenario counts towards the total too.
         let total = if missing_baselines.is_some() { shard_targets.len() } else { items.len() };
